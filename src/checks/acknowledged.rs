@@ -13,13 +13,13 @@ use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, Grade};
 
-/// Acknowledged messages of each event, for each destination.
+/// Counts the acknowledged messages per event, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AcknowledgedSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// Acknowledged messages of each event.
+    /// The expected number of acknowledged messages per event.
     pub count: Bound,
 }
 
@@ -30,10 +30,10 @@ impl Check for AcknowledgedSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected =
-            format!("{} acknowledged message(s) of each event ({})", self.count, self.of);
+            format!("{} per event (set `{}`)", self.count.of("acknowledged message"), self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         if !final_reads_done(history) {
-            return tally.unknown("the final reads were not done");
+            return tally.unknown("the final reads did not complete");
         }
         let cursors = match final_cursors(history, &scope.destinations) {
             Ok(cursors) => cursors,
@@ -43,7 +43,7 @@ impl Check for AcknowledgedSpec {
         let mut by_count: BTreeMap<u64, u64> = BTreeMap::new();
         for event in history.ids(self.of) {
             let Some(own) = positions.get(&event) else {
-                tally.undecided(&event, "nobody knows where its message is");
+                tally.undecided(&event, "its position in the source topic is unknown");
                 continue;
             };
             for (destination, cursor) in &cursors {
@@ -52,10 +52,10 @@ impl Check for AcknowledgedSpec {
                 tally.examined();
                 *by_count.entry(done).or_default() += 1;
                 if !self.count.admits(done) {
-                    tally.broken_because(&event, format!("{done} for {destination}"));
+                    tally.broken_because(&event, format!("{done} acknowledged by `{destination}`"));
                 }
             }
         }
-        tally.decide(spread(&by_count, 0))
+        tally.decide(spread(&by_count, "ACK", 0))
     }
 }

@@ -14,7 +14,7 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, ReadWhy};
 use crate::names::Grade;
 
-/// A read model of snapshots, versions too, held against the effects of which it is made.
+/// Compares a snapshot read model, including its versions, with the effects it was built from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AgreesSpec {}
@@ -25,10 +25,10 @@ impl Check for AgreesSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = String::from("each key of the read model as its newest effect has it");
+        let expected = String::from("every key in the read model to match its latest effect");
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the audit trail was not read to its end");
+            return tally.unknown("the audit table was not fully read");
         }
         let read_model: BTreeMap<(&str, &str), (i64, i64)> = history
             .events()
@@ -47,13 +47,13 @@ impl Check for AgreesSpec {
             };
             if !known.is_some_and(is_right) {
                 let shown =
-                    |(version, amount): &(i64, i64)| format!("{amount} in version {version}");
-                let known = known.map_or(String::from("nothing"), shown);
+                    |(version, amount): &(i64, i64)| format!("{amount} at version {version}");
+                let known = known.map_or(String::from("missing"), shown);
                 let right = match newest.version {
                     Some(version) => shown(&(version, newest.amount)),
                     None => newest.amount.to_string(),
                 };
-                tally.breach(format!("{entity} is {known} for {destination}, not {right}"));
+                tally.breach(format!("{entity} is {known} for `{destination}`, expected {right}"));
                 let own = history.planned().filter(|planned| planned.key == entity);
                 own.for_each(|planned| tally.broken(&planned.event));
             }
@@ -88,7 +88,7 @@ fn newest(history: &History, tally: &mut Tally) -> BTreeMap<(String, String), Ne
     for row in history.audit(ReadWhy::Final).filter(|row| row.operation == "INSERT") {
         let Some((nth, version)) = places.get(row.event.as_str()).copied() else { continue };
         let Some(Amount { entity, amount, .. }) = Amount::of(row) else {
-            tally.undecided(&row.event, "it has no amount of its own");
+            tally.undecided(&row.event, "its audit row has no per-event amount");
             continue;
         };
         let known = newest.entry((row.destination.clone(), entity));

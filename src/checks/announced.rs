@@ -15,11 +15,11 @@ use crate::evidence::History;
 use crate::evidence::event::ReadWhy;
 use crate::names::{EventSet, Grade, TopicRole};
 
-/// Orders and messages have to agree.
+/// Requires committed orders and published messages to match.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AnnouncedSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
 }
 
@@ -30,17 +30,17 @@ impl Check for AnnouncedSpec {
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!(
-            "each event ({}) published if its order is committed, by the same transaction, and \
-             else not at all",
+            "each event (set `{}`) to be published if and only if its order was committed, with \
+             any outbox row in the same transaction",
             self.of
         );
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         if !final_reads_done(history) || history.log(TopicRole::Source, ReadWhy::Final).is_none() {
-            return tally.unknown("the final reads were not done");
+            return tally.unknown("the final reads did not complete");
         }
         let ordered = ordered(history);
         if ordered.is_empty() {
-            return tally.unknown("no application has committed anything");
+            return tally.unknown("the application committed no orders");
         }
         let rows = outbox_rows(history);
         let effects = changes(history).into_keys().map(|(event, _)| event);
@@ -56,20 +56,20 @@ impl Check for AnnouncedSpec {
             }
             match (ordered.get(event.as_str()), is_seen || confirmed.contains_key(&event)) {
                 (None, false) => refused += 1,
-                (None, true) => tally.broken_because(&event, "published, and nobody ordered it"),
+                (None, true) => tally.broken_because(&event, "published without a committed order"),
                 (Some(_), false) => {
                     orders += 1;
-                    tally.broken_because(&event, "ordered, and nobody hears of it");
+                    tally.broken_because(&event, "order committed but never published");
                 }
                 (Some(transactions), true) => {
                     orders += 1;
                     let row = rows.get(event.as_str()).and_then(|row| row.first());
                     if row.is_some_and(|first| !transactions.contains(&first.transaction)) {
-                        tally.broken_because(&event, "its outbox row is of another transaction");
+                        tally.broken_because(&event, "order and outbox row committed separately");
                     }
                 }
             }
         }
-        tally.decide(format!("{}, {refused} not ordered", counted(orders, "order")))
+        tally.decide(format!("{} committed, {refused} not committed", counted(orders, "order")))
     }
 }

@@ -15,11 +15,11 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, Grade};
 
-/// The stored result of each event can be read by its id, for each destination.
+/// Requires a stored result under each event id, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AnswersSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
 }
 
@@ -29,10 +29,10 @@ impl Check for AnswersSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = format!("a stored result of each event ({})", self.of);
+        let expected = format!("a stored result for each event (set `{}`)", self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the inbox was not read to its end");
+            return tally.unknown("the inbox was not fully read");
         }
         let stored: BTreeSet<(&str, &str)> = history
             .events()
@@ -56,14 +56,14 @@ impl Check for AnswersSpec {
                 tally.examined();
                 match stored.contains(&(event.as_str(), destination.as_str())) {
                     true => answered += 1,
-                    false => tally.broken_because(&event, format!("no result for {destination}")),
+                    false => tally.broken_because(&event, format!("no result for `{destination}`")),
                 }
             }
         }
         let answers = counted(answered, "stored result");
         tally.decide(match may_exist {
             0 => answers,
-            _ => format!("{answers}, {} that may not exist", counted(may_exist, "publication")),
+            _ => format!("{answers}, {} possibly never published", counted(may_exist, "event")),
         })
     }
 }

@@ -14,11 +14,11 @@ use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadWhy};
 use crate::names::Grade;
 
-/// The sum of a key's amounts after each effect, for each destination.
+/// Checks each key's running balance after every effect, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BalanceSpec {
-    /// No sum may ever be less than this.
+    /// The lowest balance allowed at any time.
     pub never_below: i64,
 }
 
@@ -28,10 +28,10 @@ impl Check for BalanceSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = format!("no sum of a key's amounts below {}", self.never_below);
+        let expected = format!("no key's running balance below {}", self.never_below);
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the audit trail was not read to its end");
+            return tally.unknown("the audit table was not fully read");
         }
         let mut rows: Vec<&AuditRow> = history.audit(ReadWhy::Final).collect();
         rows.sort_by_key(|row| row.audit_seq);
@@ -40,7 +40,7 @@ impl Check for BalanceSpec {
         let mut held: BTreeMap<i64, i64> = BTreeMap::new();
         for row in rows {
             let Some(values) = Amount::of(row) else {
-                tally.undecided(&row.event, "it has no amount of its own");
+                tally.undecided(&row.event, "its audit row has no per-event amount");
                 continue;
             };
             tally.examined();
@@ -50,10 +50,10 @@ impl Check for BalanceSpec {
             let sum = sums.entry((&row.destination, values.entity.clone())).or_default();
             *sum = sum.saturating_add(amount).saturating_sub(before);
             if *sum < self.never_below {
-                let why = format!("{} at {sum} for {}", values.entity, row.destination);
+                let why = format!("{} reached {sum} for `{}`", values.entity, row.destination);
                 tally.broken_because(&row.event, why);
             }
         }
-        tally.decide(format!("{} at the end", counted(sums.len() as u64, "sum")))
+        tally.decide(format!("{} tracked", counted(sums.len() as u64, "balance")))
     }
 }

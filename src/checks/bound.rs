@@ -7,15 +7,17 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// How often something may be seen.
+use super::finding::inflected;
+
+/// A bound on a count or measurement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Bound {
-    /// This number and no other.
+    /// Exactly this value.
     Exactly(u64),
-    /// This number or more.
+    /// This value or more.
     AtLeast(u64),
-    /// This number or less.
+    /// This value or less.
     AtMost(u64),
 }
 
@@ -42,6 +44,12 @@ impl Bound {
             (_, true) => Some(false),
             _ => None,
         }
+    }
+
+    /// The bound with a noun: `exactly 1 effect`, `at most 2 deliveries`.
+    pub(super) fn of(self, noun: &str) -> String {
+        let (Self::Exactly(number) | Self::AtLeast(number) | Self::AtMost(number)) = self;
+        format!("{self} {}", inflected(number, noun))
     }
 
     /// Whether nothing at all is outside the bound.
@@ -72,6 +80,9 @@ mod tests {
         assert_eq!(admitted(Bound::AtMost(1)), [0, 1]);
         assert!(Bound::Exactly(1).needs_some() && !Bound::AtMost(1).needs_some());
         assert_eq!(Bound::AtMost(1).to_string(), "at most 1");
+        assert_eq!(Bound::Exactly(1).of("delivery"), "exactly 1 delivery");
+        assert_eq!(Bound::AtLeast(2).of("delivery"), "at least 2 deliveries");
+        assert_eq!(Bound::AtMost(0).of("key"), "at most 0 keys");
     }
 
     #[test]

@@ -14,31 +14,31 @@ use crate::evidence::History;
 use crate::evidence::event::{CallResult, Event, LogEntry, PlannedEvent, ReadWhy};
 use crate::names::{CallOutcome, Grade, Operation, Place, Position, TopicRole};
 
-/// What a property of a dead letter must equal.
+/// The required value of a dead letter's property (header).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Carried {
-    /// The event's id.
+    /// The event id.
     OriginalId,
-    /// The source topic; `persistent://` and the number of a partition may stand around its name.
+    /// The source topic name, with an optional `persistent://` prefix and partition suffix.
     SourceTopic,
-    /// The message in the source topic: `topic/partition@offset`, `topic/ledger:entry[:batch]`, or
-    /// as Pulsar clients write it, `ledger:entry:partition[:batch]`. An index in a batch and the
-    /// partition of the latter are not compared.
+    /// The message's position in the source topic: `topic/partition@offset`,
+    /// `topic/ledger:entry[:batch]`, or the Pulsar client form `ledger:entry:partition[:batch]`.
+    /// The batch index is ignored, as is the partition in the last form.
     SourcePosition,
     /// The subscription or consumer group on the source topic.
     SourceSubscription,
-    /// Attempts before the letter: no fewer than the failed handlings, no more than the
-    /// handings-over that the workers claim, of one message of the event or of all together.
+    /// The number of attempts before dead-lettering: at least the handler failures and at most the
+    /// deliveries that workers reported, counted for one copy of the event or for all copies.
     Attempts,
-    /// SHA-256 of the letter's payload as it was published, in lower-case hexadecimal.
+    /// The SHA-256 of the dead letter's payload as published, in lower-case hexadecimal.
     Fingerprint,
-    /// A time in the form of RFC 3339, so many seconds after some moment of the unit, by the
-    /// runner's clock and to the second.
+    /// An RFC 3339 timestamp this many seconds after any time within the unit, measured on the
+    /// runner's clock to the second.
     SecondsAfter(u32),
-    /// Anything but nothing.
+    /// Any non-empty value.
     Any,
-    /// This text.
+    /// This exact string.
     Text(String),
 }
 
@@ -130,38 +130,38 @@ impl<'a> Origins<'a> {
         let shown: String = value.chars().take(80).collect();
         let equal = |right: bool, what: &str| match right {
             true => Answer::Right,
-            false => Answer::Wrong(format!("property '{name}' is '{shown}', not {what}")),
+            false => Answer::Wrong(format!("property '{name}' is '{shown}', expected {what}")),
         };
         let event = planned.event.as_str();
         match must {
-            Carried::OriginalId => equal(value == event, "the event's id"),
+            Carried::OriginalId => equal(value == event, "the event id"),
             Carried::Fingerprint => {
                 let right = self.fingerprint(letter, planned);
-                equal(value == right, "the fingerprint of the payload")
+                equal(value == right, "the SHA-256 of the payload")
             }
             Carried::SecondsAfter(seconds) => match self.span_ms {
-                None => Answer::Unknown(String::from("nothing says when the unit began")),
+                None => Answer::Unknown(String::from("the unit's start time is unknown")),
                 Some(span) => {
-                    let what = format!("a time {seconds} s after a moment of the unit");
+                    let what = format!("a timestamp {seconds} s after a time within the unit");
                     equal(is_after(value, *seconds, span), &what)
                 }
             },
-            Carried::Any => equal(!value.is_empty(), "anything"),
+            Carried::Any => equal(!value.is_empty(), "a non-empty value"),
             Carried::Text(text) => equal(value == text, &format!("'{text}'")),
             Carried::SourceTopic if self.topics.is_empty() => {
-                Answer::Unknown(String::from("nothing says what the source topic is called"))
+                Answer::Unknown(String::from("the name of the source topic is unknown"))
             }
             Carried::SourceTopic => equal(self.is_source(value), "the source topic"),
             Carried::SourceSubscription if self.subscriptions.is_empty() => {
-                Answer::Unknown(String::from("nothing says who subscribes to the source topic"))
+                Answer::Unknown(String::from("the source topic's subscriptions are unknown"))
             }
             Carried::SourceSubscription => {
-                equal(self.subscriptions.contains(value.as_str()), "a subscription of the source")
+                equal(self.subscriptions.contains(value.as_str()), "a source subscription")
             }
             Carried::SourcePosition => match self.positions.get(event) {
-                None => Answer::Unknown(String::from("nothing says where the event came from")),
+                None => Answer::Unknown(String::from("the event's source position is unknown")),
                 Some(known) => {
-                    equal(known.iter().any(|p| self.is_at(value, p)), "where the event came from")
+                    equal(known.iter().any(|p| self.is_at(value, p)), "the source position")
                 }
             },
             Carried::Attempts => self.attempts(name, value, letter, event),
@@ -217,10 +217,10 @@ impl<'a> Origins<'a> {
         let handed = self.handed.get(event).map(Vec::as_slice).unwrap_or_default();
         let Ok(stated) = value.parse::<u64>() else {
             let shown: String = value.chars().take(80).collect();
-            return Answer::Wrong(format!("property '{name}' is '{shown}', not a number"));
+            return Answer::Wrong(format!("property '{name}' is '{shown}', expected a number"));
         };
         if !self.one_destination || handed.is_empty() {
-            return Answer::Unknown(String::from("no claim says how many attempts there were"));
+            return Answer::Unknown(String::from("worker reports do not give the attempt count"));
         }
         let written = self.written.iter().find(|(_, result)| {
             result.outcome == CallOutcome::Ok && result.position.as_ref() == Some(&letter.position)
@@ -232,9 +232,9 @@ impl<'a> Origins<'a> {
         }
         let most = counts.iter().map(|(_, received)| *received).max().unwrap_or(0);
         if written.is_none() && (1..=most).contains(&stated) {
-            return Answer::Unknown(String::from("nothing says when the letter was written"));
+            return Answer::Unknown(String::from("the dead letter's publish time is unknown"));
         }
-        Answer::Wrong(format!("property '{name}' is {stated}, with {most} handings-over before it"))
+        Answer::Wrong(format!("property '{name}' is {stated}, but the delivery count was {most}"))
     }
 
     /// Failed handlings (one at least) and handings-over before a record, of each message of the

@@ -7,20 +7,20 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, spread};
+use super::finding::{Tally, counted, spread};
 use super::observed::{Publication, final_reads_done, publications};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, Grade};
 
-/// Charges of each event at the provider.
+/// Counts the charges per event at the payment provider.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChargesSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// How often each of them may be charged for.
+    /// The expected number of charges per event.
     pub count: Bound,
 }
 
@@ -30,11 +30,10 @@ impl Check for ChargesSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = format!("{} charge(s) for each event ({})", self.count, self.of);
+        let expected = format!("{} per event (set `{}`)", self.count.of("charge"), self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Wire);
         if !final_reads_done(history) {
-            return tally
-                .unknown("somebody may still have been at work when the books were closed");
+            return tally.unknown("the final reads did not complete, so charges may be missing");
         }
         let (mut made, mut requests) = (BTreeMap::<&str, u64>::new(), 0);
         for event in history.events() {
@@ -54,9 +53,13 @@ impl Check for ChargesSpec {
             tally.examined();
             *by_count.entry(made).or_default() += 1;
             if !self.count.admits(made) {
-                tally.broken_because(&event, format!("charged {made} times"));
+                tally.broken_because(&event, format!("charged {}", counted(made, "time")));
             }
         }
-        tally.decide(format!("{requests} requests; charges: {}", spread(&by_count, may_exist)))
+        tally.decide(format!(
+            "{}; {}",
+            counted(requests, "request"),
+            spread(&by_count, "charge", may_exist)
+        ))
     }
 }

@@ -13,16 +13,16 @@ use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{CallOutcome, EventSet, Grade, Operation, Position, TopicRole};
 
-/// Confirmations that the producer has to have for each event.
+/// Counts the producer acknowledgments per event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ConfirmedSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// Confirmed publications of each event.
+    /// The expected number of acknowledged publishes per event.
     pub count: Bound,
-    /// Publications of each event of which the producer can say neither that they were confirmed
-    /// nor that they failed; not counted if left out.
+    /// The expected number of publishes per event with an unknown result (neither acknowledged nor
+    /// failed). Not checked if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unknown: Option<Bound>,
 }
@@ -34,11 +34,11 @@ impl Check for ConfirmedSpec {
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected =
-            format!("{} confirmed publication(s) of each event ({})", self.count, self.of);
+            format!("{} per event (set `{}`)", self.count.of("producer acknowledgment"), self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         let reports = reports(history);
         if reports.is_empty() {
-            return tally.unknown("no producer reported any publication");
+            return tally.unknown("no producer reported a publish result");
         }
         let read: BTreeSet<(&str, Position)> = entries(history, TopicRole::Source)
             .filter_map(|entry| Some((entry.event.as_deref()?, message(&entry.position))))
@@ -58,18 +58,18 @@ impl Check for ConfirmedSpec {
             }
             if let Some(bound) = self.unknown.filter(|bound| !bound.admits(reports.unknown)) {
                 let so_many = counted(reports.unknown, "unknown result");
-                tally.broken_because(&event, format!("{so_many}, and not {bound}"));
+                tally.broken_because(&event, format!("{so_many}, expected {bound}"));
             }
             match self.count.decides(confirmed, confirmed + reports.unknown) {
                 Some(true) => {}
-                Some(false) => tally.broken_because(&event, confirmed),
+                Some(false) => tally.broken_because(&event, counted(confirmed, "acknowledgment")),
                 None => {
                     let unknown = reports.unknown;
-                    tally.undecided(&event, format!("{confirmed}, and {unknown} unknown"));
+                    tally.undecided(&event, format!("{confirmed} acknowledged, {unknown} unknown"));
                 }
             }
         }
-        let spread = spread(&by_count, 0);
+        let spread = spread(&by_count, "acknowledgment", 0);
         tally.decide(match unknown {
             0 => spread,
             _ => format!("{spread}; {}", counted(unknown, "unknown result")),

@@ -13,7 +13,8 @@ use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{Grade, wire_name};
 
-/// Every event must have a disposition for every destination, and none is lost.
+/// Requires every event to be accounted for in every consumer group or subscription, with none
+/// lost.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ConservedSpec {}
@@ -25,10 +26,10 @@ impl Check for ConservedSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = match scope.drained {
-            true => "every published event has exactly one disposition for each destination",
+            true => "every published event accounted for exactly once per group or subscription",
             false => {
-                "every published event has a disposition for each destination, and one effect \
-                      at most"
+                "every published event accounted for, with at most 1 effect, per group or \
+                 subscription"
             }
         };
         let mut tally = Tally::new(self.name(), expected.to_owned(), Grade::Ledger);
@@ -44,16 +45,20 @@ impl Check for ConservedSpec {
             }
             tally.examined();
             if account.effects > 1 {
-                tally.broken_because(event, format!("{} for {destination}", account.effects));
+                tally.broken_because(
+                    event,
+                    format!("{} effects for `{destination}`", account.effects),
+                );
             }
             match (&account.fate, account.illegal_overlap(scope)) {
                 (Fate::Lost(why), _) => {
-                    tally.broken_because(event, format!("lost for {destination}: {why}"));
+                    tally.broken_because(event, format!("lost for `{destination}`: {why}"));
                 }
                 (Fate::Undecided(why), _) => tally.undecided(event, why),
                 (_, Some((a, b))) => {
                     let (a, b) = (wire_name(&a), wire_name(&b));
-                    tally.broken_because(event, format!("both {a} and {b} for {destination}"));
+                    tally
+                        .broken_because(event, format!("both `{a}` and `{b}` for `{destination}`"));
                 }
                 _ => {}
             }
@@ -87,10 +92,10 @@ impl Sums {
         let mut parts: Vec<String> = self
             .by_disposition
             .iter()
-            .map(|(disposition, events)| format!("{events} {disposition}"))
+            .map(|(disposition, events)| format!("{events} `{disposition}`"))
             .collect();
         if self.may_exist > 0 {
-            parts.push(format!("{} that may exist", counted(self.may_exist, "publication")));
+            parts.push(format!("{} possibly never published", counted(self.may_exist, "event")));
         }
         parts.push(format!("lost: {}", named(&self.lost)));
         parts.join(", ")

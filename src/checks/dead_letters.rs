@@ -16,31 +16,32 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, LogEntry, PlannedEvent, ReadWhy};
 use crate::names::{EventSet, Grade, Position, TopicRole};
 
-/// Dead letters of some events, as they can be read from the dead letter topic.
+/// Checks the messages in the dead letter queue (DLQ).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeadLettersSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// Copies per event on the dead letter topic.
+    /// The expected number of copies per event in the DLQ.
     pub copies: Bound,
-    /// How like the original each of them must be.
+    /// How closely each copy must match the original message.
     pub fidelity: Fidelity,
-    /// Properties that each letter must carry, by name, and what they must equal.
+    /// The properties (headers) that each dead letter must carry, with their required values.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub carries: BTreeMap<String, Carried>,
-    /// What else each letter must have as the message had it.
+    /// Other fields of the original message that each dead letter must preserve.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keeps: Vec<Kept>,
 }
 
-/// How like the original a dead letter must be.
+/// How closely a dead letter must match the original message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Fidelity {
-    /// Only the event id.
+    /// Only the event id must match.
     Id,
-    /// The payload and every property of the producer, byte for byte; more properties may be there.
+    /// The payload and every producer property must match byte for byte. Extra properties are
+    /// allowed.
     PayloadAndProperties,
 }
 
@@ -52,7 +53,7 @@ impl Check for DeadLettersSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let mut tally = Tally::new(self.name(), self.expected(), Grade::Broker);
         let Some(kept) = history.log(TopicRole::DeadLetter, ReadWhy::Final) else {
-            return tally.unknown("the dead letter topic was not read to its end");
+            return tally.unknown("the DLQ was not fully read");
         };
         let kept: BTreeSet<String> =
             kept.iter().filter_map(|letter| letter.event.clone()).collect();
@@ -66,18 +67,18 @@ impl Check for DeadLettersSpec {
             let copies = letters.get(event.as_str()).map_or(0, BTreeMap::len) as u64;
             tally.examined();
             if copies == 0 && redriven.contains(event.as_str()) && !keeps {
-                tally.undecided(event, "redriven, and what was acknowledged may be trimmed");
+                tally.undecided(event, "redriven, so its dead letter may have been trimmed");
             } else if !self.admits(copies) {
-                tally.broken_because(event, counted(copies, "letter"));
+                tally.broken_because(event, counted(copies, "dead letter"));
             } else if copies > 0 && !kept.contains(event) && !redriven.contains(event.as_str()) {
-                tally.broken_because(event, "it was there, nobody redrove it, and it is gone");
+                tally.broken_because(event, "disappeared from the DLQ without being redriven");
             }
         }
         for (event, copies) in &letters {
             match renamed(&planned, event, copies) {
-                Some(own) => tally.broken_because(own, format!("a letter of it is called {event}")),
+                Some(own) => tally.broken_because(own, format!("dead-lettered under id {event}")),
                 None if !set.contains(*event) => {
-                    tally.broken_because(event, "a dead letter that should not be there");
+                    tally.broken_because(event, "unexpectedly in the DLQ");
                 }
                 None => {}
             }
@@ -92,8 +93,8 @@ impl Check for DeadLettersSpec {
         }
         let copies = letters.values().map(|copies| copies.len() as u64).sum();
         tally.decide(format!(
-            "{} of {}",
-            counted(copies, "letter"),
+            "{} for {}",
+            counted(copies, "dead letter"),
             counted(letters.len() as u64, "event")
         ))
     }
@@ -109,15 +110,16 @@ impl DeadLettersSpec {
 
     fn expected(&self) -> String {
         let like = match self.fidelity {
-            Fidelity::Id => "by id",
-            Fidelity::PayloadAndProperties => "payload and properties as published",
+            Fidelity::Id => "matched by event id",
+            Fidelity::PayloadAndProperties => "with the original payload and properties",
         };
         let mut letters = format!(
-            "{} dead letter(s) of each event ({}), no others, {like}",
-            self.copies, self.of
+            "{} per event (set `{}`) and no others, {like}",
+            self.copies.of("dead letter"),
+            self.of
         );
         for kept in &self.keeps {
-            letters += &format!(", with its {kept}");
+            letters += &format!(", preserving `{kept}`");
         }
         if !self.carries.is_empty() {
             letters += &format!(", carrying {}", named(self.carries.keys()));
@@ -172,7 +174,7 @@ impl DeadLettersSpec {
             return None;
         }
         if planned.payload_sha256 != letter.payload_sha256 {
-            return Some(String::from("the payload is another one"));
+            return Some(String::from("the payload differs from the original"));
         }
         planned.properties.iter().find_map(|(name, value)| match letter.properties.get(name) {
             None => Some(format!("property '{name}' is missing")),

@@ -17,13 +17,13 @@ use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, Probe, ProbeWhen, Process, ReadWhy};
 use crate::names::{CallOutcome, EventSet, Grade, Operation, Point, TopicRole};
 
-/// Handings-over of each event to a handler.
+/// Counts the deliveries of each event to a handler.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeliveriesSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// How many of them each event may have.
+    /// The expected count per event.
     pub count: Bound,
 }
 
@@ -33,10 +33,11 @@ impl Check for DeliveriesSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = format!("{} handing(s)-over of each event ({})", self.count, self.of);
+        let expected = format!("{} per event (set `{}`)", self.count.of("delivery"), self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Wire);
         if scope.destinations.len() > 1 {
-            return tally.unknown("a claim does not say for which of several destinations it is");
+            return tally
+                .unknown("worker reports do not distinguish between groups or subscriptions");
         }
         let (claims, links) = (claims(history), on_links(history));
         let total: u64 = claims.values().sum();
@@ -69,11 +70,11 @@ impl Check for DeliveriesSpec {
                 Bound::AtMost(_) => false,
             };
             if !self.count.admits(number) {
-                tally.broken_because(&event, number);
+                tally.broken_because(&event, format!("delivery count {number}"));
                 tally.rests_on(Grade::Claimed);
             } else if unsupported {
                 let shown = support.number;
-                tally.undecided(&event, format!("{claimed} claimed, {shown} shown from outside"));
+                tally.undecided(&event, format!("{claimed} self-reported, {shown} verified"));
                 tally.rests_on(Grade::Claimed);
             } else {
                 tally.rests_on(support.grade);
@@ -279,11 +280,11 @@ fn received_later(history: &History, holder: &Holder<'_>, event: &str) -> bool {
 fn summary(seen: &BTreeMap<u64, u64>, grades: &BTreeMap<Grade, u64>) -> String {
     let seen = seen.iter().map(|(number, events)| format!("{events} × {number}"));
     let seen = seen.collect::<Vec<_>>().join(", ");
-    let grades = grades.iter().map(|(grade, events)| format!("{events} by {grade}"));
+    let grades = grades.iter().map(|(grade, events)| format!("{events} `{grade}`"));
     let grades = grades.collect::<Vec<_>>().join(", ");
     match (seen.is_empty(), grades.is_empty()) {
-        (true, _) => String::from("no event"),
-        (false, true) => format!("events × handings-over: {seen}"),
-        (false, false) => format!("events × handings-over: {seen}; shown: {grades}"),
+        (true, _) => String::from("no events"),
+        (false, true) => format!("events × deliveries: {seen}"),
+        (false, false) => format!("events × deliveries: {seen}; evidence: {grades}"),
     }
 }

@@ -96,13 +96,12 @@ pub const LEGAL_OVERLAPS: [Overlap; 7] = [
     Overlap {
         of: (Disposition::DeadLettered, Disposition::Backlog),
         when: OverlapWhen::NotDrained,
-        reason: "the dead letter is published and the ACK of its source is outstanding",
+        reason: "the dead letter is published and the source message's ACK is outstanding",
     },
     Overlap {
         of: (Disposition::Effect, Disposition::DeadLettered),
         when: OverlapWhen::NotDrained,
-        reason: "the redriven letter had its effect and its ACK on the dead letter topic is \
-                 outstanding",
+        reason: "the redriven message has its effect and its ACK in the DLQ is outstanding",
     },
     Overlap {
         of: (Disposition::Rejected, Disposition::Backlog),
@@ -112,17 +111,17 @@ pub const LEGAL_OVERLAPS: [Overlap; 7] = [
     Overlap {
         of: (Disposition::Superseded, Disposition::Backlog),
         when: OverlapWhen::NotDrained,
-        reason: "it came too late for the domain, and its ACK is outstanding",
+        reason: "a newer event superseded it and its ACK is outstanding",
     },
     Overlap {
         of: (Disposition::Quarantined, Disposition::Backlog),
         when: OverlapWhen::NotDrained,
-        reason: "a conflicting copy is set apart and not acknowledged as done",
+        reason: "a conflicting copy is quarantined and not acknowledged",
     },
     Overlap {
         of: (Disposition::Effect, Disposition::Quarantined),
         when: OverlapWhen::Always,
-        reason: "the first effect stands, and a copy with another fingerprint is set apart",
+        reason: "the first effect remains and a copy with a different fingerprint is quarantined",
     },
 ];
 
@@ -164,10 +163,10 @@ impl Account {
 /// What was not read, where that leaves every event undecided.
 pub fn accounts(history: &History, scope: &Scope) -> Result<BTreeMap<EventAt, Account>, String> {
     if !final_reads_done(history) {
-        return Err(String::from("the final reads were not done"));
+        return Err(String::from("the final reads did not complete"));
     }
     let Some(log) = history.log(TopicRole::Source, ReadWhy::Final) else {
-        return Err(String::from("the source topic was not read to its end"));
+        return Err(String::from("the source topic was not fully read"));
     };
     let cursors = final_cursors(history, &scope.destinations)?;
     let letters = Letters::of(history, scope);
@@ -330,7 +329,7 @@ impl Seen<'_> {
         let fate = match (is_missing, self.publication, self.letter) {
             (false, _, _) => Fate::Accounted,
             (true, Publication::Unknown, _) => Fate::MayExist,
-            (true, _, Letter::Unread) => Fate::Undecided("the dead letter topic was not read"),
+            (true, _, Letter::Unread) => Fate::Undecided("the DLQ was not read"),
             (true, _, letter) => Fate::Lost(letter.lost_because()),
         };
         let effects = self.changes.map_or(0, |changes| changes.made);
@@ -353,12 +352,14 @@ enum Letter {
 impl Letter {
     fn lost_because(self) -> &'static str {
         match self {
-            Self::PassedBy => "no effect, and its dead letter is behind the redriver's position",
+            Self::PassedBy => {
+                "it has no database effect, and the redriver has moved past its dead letter"
+            }
             Self::Unsubscribed => {
-                "no effect, and nobody subscribes to the topic of its dead letter"
+                "it has no database effect, and the DLQ has no subscription to retain it"
             }
             Self::None | Self::Unread | Self::Kept => {
-                "no effect, no dead letter, and behind every position in the source"
+                "it has no database effect, is not in the DLQ, and will not be redelivered"
             }
         }
     }
@@ -428,8 +429,9 @@ impl<'a> Letters<'a> {
         });
         if dead.len() > 1 && whose.collect::<BTreeSet<_>>().len() < dead.len() {
             for account in dead {
-                account.fate =
-                    Fate::Undecided("fewer dead letters than destinations without effect");
+                account.fate = Fate::Undecided(
+                    "fewer dead letters than groups or subscriptions with no effect",
+                );
             }
         }
     }

@@ -18,7 +18,7 @@ use crate::evidence::cursor::Cursor;
 use crate::evidence::event::ReadWhy;
 use crate::names::{Grade, TopicRole};
 
-/// Nothing may be left to acknowledge.
+/// Requires every message to be acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DrainedSpec {}
@@ -29,20 +29,22 @@ impl Check for DrainedSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = String::from("every message is acknowledged for every destination");
+        let expected = String::from("every message acknowledged by every group or subscription");
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         if !final_reads_done(history) {
-            return tally.unknown("the final reads were not done");
+            return tally.unknown("the final reads did not complete");
         }
         let Some(log) = history.log(TopicRole::Source, ReadWhy::Final) else {
-            return tally.unknown("the source topic was not read to its end");
+            return tally.unknown("the source topic was not fully read");
         };
         let cursors = match final_cursors(history, &scope.destinations) {
             Ok(cursors) => cursors,
             Err(why) => return tally.unknown(why),
         };
         for (destination, next) in beyond_the_end(history, &cursors) {
-            tally.breach(format!("{destination} is at {next}, beyond the end of the topic"));
+            tally.breach(format!(
+                "`{destination}` committed offsets totalling {next}, past the end of the topic"
+            ));
         }
         let mut positions = source_positions(history);
         for entry in log.iter().filter(|entry| entry.event.is_none()) {
@@ -53,13 +55,16 @@ impl Check for DrainedSpec {
         let mut left = Vec::new();
         for (event, positions) in &positions {
             if positions.is_empty() {
-                tally.undecided(event, "confirmed, but nothing says where");
+                tally.undecided(event, "the producer acknowledgment has no position");
             }
             for (destination, cursor) in &cursors {
                 for position in positions {
                     tally.examined();
                     if !cursor.acknowledges(position) {
-                        tally.broken_because(event, format!("{position} is left ({destination})"));
+                        tally.broken_because(
+                            event,
+                            format!("{position} not acknowledged by `{destination}`"),
+                        );
                         left.push(event.clone());
                     }
                 }
@@ -69,20 +74,23 @@ impl Check for DrainedSpec {
             tally.examined();
             let position = message(&entry.position);
             let event = entry.event.clone().unwrap_or_else(|| position.to_string());
-            tally.broken_because(&event, format!("{position} is put off ({destination})"));
+            tally.broken_because(
+                &event,
+                format!("{position} is still in the retry topic of `{destination}`"),
+            );
             left.push(event);
         }
         for (event, row) in outbox_rows(history) {
             tally.examined();
             if row.last().is_some_and(|last| last.status.waits()) {
-                tally.broken_because(event, "it waits in the outbox");
+                tally.broken_because(event, "still waiting in the outbox");
                 left.push(event.to_owned());
             }
         }
         let messages = counted(positions.values().map(|p| p.len() as u64).sum(), "message");
         match left.is_empty() {
-            true => tally.decide(format!("{messages}, none left")),
-            false => tally.decide(format!("{messages}, left: {}", named(&left))),
+            true => tally.decide(format!("{messages}, no backlog")),
+            false => tally.decide(format!("{messages}, backlog: {}", named(&left))),
         }
     }
 }

@@ -7,21 +7,21 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, spread};
+use super::finding::{Tally, counted, spread};
 use super::observed::{Publication, changes, changes_after, final_reads_done, publications};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, Grade, ID_PATTERN};
 
-/// Effects of each event for each destination.
+/// Counts the database effects per event, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EffectsSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// How many of them each event may have.
+    /// The expected count per event.
     pub count: Bound,
-    /// Counted when this phase had ended; at the end of the story if left out.
+    /// Count at the end of this phase. Defaults to the end of the scenario.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = ID_PATTERN))]
     pub after: Option<String>,
@@ -33,20 +33,20 @@ impl Check for EffectsSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let mut expected = format!("{} effect(s) of each event ({})", self.count, self.of);
+        let mut expected = format!("{} per event (set `{}`)", self.count.of("effect"), self.of);
         if let Some(phase) = &self.after {
             expected += &format!(" after phase {phase}");
         }
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the audit trail was not read to its end");
+            return tally.unknown("the audit table was not fully read");
         }
         let changes = match &self.after {
             None => changes(history),
             Some(phase) => match changes_after(history, phase) {
                 Some(changes) => changes,
                 None => {
-                    return tally.unknown(format!("nobody read the audit trail after {phase}"));
+                    return tally.unknown(format!("the audit table was not read after {phase}"));
                 }
             },
         };
@@ -64,17 +64,23 @@ impl Check for EffectsSpec {
                 tally.examined();
                 *by_count.entry(made).or_default() += 1;
                 if !self.count.admits(made) {
-                    tally.broken_because(&event, format!("{made} for {destination}"));
+                    tally.broken_because(
+                        &event,
+                        format!("{} for `{destination}`", counted(made, "effect")),
+                    );
                 }
             }
         }
         if self.of == EventSet::All {
             for (event, destination) in changes.keys() {
                 if !publications.contains_key(event) {
-                    tally.broken_because(event, format!("nobody planned it ({destination})"));
+                    tally.broken_because(
+                        event,
+                        format!("has an effect for `{destination}` but is not in the workload"),
+                    );
                 }
             }
         }
-        tally.decide(spread(&by_count, may_exist))
+        tally.decide(spread(&by_count, "effect", may_exist))
     }
 }

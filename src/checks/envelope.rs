@@ -15,14 +15,14 @@ use crate::evidence::History;
 use crate::evidence::event::LogEntry;
 use crate::names::{EventSet, Grade, TopicRole};
 
-/// Messages with the payload of the workload, byte for byte: JSON that was written as a JSON string
-/// is another one.
+/// Requires each message to carry the workload's payload byte for byte. Double-encoded JSON does
+/// not match.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EnvelopeSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// Properties that each message must carry, by name, and what they must equal.
+    /// The properties (headers) that each message must carry, with their required values.
     pub carries: BTreeMap<String, Carried>,
 }
 
@@ -33,7 +33,10 @@ impl Check for EnvelopeSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let properties = named(self.carries.keys());
-        let expected = format!("messages ({}) with their payload and {properties}", self.of);
+        let expected = format!(
+            "messages (set `{}`) with the original payload and properties: {properties}",
+            self.of
+        );
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         let origins = Origins::of(history, scope);
         let set = history.ids(self.of);
@@ -46,7 +49,7 @@ impl Check for EnvelopeSpec {
                 seen = true;
                 if message.payload_sha256 != planned.payload_sha256 {
                     let bytes = message.payload_bytes;
-                    tally.broken_because(event, format!("another payload, of {bytes} bytes"));
+                    tally.broken_because(event, format!("payload differs ({bytes} bytes)"));
                 }
                 for (name, must) in &self.carries {
                     match origins.answer(name, must, message, planned) {
@@ -61,9 +64,9 @@ impl Check for EnvelopeSpec {
                     tally.examined();
                     read += 1;
                 }
-                false => tally.undecided(event, "no read has seen its message"),
+                false => tally.undecided(event, "its message was not found in the source topic"),
             }
         }
-        tally.decide(format!("messages of {}", counted(read, "event")))
+        tally.decide(format!("read the messages of {}", counted(read, "event")))
     }
 }

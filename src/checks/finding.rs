@@ -86,7 +86,7 @@ impl Tally {
             result: FindingResult::Indeterminate,
             examined: self.examined,
             expected: self.expected,
-            observed: format!("cannot tell: {why}"),
+            observed: format!("insufficient evidence: {why}"),
             events: self.undecided,
             grade: self.grade,
         }
@@ -104,7 +104,7 @@ impl Tally {
         };
         let mut observed = observed.to_string();
         if self.examined == 0 {
-            observed.push_str("; nothing was examined");
+            observed.push_str("; no items were checked");
         }
         for why in self.why.iter().take(NAMED) {
             observed.push_str("; ");
@@ -137,22 +137,29 @@ pub(crate) fn named<'a>(ids: impl IntoIterator<Item = &'a String>) -> String {
 
 /// `1 event`, `3 events`.
 pub(crate) fn counted(number: u64, noun: &str) -> String {
-    match number {
-        1 => format!("1 {noun}"),
-        _ => format!("{number} {noun}s"),
+    format!("{number} {}", inflected(number, noun))
+}
+
+/// The singular or plural of a regular noun, to agree with `number`.
+pub(super) fn inflected(number: u64, noun: &str) -> String {
+    match noun.strip_suffix('y') {
+        _ if number == 1 => noun.to_owned(),
+        Some(stem) if !stem.ends_with(['a', 'e', 'o', 'u']) => format!("{stem}ies"),
+        _ => format!("{noun}s"),
     }
 }
 
-/// `2 events with 1, 1 event with 0`, by number; publications that may not exist come last.
-pub(super) fn spread(by_number: &BTreeMap<u64, u64>, may_exist: u64) -> String {
-    let with =
-        by_number.iter().map(|(number, of)| format!("{} with {number}", counted(*of, "event")));
+/// `2 events with 1 effect`, by number; publications that may not exist come last.
+pub(super) fn spread(by_number: &BTreeMap<u64, u64>, noun: &str, may_exist: u64) -> String {
+    let with = by_number
+        .iter()
+        .map(|(number, of)| format!("{} with {}", counted(*of, "event"), counted(*number, noun)));
     let mut parts: Vec<String> = with.collect();
     if may_exist > 0 {
-        parts.push(format!("{} that may not exist", counted(may_exist, "unknown publication")));
+        parts.push(format!("{} possibly never published", counted(may_exist, "event")));
     }
     match parts.is_empty() {
-        true => String::from("no event"),
+        true => String::from("no events"),
         false => parts.join(", "),
     }
 }
@@ -169,7 +176,7 @@ mod tests {
     fn nothing_examined_never_holds() {
         let finding = tally().decide("nothing");
         assert_eq!(finding.result, FindingResult::Indeterminate);
-        assert!(finding.observed.contains("nothing was examined"), "{}", finding.observed);
+        assert!(finding.observed.contains("no items were checked"), "{}", finding.observed);
     }
 
     #[test]

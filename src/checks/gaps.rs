@@ -13,29 +13,29 @@ use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, Grade};
 
-/// Times that must lie between two handings-over: a least time, a greatest one, or both.
+/// Sets a minimum, a maximum or both for the time between deliveries of an event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GapsSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// Which of an event's gaps.
+    /// The gaps to measure.
     pub between: Between,
-    /// No gap is shorter, in milliseconds.
+    /// The minimum gap, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_least_ms: Option<u64>,
-    /// No gap is longer, in milliseconds.
+    /// The maximum gap, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_most_ms: Option<u64>,
 }
 
-/// Which handings-over of an event are looked at.
+/// The deliveries of an event to compare.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Between {
-    /// Each and the one before it.
+    /// Every pair of consecutive deliveries.
     All,
-    /// The first and the second; what follows is not looked at.
+    /// Only the first and second deliveries.
     FirstTwo,
 }
 
@@ -47,10 +47,11 @@ impl Check for GapsSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let mut tally = Tally::new(self.name(), self.expected(), Grade::Claimed);
         if scope.destinations.len() > 1 {
-            return tally.unknown("a claim does not say for which of several destinations it is");
+            return tally
+                .unknown("worker reports do not distinguish between groups or subscriptions");
         }
         let Some(absence) = Absence::of(history) else {
-            return tally.unknown("the runner's own health was not recorded");
+            return tally.unknown("the runner's health was not recorded");
         };
         let handed = handed_over(history);
         let mut all: Vec<u64> = Vec::new();
@@ -59,7 +60,7 @@ impl Check for GapsSpec {
             if handed.len() == 1 {
                 // It may come again after any time.
                 tally.examined();
-                tally.undecided(&event, "handed over once only");
+                tally.undecided(&event, "delivered only once");
             }
             for pair in handed.windows(2).take(self.between.most()) {
                 tally.examined();
@@ -79,13 +80,13 @@ impl Check for GapsSpec {
 impl GapsSpec {
     fn expected(&self) -> String {
         let which = match self.between {
-            Between::All => "handings-over",
-            Between::FirstTwo => "the first two handings-over",
+            Between::All => "deliveries",
+            Between::FirstTwo => "the first two deliveries",
         };
         let least = self.at_least_ms.map(|ms| format!("at least {ms} ms"));
         let most = self.at_most_ms.map(|ms| format!("at most {ms} ms"));
         let bounds: Vec<String> = least.into_iter().chain(most).collect();
-        format!("{} between {which} of each event ({})", bounds.join(" and "), self.of)
+        format!("{} between {which} of each event (set `{}`)", bounds.join(" and "), self.of)
     }
 
     /// Looks at one gap; its length in microseconds.
@@ -108,9 +109,12 @@ impl GapsSpec {
             || most_us.is_some_and(|most_us| gap_us > most_us);
         if near(least_us) || near(most_us) {
             let (gap_ms, away_ms) = (gap_us / 1000, away_us / 1000);
-            tally.undecided(event, format!("{gap_ms} ms, the runner was away for {away_ms} ms"));
+            tally.undecided(
+                event,
+                format!("gap of {gap_ms} ms, but the runner stalled for {away_ms} ms"),
+            );
         } else if outside {
-            tally.broken_because(event, format!("{} ms", gap_us / 1000));
+            tally.broken_because(event, format!("redelivered after {} ms", gap_us / 1000));
         }
         gap_us
     }

@@ -15,14 +15,15 @@ use crate::names::{EventSet, Grade, ID_PATTERN, Point};
 /// What a worker says that cannot go on (`PROTOCOL.md`, section 4).
 const FATAL: &str = "fatal";
 
-/// A worker that has to give up without these events. That it ends is no trouble of the runner's.
+/// Requires a worker to exit with a fatal error before it receives these events. The runner treats
+/// the exit as expected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GivesUpSpec {
-    /// The worker, which has one process.
+    /// The worker, which must have a single process.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub worker: String,
-    /// The events that it would have had next.
+    /// The events that the worker would have received next.
     pub of: EventSet,
 }
 
@@ -33,7 +34,8 @@ impl Check for GivesUpSpec {
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let Self { worker, of } = self;
-        let expected = format!("{worker} gives up without the events ({of})");
+        let expected =
+            format!("{worker} to exit with a fatal error before receiving any event (set `{of}`)");
         let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
         let started = history.events().filter_map(|event| match event {
             Event::WorkerStarted { process, .. } if process.is_of(worker) => Some(process),
@@ -51,14 +53,14 @@ impl Check for GivesUpSpec {
         for event in history.ids(*of) {
             tally.examined();
             if was_handed(&event) {
-                tally.broken_because(&event, format!("{worker} had it"));
+                tally.broken_because(&event, format!("delivered to {worker}"));
             } else if reason.is_none() {
                 tally.broken(&event);
             }
         }
         tally.decide(match reason {
-            Some(why) => format!("{worker} gave up: {why}"),
-            None => format!("{worker} did not give up"),
+            Some(why) => format!("{worker} exited with a fatal error: {why}"),
+            None => format!("{worker} did not exit with a fatal error"),
         })
     }
 }

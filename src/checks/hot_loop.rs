@@ -19,7 +19,7 @@ impl Check for HotLoop {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = format!("no more than {} handings-over", scope.delivery_cap);
+        let expected = format!("at most {} in total", counted(scope.delivery_cap, "delivery"));
         let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
         let claims = claims(history);
         for _ in 0..claims.len() {
@@ -34,13 +34,13 @@ impl Check for HotLoop {
             // Those that went round are those that were handed over most often.
             let most = claims.values().max().copied().unwrap_or(0);
             for event in claims.iter().filter(|(_, times)| **times == most).map(|(id, _)| id) {
-                tally.broken_because(event, format!("{most} times"));
+                tally.broken_because(event, format!("delivered {}", counted(most, "time")));
             }
             if claims.is_empty() {
-                tally.breach("stopped at the cap; no claim names an event");
+                tally.breach("stopped at the delivery cap, but no worker reported an event");
             }
         }
-        let total = counted(stopped.unwrap_or(claimed).max(claimed), "handing");
-        tally.decide(format!("{total} over of {}", counted(claims.len() as u64, "event")))
+        let total = counted(stopped.unwrap_or(claimed).max(claimed), "delivery");
+        tally.decide(format!("{total} of {}", counted(claims.len() as u64, "event")))
     }
 }

@@ -11,12 +11,12 @@ use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::Grade;
 
-/// Every event asks for one piece of its key. Each is issued one or rejected, and as many are
-/// issued as are asked for, but for the stock.
+/// Treats each event as a request for one item of its key. Every request must be granted once or
+/// rejected, and may be rejected only if the stock runs out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct IssuedSpec {
-    /// How many there are of each key.
+    /// The number of items available per key.
     #[schemars(range(min = 1, max = 100_000))]
     pub stock: u64,
 }
@@ -27,10 +27,10 @@ impl Check for IssuedSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = format!("{} issued of each key, or all that were asked for", self.stock);
+        let expected = format!("requests granted up to a stock of {} per key", self.stock);
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the audit trail was not read to its end");
+            return tally.unknown("the audit table was not fully read");
         }
         let (changes, rejected) = (changes(history), rejections(history));
         let mut seen = Vec::new();
@@ -69,12 +69,12 @@ impl IssuedSpec {
                 // Any of them may be the one too many.
                 (1.., _) if over => tally.broken(event),
                 (0, true) if left => {
-                    tally.broken_because(event, "rejected, and there were some left");
+                    tally.broken_because(event, "rejected although stock remained");
                 }
                 (1, false) | (0, true) => {}
                 (0, false) => tally.broken_because(event, "neither issued nor rejected"),
                 (times, false) => tally.broken_because(event, format!("issued {times} times")),
-                (_, true) => tally.broken_because(event, "issued and rejected"),
+                (_, true) => tally.broken_because(event, "both issued and rejected"),
             }
         }
         let requests = counted(answers.len() as u64, "request");

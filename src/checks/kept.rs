@@ -13,14 +13,13 @@ use crate::evidence::History;
 use crate::evidence::event::{LogEntry, PlannedEvent};
 use crate::names::{TopicRole, wire_name};
 
-/// A part of a message that a dead letter can keep or lose.
+/// A message field that a dead letter can preserve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Kept {
-    /// The key under which it was published.
+    /// The message key.
     Key,
-    /// The time at which it happened, by its producer: Pulsar's event time, the timestamp of a
-    /// Kafka record.
+    /// The time set by the producer: the Pulsar event time or the Kafka record timestamp.
     EventTime,
 }
 
@@ -49,19 +48,19 @@ impl Kept {
                     return Answer::Right;
                 }
                 let key = letter.key.as_deref().map_or("none".to_owned(), |key| format!("'{key}'"));
-                Answer::Wrong(format!("its key is {key}, not '{}'", planned.key))
+                Answer::Wrong(format!("its key is {key}, expected '{}'", planned.key))
             }
             Self::EventTime => {
                 let times: Vec<i64> = source().filter_map(|entry| entry.event_time_ms).collect();
                 match (letter.event_time_ms, times.first()) {
                     (_, None) => {
-                        Answer::Unknown(String::from("no read of the source has an event time"))
+                        Answer::Unknown(String::from("no event time was read from the source"))
                     }
                     (None, Some(_)) => Answer::Wrong(String::from("it has no event time")),
                     (Some(time), Some(_)) if times.contains(&time) => Answer::Right,
                     (Some(time), Some(first)) => {
                         let late = time.saturating_sub(*first);
-                        Answer::Wrong(format!("its event time is another one, by {late} ms"))
+                        Answer::Wrong(format!("its event time differs by {late} ms"))
                     }
                 }
             }

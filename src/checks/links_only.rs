@@ -23,7 +23,7 @@ impl Check for LinksOnly {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = String::from("every sampled socket of a worker goes to a link");
+        let expected = String::from("every sampled worker socket to go through a proxy");
         let mut tally = Tally::new(self.name(), expected, Grade::Wire);
         let (mut sockets, mut seen) = (0, BTreeSet::new());
         for event in history.events() {
@@ -34,13 +34,13 @@ impl Check for LinksOnly {
                 seen.insert(process);
             }
             if !direct.is_empty() {
-                tally.breach(format!("{process} goes to {}", direct.join(", ")));
+                tally.breach(format!("{process} connected directly to {}", direct.join(", ")));
             }
         }
         for process in must_be_seen(history).difference(&seen) {
-            tally.doubt(format!("no sample shows a connection of {process}"));
+            tally.doubt(format!("no connection from {process} was sampled"));
         }
-        tally.decide(format!("{} through links", counted(sockets, "socket")))
+        tally.decide(format!("{} through proxies", counted(sockets, "socket")))
     }
 }
 

@@ -14,7 +14,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::Grade;
 
-/// Pages read for each look-up stay as many while the log of the handlings grows.
+/// Requires that the pages read per lookup do not increase as the log of handled events grows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LookupsSpec {}
@@ -39,7 +39,7 @@ impl Check for LookupsSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = "as many pages for each look-up, however long the log is".to_owned();
+        let expected = "no increase in pages read per lookup as the log grows".to_owned();
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         let mut readings: BTreeMap<(&str, &str), (Reading, Reading)> = BTreeMap::new();
         for event in history.events() {
@@ -56,17 +56,17 @@ impl Check for LookupsSpec {
             first = first.or(*before);
             last = last.or(*after);
             if after.pages > before.pages {
-                let grown = format!("{} pages, then {}", before.pages, after.pages);
-                tally.broken_because(event, format!("{grown} ({destination})"));
+                let grown = format!("pages read rose from {} to {}", before.pages, after.pages);
+                tally.broken_because(event, format!("{grown} for `{destination}`"));
             } else if after.pages == 0 {
                 // Every look-up reads one at least: the database did not say how many.
-                tally.undecided(event, "no page was counted");
+                tally.undecided(event, "the database reported no page reads");
             } else if after.log_rows <= before.log_rows {
                 tally.undecided(event, "the log did not grow");
             }
         }
         tally.decide(format!(
-            "at most {} pages a look-up with {} rows in the log, {} with {}",
+            "maximum pages per lookup: {} with {} log rows, {} with {}",
             first.pages, first.log_rows, last.pages, last.log_rows
         ))
     }

@@ -11,11 +11,11 @@ use super::{Check, Finding, FindingResult, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, Grade, wire_name};
 
-/// These events must be lost: no effect, no dead letter, and behind every position.
+/// Requires these events to be lost: no database effect, no dead letter and no pending redelivery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LostSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
 }
 
@@ -25,8 +25,7 @@ impl Check for LostSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected =
-            format!("each event ({}) without an effect, and never to come again", self.of);
+        let expected = format!("each event (set `{}`) lost: no effect and no redelivery", self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         let accounts = match accounts(history, scope) {
             Ok(accounts) => accounts,
@@ -43,9 +42,12 @@ impl Check for LostSpec {
                 Fate::Lost(_) => lost.push(event),
                 Fate::Accounted => {
                     let kept: Vec<_> = account.dispositions.iter().map(wire_name).collect();
-                    tally.broken_because(&event, format!("{} for {destination}", kept.join(", ")));
+                    tally.broken_because(
+                        &event,
+                        format!("{} effects for `{destination}`", kept.join(", ")),
+                    );
                 }
-                Fate::MayExist => tally.undecided(&event, "perhaps it was never published"),
+                Fate::MayExist => tally.undecided(&event, "possibly never published"),
                 Fate::Undecided(why) => tally.undecided(&event, why),
             }
         }

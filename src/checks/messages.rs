@@ -18,15 +18,15 @@ use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, ReadWhy};
 use crate::names::{CallOutcome, EventSet, Grade, Operation, Position, TopicRole};
 
-/// Copies that each event has to have in a topic, those of aborted transactions included.
+/// Counts the copies of each event in a topic, including those from aborted transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MessagesSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// Whose copies: those in the source topic, or the letters.
+    /// The topic to count in, such as the source topic or the DLQ.
     pub topic: TopicRole,
-    /// Messages of each event at different positions.
+    /// The expected number of messages per event, at distinct positions.
     pub count: Bound,
 }
 
@@ -38,14 +38,14 @@ impl Check for MessagesSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let topic = match self.topic {
             TopicRole::Source => "source topic",
-            TopicRole::DeadLetter => "dead letter topic",
+            TopicRole::DeadLetter => "DLQ",
             TopicRole::Retry => "retry topic",
         };
         let expected =
-            format!("{} message(s) of each event ({}) in the {topic}", self.count, self.of);
+            format!("{} per event (set `{}`) in the {topic}", self.count.of("message"), self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         if history.log(self.topic, ReadWhy::Final).is_none() {
-            return tally.unknown(format!("the {topic} was not read to its end"));
+            return tally.unknown(format!("the {topic} was not fully read"));
         }
         let copies = Copies::of(history, scope, self.topic);
         let publications = publications(history);
@@ -70,17 +70,17 @@ impl Check for MessagesSpec {
         }
         if self.of == EventSet::All {
             for event in copies.read.keys().filter(|event| !publications.contains_key(**event)) {
-                tally.broken_because(event, "nobody planned it");
+                tally.broken_because(event, "not in the workload");
             }
         }
         let read = counted(copies.read_in_all(), "message");
-        tally.decide(format!("{read} read: {}", spread(&by_count, may_exist)))
+        tally.decide(format!("{read} read: {}", spread(&by_count, "copy", may_exist)))
     }
 }
 
 fn number(least: u64, most: u64) -> String {
     match most {
-        u64::MAX => format!("{} at least", counted(least, "message")),
+        u64::MAX => format!("at least {}", counted(least, "message")),
         _ if least == most => counted(least, "message"),
         _ => format!("{least} to {}", counted(most, "message")),
     }
@@ -131,8 +131,8 @@ impl<'a> Copies<'a> {
     /// Why there may be more copies than were read.
     fn unseen(&self) -> &'static str {
         match self.kept {
-            true => "one without an event id may be another",
-            false => "others may be trimmed",
+            true => "a message without an event id may be another copy",
+            false => "other copies may have been trimmed",
         }
     }
 

@@ -64,7 +64,7 @@ pub mod unretained;
 pub mod within_limit;
 
 pub use bound::Bound;
-pub(crate) use finding::named;
+pub(crate) use finding::{counted, named};
 
 /// What a check says about a history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,17 +86,17 @@ pub struct Finding {
     pub grade: Grade,
 }
 
-/// The three answers of a check.
+/// The result of a check.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum FindingResult {
-    /// The rule is broken.
+    /// The check failed.
     Violated,
-    /// The history does not say.
+    /// The history has too little evidence to decide.
     Indeterminate,
-    /// The rule holds for everything that was looked at.
+    /// The check passed for every item checked.
     Holds,
 }
 
@@ -207,7 +207,7 @@ impl fmt::Display for PinSubject {
 /// Makes the list below into the type that YAML is read as, with its names and rules.
 macro_rules! checks {
     ($($(#[$($about:tt)+])+ $file:ident: $variant:ident($spec:ident),)+) => {
-        /// One rule of a scenario, by kind.
+        /// A check that a scenario applies.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         #[serde(rename_all = "snake_case")]
         pub enum CheckSpec {
@@ -229,75 +229,77 @@ macro_rules! checks {
 
 // Adding a check is one file and one entry here. The file is called as the check is in YAML.
 checks! {
-    /// Effects per event and destination in the audit table.
+    /// Counts the effects in the audit table, per event and consumer group or subscription.
     effects: Effects(EffectsSpec),
-    /// Handings-over per event, supported by the broker.
+    /// Counts the deliveries per event, cross-checked against the broker.
     deliveries: Deliveries(DeliveriesSpec),
-    /// Nothing is left: every confirmed message is acknowledged for every destination.
+    /// No backlog remains: every consumer group or subscription has acknowledged every message that
+    /// the broker accepted.
     drained: Drained(DrainedSpec),
-    /// Every event has a disposition for every destination; none is lost.
+    /// No event is lost: each is accounted for in every consumer group or subscription.
     conserved: Conserved(ConservedSpec),
-    /// Dead letters: which ids, how many copies, byte for byte.
+    /// Checks the DLQ: event ids, number of copies and byte-for-byte contents.
     dead_letters: DeadLetters(DeadLettersSpec),
-    /// Hazard: dead letters that were published and are not retained.
+    /// Expected loss: dead letters were published but not retained.
     unretained: Unretained(UnretainedSpec),
-    /// Hazard: events that are gone without an effect or a dead letter, and never come again.
+    /// Expected loss: events have no effect or dead letter and will not be redelivered.
     lost: Lost(LostSpec),
-    /// Two processes were in the same event at once, by the database's own word.
+    /// The database shows that two processes handled the same event concurrently.
     overlap: Overlap(OverlapSpec),
-    /// While a fault stood, the broker's cursor did not pass these events.
+    /// The committed offset or cursor does not pass these events while a fault is active.
     not_advanced: NotAdvanced(NotAdvancedSpec),
-    /// Every redriven letter is recorded, and after the interruption it was known how far it came.
+    /// Every redriven dead letter is recorded, and redrive progress survives an interruption.
     redrive_known: RedriveKnown(RedriveKnownSpec),
-    /// The handling of an event ended inside the ack timeout, by a margin.
+    /// Each event is handled within the ack timeout, with a margin.
     within_limit: WithinLimit(WithinLimitSpec),
-    /// Copies of each event in a topic, as the observer read them back.
+    /// Counts the copies of each event that the runner reads back from a topic.
     messages: Messages(MessagesSpec),
-    /// Publications that the producer reported as confirmed.
+    /// Counts the publishes that the producer reported as acknowledged.
     confirmed: Confirmed(ConfirmedSpec),
-    /// Messages of each event that the broker shows as acknowledged at the end.
+    /// Counts the messages per event that the broker shows as acknowledged at the end.
     acknowledged: Acknowledged(AcknowledgedSpec),
-    /// What became of an event can be asked for by its id.
+    /// The result of each event can be looked up by its id.
     answers: Answers(AnswersSpec),
-    /// The sum of a key's amounts never falls below a number.
+    /// The running balance of each key never falls below a minimum.
     balance: Balance(BalanceSpec),
-    /// What the report counts: deliveries, effects, letters, ages, and what users still miss.
+    /// Bounds the report's metrics: deliveries, effects, dead letters, durations and unresolved
+    /// events.
     numbers: Numbers(NumbersSpec),
-    /// A read model has of each key what its newest effect says.
+    /// Every key in a read model matches its latest effect.
     agrees: Agrees(AgreesSpec),
-    /// A reconciliation has listed these events' keys as drifted, and no others.
+    /// Reconciliation reports drift for the keys of these events and no others.
     reconciled: Reconciled(ReconciledSpec),
-    /// What the client told the handler about earlier handings-over of an event.
+    /// Checks the redelivery counts that the client passes to the handler.
     redelivery_counts: RedeliveryCounts(RedeliveryCountsSpec),
-    /// Time between two handings-over of an event.
+    /// Bounds the time between deliveries of an event.
     gaps: Gaps(GapsSpec),
-    /// What was acknowledged is not handed over again.
+    /// Acknowledged messages are not redelivered.
     not_redelivered: NotRedelivered(NotRedeliveredSpec),
-    /// The events of a key follow each other as they were published.
+    /// Events with the same key are processed in publish order.
     order: Order(OrderSpec),
-    /// What an application has committed is published, and nothing else.
+    /// An event is published if and only if the application committed it.
     announced: Announced(AnnouncedSpec),
-    /// The statuses that outbox rows pass.
+    /// Checks the status sequence of each outbox row.
     outbox_status: OutboxStatus(OutboxStatusSpec),
-    /// What messages carry around their payload, and that it is the payload of the workload.
+    /// Messages carry the required properties (headers) and the workload's payload.
     envelope: Envelope(EnvelopeSpec),
-    /// Of what there is a limited number of, no more is issued, and no less than is asked for.
+    /// Limited stock is never oversold, and no request is rejected while stock remains.
     issued: Issued(IssuedSpec),
-    /// Charges for each event at the provider, which stands outside of the database.
+    /// Counts the charges per event at a payment provider outside the database.
     charges: Charges(ChargesSpec),
-    /// What the events of each key come to, where they are summed up.
+    /// Each key's aggregated total equals the sum of its events.
     sums: Sums(SumsSpec),
-    /// Statements that the consumers have sent to the database: a measured cost.
+    /// Counts the SQL statements that consumers send, as a measure of cost.
     statements: Statements(StatementsSpec),
-    /// While a fault stood, these events had their effect all the same.
+    /// These events have their effect while a fault is active.
     progress: Progress(ProgressSpec),
-    /// What it costs to ask whether an event was handled, while the log grows.
+    /// The cost of a deduplication lookup does not increase as the log grows.
     lookups: Lookups(LookupsSpec),
-    /// Each version takes over the data of another one, or refuses them as its path says.
+    /// Each version accepts or rejects another version's data, as the upgrade path declares.
     takes_over: TakesOver(TakesOverSpec),
-    /// What the broker keeps is the same after a fault as before.
+    /// The broker's stored state is the same before and after a fault.
     survives: Survives(SurvivesSpec),
-    /// A worker gives up: it is refused, or has judged for itself that it must not go on.
+    /// A worker exits with a fatal error, because it is refused or decides that it cannot continue.
     gives_up: GivesUp(GivesUpSpec),
 }
 
@@ -347,17 +349,18 @@ pub enum Need<'a> {
     End(&'a str),
 }
 
-/// Rules that no scenario has to ask for: they are applied to every unit.
+/// Checks that apply to every unit, without being listed in the scenario.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum AlwaysOn {
-    /// What the broker confirmed to a producer can be read, with its payload and key.
+    /// Every message that the broker acknowledged to a producer is readable, with its payload and
+    /// key.
     Published,
-    /// The final reads were final.
+    /// The database and the broker's ACK state did not change after the final reads.
     Settled,
-    /// No worker went to a server past its link.
+    /// No worker bypassed the runner's TCP proxies to reach a server.
     LinksOnly,
     /// The delivery cap was not reached.
     HotLoop,

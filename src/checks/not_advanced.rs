@@ -14,13 +14,13 @@ use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, ReadWhy};
 use crate::names::{EventSet, Grade, ID_PATTERN, Point, TopicRole};
 
-/// The cursor must stay behind these events while a fault stands.
+/// Requires the committed offset or cursor to stay before these events while a fault is active.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NotAdvancedSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// Id of the fault that stands meanwhile.
+    /// The id of the active fault.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub during: String,
 }
@@ -31,11 +31,13 @@ impl Check for NotAdvancedSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected =
-            format!("no cursor passes an event ({}) while {} stands", self.of, self.during);
+        let expected = format!(
+            "no committed offset or cursor past an event (set `{}`) during fault {}",
+            self.of, self.during
+        );
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         let Some((from, to)) = self.window(history) else {
-            return tally.unknown(format!("{} was not seen to stand", self.during));
+            return tally.unknown(format!("fault {} was not confirmed active", self.during));
         };
         let set = history.ids(self.of);
         let handed_over = history.records().iter().find_map(|record| match &record.event {
@@ -48,23 +50,25 @@ impl Check for NotAdvancedSpec {
             readings(history, scope).filter(|(seq, _, _)| from < *seq && *seq < to).collect();
         let told = |seq: u64| handed_over.is_some_and(|handed_over| handed_over < seq);
         if !readings.iter().any(|(seq, _, _)| told(*seq)) {
-            return tally.unknown("no reading of the cursor after a handler had one of the events");
+            return tally.unknown(
+                "no committed offset or cursor was read after any of the events was delivered",
+            );
         }
         let positions = source_positions(history);
         for event in &set {
             let Some(positions) = positions.get(event).filter(|positions| !positions.is_empty())
             else {
-                tally.undecided(event, "nothing says where it is in the source topic");
+                tally.undecided(event, "its position in the source topic is unknown");
                 continue;
             };
             for (_, destination, cursor) in &readings {
                 tally.examined();
                 if positions.iter().any(|position| cursor.acknowledges(position)) {
-                    tally.broken_because(event, format!("{destination} has passed it"));
+                    tally.broken_because(event, format!("`{destination}` advanced past it"));
                 }
             }
         }
-        tally.decide(counted(readings.len() as u64, "reading"))
+        tally.decide(counted(readings.len() as u64, "position read"))
     }
 }
 

@@ -15,23 +15,23 @@ use crate::evidence::History;
 use crate::evidence::event::{CallResult, Event, ReadWhy};
 use crate::names::{CallOutcome, EventSet, Grade, Operation, Position, TopicRole};
 
-/// None of these events may come again after its ACK.
+/// Requires that these events are not redelivered after their ACK.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NotRedeliveredSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// From when on.
+    /// When a message counts as acknowledged.
     pub since: Since,
 }
 
-/// From when on an event must not come again.
+/// The time after which an event must not be redelivered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Since {
-    /// The client's acknowledge call came back well.
+    /// The client's acknowledge call returned successfully.
     Reported,
-    /// The runner saw at the broker that it was acknowledged.
+    /// The runner observed the ACK on the broker.
     Visible,
 }
 
@@ -42,13 +42,14 @@ impl Check for NotRedeliveredSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let since = match self.since {
-            Since::Reported => "its ACK was reported",
-            Since::Visible => "the broker showed its ACK",
+            Since::Reported => "the client reported its ACK",
+            Since::Visible => "its ACK was visible on the broker",
         };
-        let expected = format!("no event ({}) handed over after {since}", self.of);
+        let expected = format!("no event (set `{}`) redelivered after {since}", self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         if scope.destinations.len() > 1 {
-            return tally.unknown("a claim does not say for which of several destinations it is");
+            return tally
+                .unknown("worker reports do not distinguish between groups or subscriptions");
         }
         let handed = handed_over(history);
         let acks = match self.since {
@@ -72,15 +73,20 @@ impl Check for NotRedeliveredSpec {
                     match ack.is_of(later, messages) {
                         Some(true) => {
                             came_again += 1;
-                            tally.broken_because(&event, format!("again to {}", later.at.process));
+                            tally.broken_because(
+                                &event,
+                                format!("redelivered to {}", later.at.process),
+                            );
                         }
                         Some(false) => {}
-                        None => tally.undecided(&event, "came again, perhaps as another message"),
+                        None => {
+                            tally.undecided(&event, "redelivered, possibly as a different copy")
+                        }
                     }
                 }
             }
         }
-        tally.decide(format!("{came_again} of {claimed} handings-over after an ACK"))
+        tally.decide(format!("deliveries after an ACK: {came_again} of {claimed}"))
     }
 }
 

@@ -16,41 +16,42 @@ use crate::evidence::History;
 use crate::evidence::event::{At, Event, SettleStep};
 use crate::names::{CallOutcome, Grade, Operation, Point};
 
-/// Numbers of the whole story, each by its name in the report document.
+/// Bounds on metrics for the whole scenario, named as in the JSON report.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct NumbersSpec {
-    /// Handings-over to handlers of consumers.
+    /// Deliveries to consumer handlers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deliveries: Option<Bound>,
-    /// Changes of the domain.
+    /// Changes to business data in the database.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub effects: Option<Bound>,
-    /// Distinct events whose dead letter still waits.
+    /// Distinct events with an unresolved dead letter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dead_letters_unresolved: Option<Bound>,
-    /// Events that users still miss, by destination: published, and neither an effect, nor a
-    /// rejection, nor a newer one in their place.
+    /// Published events that have no effect and were neither rejected nor superseded, counted per
+    /// consumer group or subscription.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unresolved: Option<Bound>,
-    /// Longest time from the first to the last handing-over of one event.
+    /// Longest time from the first to the last delivery of one event.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry_ms: Option<Bound>,
-    /// Longest time that a dead letter waited for its redrive.
+    /// Longest time that a dead letter waited to be redriven.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dlq_ms: Option<Bound>,
-    /// Longest time from an effect's commit to the return of its ACK.
+    /// Longest time from an effect's commit until its ACK call returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ack_latency_ms: Option<Bound>,
-    /// Longest time between two confirmed publications, from when a server went down until it was
+    /// Longest gap between producer acknowledgments, from when a server went down until it was
     /// ready again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unconfirmed_ms: Option<Bound>,
-    /// Longest time between two handings-over to consumers meanwhile; time in which nobody was at
-    /// work, or nothing was there, counts for neither.
+    /// Longest gap between deliveries during an outage. This metric and `unconfirmed_ms` exclude
+    /// time with no running worker or no pending message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub undelivered_ms: Option<Bound>,
-    /// Longest time from a server that is ready again to the next confirmation or handing-over.
+    /// Longest time from a server becoming ready again to the next producer acknowledgment or
+    /// delivery.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery_ms: Option<Bound>,
 }
@@ -115,7 +116,7 @@ impl Check for NumbersSpec {
                 tally.rests_on(Grade::Claimed);
             }
             let Some(number) = number else {
-                tally.doubt(format!("{name}: nothing of the kind happened"));
+                tally.doubt(format!("{name}: no samples to measure"));
                 continue;
             };
             tally.examined();

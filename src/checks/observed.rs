@@ -89,7 +89,9 @@ pub fn final_cursors<'a>(
 ) -> Result<BTreeMap<&'a str, &'a Cursor>, String> {
     let cursor = |destination: &'a String| {
         let stands = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
-        let stands = stands.ok_or_else(|| format!("where {destination} stands was not read"))?;
+        let stands = stands.ok_or_else(|| {
+            format!("the committed offset or cursor of `{destination}` was not read")
+        })?;
         Ok((destination.as_str(), stands))
     };
     destinations.iter().map(cursor).collect()

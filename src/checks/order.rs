@@ -15,22 +15,22 @@ use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadWhy};
 use crate::names::Grade;
 
-/// Events of a key have to follow each other as they were published.
+/// Requires events with the same key to be processed in publish order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OrderSpec {
-    /// What has to be in order.
+    /// The sequence to check.
     pub by: OrderBy,
 }
 
-/// What is put beside the order of publication, which is the order of the workload.
+/// The sequence to compare with the publish order, which is the workload order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OrderBy {
-    /// Changes of the domain, for each destination: an older event that changes it after a newer
-    /// one of its key is out of order, also where both had their effect before.
+    /// Database effects, per consumer group or subscription. An older event that writes after a
+    /// newer one with the same key is out of order, even if both already had an effect.
     Effect,
-    /// The first handing-over of each event; later ones may come in any order.
+    /// The first delivery of each event. Redeliveries may arrive in any order.
     Delivery,
 }
 
@@ -42,18 +42,18 @@ impl Check for OrderSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let (what, grade) = match self.by {
             OrderBy::Effect => ("effects", Grade::Ledger),
-            OrderBy::Delivery => ("first handings-over", Grade::Claimed),
+            OrderBy::Delivery => ("first deliveries", Grade::Claimed),
         };
-        let expected = format!("{what} of each key in the order of publication");
+        let expected = format!("{what} in publish order for each key");
         let mut tally = Tally::new(self.name(), expected, grade);
         let steps = match self.by {
             OrderBy::Effect if !final_reads_done(history) => {
-                return tally.unknown("the audit trail was not read to its end");
+                return tally.unknown("the audit table was not fully read");
             }
             OrderBy::Effect => effects(history),
             OrderBy::Delivery if scope.destinations.len() > 1 => {
                 return tally
-                    .unknown("a claim does not say for which of several destinations it is");
+                    .unknown("worker reports do not distinguish between groups or subscriptions");
             }
             OrderBy::Delivery => deliveries(history),
         };
@@ -73,13 +73,14 @@ impl Check for OrderSpec {
                 keys.insert(key);
             }
             if nth < before {
-                tally.broken_because(event, format!("after {other} of the same key"));
+                tally
+                    .broken_because(event, format!("overtaken by {other}, which has the same key"));
             } else {
                 newest.insert((key, destination), (nth, event));
             }
         }
         tally.decide(format!(
-            "{} compared, of {} with several events",
+            "{} compared across {} with multiple events",
             counted(compared, "step"),
             counted(keys.len() as u64, "key")
         ))

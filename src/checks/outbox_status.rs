@@ -12,16 +12,16 @@ use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, Grade, RowStatus, wire_name};
 
-/// The way of each event's row through the outbox.
+/// Checks the status sequence of each event's outbox row.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OutboxStatusSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// Statuses in their order, each once however often it was written again.
+    /// The expected statuses in order. Consecutive repeats count once.
     #[schemars(length(min = 1))]
     pub passes: Vec<RowStatus>,
-    /// Tries to publish it that failed.
+    /// The expected number of failed publish attempts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failures: Option<Bound>,
 }
@@ -32,13 +32,14 @@ impl Check for OutboxStatusSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let mut expected = format!("outbox rows ({}) that pass {}", self.of, way(&self.passes));
+        let mut expected =
+            format!("outbox rows (set `{}`) with status sequence {}", self.of, way(&self.passes));
         if let Some(failures) = self.failures {
-            expected += &format!(", with {failures} failure(s)");
+            expected += &format!(", and {}", failures.of("failure"));
         }
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the trail of the outboxes was not read to its end");
+            return tally.unknown("the outbox audit table was not fully read");
         }
         let rows = outbox_rows(history);
         for event in history.ids(self.of) {
@@ -58,7 +59,7 @@ impl Check for OutboxStatusSpec {
                 tally.broken_because(&event, counted(failures, "failure"));
             }
         }
-        tally.decide(format!("{} in the trail", counted(rows.len() as u64, "row")))
+        tally.decide(format!("{} in the outbox audit table", counted(rows.len() as u64, "row")))
     }
 }
 

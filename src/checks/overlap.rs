@@ -15,11 +15,11 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::{EventSet, Grade, Point};
 
-/// Two processes must have been in each of these events at once.
+/// Requires each of these events to be handled by two processes concurrently.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OverlapSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
 }
 
@@ -29,7 +29,7 @@ impl Check for OverlapSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = format!("two processes in each event ({}) at once", self.of);
+        let expected = format!("each event (set `{}`) handled by two processes at once", self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         let (mut waited, mut worked) = (0, 0);
         for event in history.ids(self.of) {
@@ -40,14 +40,17 @@ impl Check for OverlapSpec {
                 worked += 1;
             } else if receivers(history, &event).len() > 1 {
                 tally.rests_on(Grade::Claimed);
-                tally.undecided(&event, "two processes say that they received it, no more");
+                tally.undecided(
+                    &event,
+                    "multiple processes reported it, but no overlap was observed",
+                );
             } else {
                 tally.rests_on(Grade::Claimed);
-                tally.broken_because(&event, "one process at most received it");
+                tally.broken_because(&event, "delivered to at most one process");
             }
         }
         let waited = counted(waited, "event");
-        tally.decide(format!("the database saw a wait in {waited}, a second effect in {worked}"))
+        tally.decide(format!("{waited} with a database lock wait, {worked} with a second effect"))
     }
 }
 

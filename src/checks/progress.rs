@@ -13,16 +13,16 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::{EventSet, Grade, ID_PATTERN, Point};
 
-/// These events must have their effect while a fault stands, and not only when it is over.
+/// Requires these events to have their effect while a fault is still active.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProgressSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// Id of the fault that stands meanwhile.
+    /// The id of the active fault.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub during: String,
-    /// Whose effects count, where several destinations have some of their own.
+    /// The worker whose effects count, if there are several consumer groups or subscriptions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = ID_PATTERN))]
     pub worker: Option<String>,
@@ -35,14 +35,17 @@ impl Check for ProgressSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let by = self.worker.as_ref().map(|worker| format!(" by {worker}")).unwrap_or_default();
-        let expected =
-            format!("an effect of each event ({}){by} while {} stands", self.of, self.during);
+        let expected = format!(
+            "an effect for each event (set `{}`){by} during fault {}",
+            self.of, self.during
+        );
         let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
         if scope.destinations.len() > 1 && self.worker.is_none() {
-            return tally.unknown("a claim does not say for which of several destinations it is");
+            return tally
+                .unknown("worker reports do not distinguish between groups or subscriptions");
         }
         let Some((from, to)) = self.window(history) else {
-            return tally.unknown(format!("{} was not seen to begin and to end", self.during));
+            return tally.unknown(format!("the start or end of fault {} is missing", self.during));
         };
         let changes = changes(history);
         let is_shown = |event: &String, who: &Process| {
@@ -53,10 +56,10 @@ impl Check for ProgressSpec {
         for event in history.ids(self.of) {
             match self.first_effect(history, &event) {
                 Some((told, _)) if told < from => {
-                    tally.undecided(&event, format!("its effect is older than {}", self.during));
+                    tally.undecided(&event, format!("its effect predates fault {}", self.during));
                 }
                 Some((told, who)) if told < to && !is_shown(&event, who) => {
-                    tally.undecided(&event, "the database does not show the effect");
+                    tally.undecided(&event, "the reported effect is not in the database");
                 }
                 Some((told, _)) if told < to => {
                     tally.examined();
@@ -64,11 +67,11 @@ impl Check for ProgressSpec {
                 }
                 _ => {
                     tally.examined();
-                    tally.broken_because(&event, "no effect by then");
+                    tally.broken_because(&event, "no effect before the fault ended");
                 }
             }
         }
-        tally.decide(format!("{} while it stood", counted(meanwhile, "effect")))
+        tally.decide(format!("{} while the fault was active", counted(meanwhile, "effect")))
     }
 }
 

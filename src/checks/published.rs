@@ -27,11 +27,12 @@ impl Check for Published {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = String::from(
-            "every confirmed message is readable as it was published, or acknowledged by all",
+            "every message that the broker accepted to be readable unchanged, or acknowledged by \
+             all consumers",
         );
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         if history.log(TopicRole::Source, ReadWhy::Final).is_none() {
-            return tally.unknown("the source topic was not read to its end");
+            return tally.unknown("the source topic was not fully read");
         }
         let read: Vec<_> = entries(history, TopicRole::Source).collect();
         let ids: BTreeSet<_> = read.iter().filter_map(|entry| entry.event.as_deref()).collect();
@@ -46,8 +47,8 @@ impl Check for Published {
                 tally.examined();
                 match ids.contains(event.as_str()) {
                     true => tally.rests_on(Grade::Broker),
-                    false if keeps => tally.broken_because(&event, "confirmed, and not readable"),
-                    false => tally.undecided(&event, "confirmed, but nothing says where"),
+                    false if keeps => tally.broken_because(&event, "accepted but not in the log"),
+                    false => tally.undecided(&event, "the producer acknowledgment has no position"),
                 }
             }
             for position in positions.iter().map(message) {
@@ -60,7 +61,7 @@ impl Check for Published {
                     compacted += 1;
                     continue;
                 }
-                let gone = format!("confirmed at {position}, and not readable there");
+                let gone = format!("accepted at {position} but not readable there");
                 match &cursors {
                     Err(why) if !keeps => tally.undecided(&event, format!("{gone}; {why}")),
                     Ok(all) if !keeps && acknowledged_by_all(all, &position) => trimmed += 1,
@@ -74,17 +75,17 @@ impl Check for Published {
         let redrives = has_played(history, Role::Redriver);
         for event in ids.difference(&planned).filter(|_| !redrives) {
             tally.examined();
-            tally.broken_because(event, "nobody planned it");
+            tally.broken_because(event, "not in the workload");
         }
         unlike(history, &mut tally);
         if keeps && newest.is_none() {
             more_than_there_are(history, &at, &mut tally);
         }
         let read = format!("{} in the log", counted(distinct(&read), "message"));
-        let trimmed = (trimmed, "acknowledged by all and trimmed");
-        let legal = [trimmed, (compacted, "compacted, with a newer one of the key")];
+        let trimmed = (trimmed, "trimmed after all consumers acknowledged");
+        let legal = [trimmed, (compacted, "compacted by a newer message with the same key")];
         let legal = legal.iter().filter(|(count, _)| *count > 0);
-        let legal = legal.map(|(count, why)| format!("; {count} {why}, which is legal"));
+        let legal = legal.map(|(count, why)| format!("; {count} {why} (allowed)"));
         tally.decide(read + &legal.collect::<String>())
     }
 }
@@ -108,7 +109,8 @@ fn more_than_there_are(history: &History, at: &Places<'_>, tally: &mut Tally) {
         // That there is none at all is said already.
         if there > 0 && told > there {
             let there = counted(there as u64, "message");
-            tally.broken_because(event, format!("confirmed {told} times, and there is {there}"));
+            tally
+                .broken_because(event, format!("{told} producer acknowledgments but only {there}"));
         }
     }
 }
@@ -135,12 +137,12 @@ fn unlike(history: &History, tally: &mut Tally) {
         };
         if !own.iter().any(|one| one.payload_sha256 == entry.payload_sha256) {
             let place = &entry.position;
-            tally.broken_because(id, format!("at {place} with a payload that nobody published"));
+            tally.broken_because(id, format!("payload at {place} differs from the workload"));
         }
         let has_key = |one: &&PlannedEvent| entry.key.as_ref() == Some(&one.key);
         if entry.topic == TopicRole::Source && !own.iter().any(has_key) {
             let key = entry.key.as_ref().map_or("no key".to_owned(), |key| format!("key '{key}'"));
-            tally.broken_because(id, format!("at {} with {key}", entry.position));
+            tally.broken_because(id, format!("key mismatch at {}: found {key}", entry.position));
         }
     }
 }

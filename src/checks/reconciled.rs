@@ -14,11 +14,11 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, Grade};
 
-/// The list of a reconciliation: the keys of these events, and no others.
+/// Requires reconciliation to list the keys of these events and no others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReconciledSpec {
-    /// The events whose keys had drifted.
+    /// The events whose keys drifted.
     pub of: EventSet,
 }
 
@@ -28,10 +28,11 @@ impl Check for ReconciledSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = format!("drift of each event's key ({}) on the list, and no other", self.of);
+        let expected =
+            format!("drift reported for each event's key (set `{}`) and no other", self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the list was not read to its end");
+            return tally.unknown("the drift list was not fully read");
         }
         let listed: BTreeSet<&str> = history
             .events()
@@ -47,13 +48,13 @@ impl Check for ReconciledSpec {
         for (event, key) in &drifted {
             tally.examined();
             if !listed.contains(key) {
-                tally.broken_because(event, format!("{key} is not on the list"));
+                tally.broken_because(event, format!("{key} is missing from the drift list"));
             }
         }
         for planned in history.planned() {
             let key = planned.key.as_str();
             if listed.contains(key) && !drifted.values().any(|own| *own == key) {
-                tally.broken_because(&planned.event, format!("{key} is on the list"));
+                tally.broken_because(&planned.event, format!("{key} is wrongly listed as drifted"));
             }
         }
         tally.decide(counted(listed.len() as u64, "key"))

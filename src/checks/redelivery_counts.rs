@@ -11,17 +11,18 @@ use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, Grade};
 
-/// Counts that the client must give the handler: the whole sequence, the number of resets, or both.
+/// Checks the redelivery counts that the client passes to the handler: the full sequence, the
+/// number of resets, or both.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RedeliveryCountsSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// The counts of all handings-over of each event, in their order, over all processes.
+    /// The expected redelivery count at each delivery of an event, in order, across all processes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<Vec<u32>>,
-    /// Handings-over of each event, after its first, with a count that is no higher than the one
-    /// before: the count was lost there. A redriven or republished copy starts anew, too.
+    /// The expected number of resets per event. A reset is a redelivery whose count is no higher
+    /// than the previous one. A redriven or republished copy also resets the count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resets: Option<Bound>,
 }
@@ -34,7 +35,8 @@ impl Check for RedeliveryCountsSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let mut tally = Tally::new(self.name(), self.expected(), Grade::Claimed);
         if scope.destinations.len() > 1 {
-            return tally.unknown("a claim does not say for which of several destinations it is");
+            return tally
+                .unknown("worker reports do not distinguish between groups or subscriptions");
         }
         let handed = handed_over(history);
         let publications = publications(history);
@@ -43,7 +45,7 @@ impl Check for RedeliveryCountsSpec {
             let handed = handed.get(event.as_str()).map(Vec::as_slice).unwrap_or_default();
             if handed.is_empty() {
                 if publications.get(&event) != Some(&Publication::Unknown) {
-                    tally.undecided(&event, "no handler received it");
+                    tally.undecided(&event, "never delivered to a handler");
                 }
                 continue;
             }
@@ -53,8 +55,8 @@ impl Check for RedeliveryCountsSpec {
                     self.one(&event, &counts, &mut tally);
                 }
                 Err(without) => {
-                    let of = counted(handed.len() as u64, "handing");
-                    tally.undecided(&event, format!("{without} of {of} over came without a count"));
+                    let of = counted(handed.len() as u64, "delivery");
+                    tally.undecided(&event, format!("{without} of {of} had no redelivery count"));
                 }
             }
         }
@@ -64,10 +66,11 @@ impl Check for RedeliveryCountsSpec {
 
 impl RedeliveryCountsSpec {
     fn expected(&self) -> String {
-        let sequence = self.sequence.as_ref().map(|counts| format!("counted {}", listed(counts)));
-        let resets = self.resets.map(|bound| format!("{bound} reset(s) of the count"));
+        let sequence =
+            self.sequence.as_ref().map(|counts| format!("redelivery counts {}", listed(counts)));
+        let resets = self.resets.map(|bound| bound.of("redelivery count reset"));
         let parts: Vec<String> = sequence.into_iter().chain(resets).collect();
-        format!("each event ({}): {}", self.of, parts.join(", "))
+        format!("for each event (set `{}`): {}", self.of, parts.join(", "))
     }
 
     fn one(&self, event: &str, counts: &[u32], tally: &mut Tally) {
@@ -85,7 +88,7 @@ impl RedeliveryCountsSpec {
                 tally.broken_because(event, format!("{resets} in {}", listed(counts)));
             }
         } else if bound.needs_some() {
-            tally.undecided(event, "it was handed over once only");
+            tally.undecided(event, "delivered only once");
         }
     }
 }
@@ -125,9 +128,9 @@ impl Sum {
     }
 
     fn sentence(&self) -> String {
-        let handed = counted(self.handed, "handing");
+        let handed = counted(self.handed, "delivery");
         let events = counted(self.events, "event");
         let resets = counted(self.resets, "reset");
-        format!("{handed} over of {events}, highest count {}, {resets}", self.highest)
+        format!("{handed} of {events}, highest redelivery count {}, {resets}", self.highest)
     }
 }

@@ -16,25 +16,25 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Probe, ProbeWhen};
 use crate::names::{EventSet, Grade, Role, TopicRole};
 
-/// Each of these letters must be recorded as redriven.
+/// Requires each of these dead letters to be recorded as redriven.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RedriveKnownSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
-    /// How fast those behind the pilot may come back; not looked at if left out.
+    /// The rate limit after the canary batch. Not checked if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub growth: Option<Growth>,
 }
 
-/// The pace of a redrive after its pilot.
+/// The ramp-up rate of a redrive after its canary batch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Growth {
-    /// Letters of the pilot, which has no pace of its own.
+    /// The number of dead letters in the canary batch, which has no rate limit.
     #[schemars(range(min = 1, max = 100_000))]
     pub pilot: u32,
-    /// Letters a second that are recorded from then on, on an average.
+    /// The maximum average number of dead letters recorded per second after the canary batch.
     #[schemars(range(min = 1, max = 100_000))]
     pub at_most_per_s: u32,
 }
@@ -45,10 +45,13 @@ impl Check for RedriveKnownSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let mut expected =
-            format!("every letter ({}) recorded as redriven, and a count at the kill", self.of);
+        let mut expected = format!(
+            "every dead letter (set `{}`) recorded as redriven, with progress known at the crash",
+            self.of
+        );
         if let Some(Growth { pilot, at_most_per_s }) = self.growth {
-            expected += &format!("; at most {at_most_per_s} a second behind a pilot of {pilot}");
+            expected +=
+                &format!("; at most {at_most_per_s} per second after a canary batch of {pilot}");
         }
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         let set = history.ids(self.of);
@@ -63,12 +66,13 @@ impl Check for RedriveKnownSpec {
             tally.examined();
             match (recorded.contains(event), came_back(history, event)) {
                 (true, true) => {}
-                (true, false) => tally.broken_because(event, "recorded, and it came back nowhere"),
+                (true, false) => tally
+                    .broken_because(event, "recorded as redriven, but has no new copy or effect"),
                 (false, _) => tally.broken_because(event, "not recorded as redriven"),
             }
         }
         for event in recorded.difference(&set) {
-            tally.broken_because(event, "recorded, and no letter of this redrive");
+            tally.broken_because(event, "unexpectedly recorded as redriven");
         }
         if let Some(growth) = &self.growth {
             growth.judge(history, &recorded, &mut tally);
@@ -78,9 +82,9 @@ impl Check for RedriveKnownSpec {
             bracket.judge(set.len() as u64, &mut tally);
         }
         if brackets.is_empty() {
-            tally.doubt("nobody looked how far the redrive had come when it was interrupted");
+            tally.doubt("redrive progress was not read at the interruption");
         }
-        let rows = counted(recorded.len() as u64, "letter");
+        let rows = counted(recorded.len() as u64, "dead letter");
         let known = brackets.iter().map(Bracket::sentence).collect::<Vec<_>>().join(", ");
         tally.decide(format!("{rows} recorded{known}"))
     }
@@ -99,14 +103,14 @@ impl Growth {
         times.sort_unstable();
         let grown = times.get(self.pilot as usize..).unwrap_or_default();
         let [first, .., last] = grown else {
-            return tally.doubt("fewer than two letters came behind the pilot");
+            return tally.doubt("fewer than two dead letters followed the canary batch");
         };
         // Who publishes at once and records at leisure is not seen through.
         tally.rests_on(Grade::Claimed);
         let (steps, took_us) = (grown.len() as u128 - 1, u128::from(last.abs_diff(*first)));
         if took_us * u128::from(self.at_most_per_s) < steps * 1_000_000 {
-            let behind = counted(grown.len() as u64, "letter");
-            tally.breach(format!("{behind} behind the pilot in {} ms", took_us / 1000));
+            let behind = counted(grown.len() as u64, "dead letter");
+            tally.breach(format!("{behind} in {} ms after the canary batch", took_us / 1000));
             // The pace is that of the whole redrive.
             recorded.iter().for_each(|event| tally.broken(event));
         }
@@ -164,18 +168,22 @@ impl Bracket {
     fn judge(&self, letters: u64, tally: &mut Tally) {
         let Self { event, before, after } = self;
         match *after {
-            None => tally.undecided(event, "nobody looked again after the death"),
+            None => tally.undecided(event, "redrive progress was not read after the crash"),
             Some(after) if after < *before => {
-                tally.broken_because(event, format!("{before} known, and {after} afterwards"));
+                tally.broken_because(
+                    event,
+                    format!("{before} recorded before the crash, {after} after"),
+                );
             }
             Some(after) if after > *before => {
-                tally.undecided(event, format!("{before} known, and {after} afterwards"));
+                tally
+                    .undecided(event, format!("{before} recorded before the crash, {after} after"));
             }
             Some(_) if *before == 0 => {
                 tally.undecided(event, "interrupted before anything was redriven");
             }
             Some(_) if *before >= letters && letters > 1 => {
-                tally.undecided(event, "interrupted when everything was redriven");
+                tally.undecided(event, "interrupted after everything was redriven");
             }
             Some(_) => {}
         }
@@ -183,6 +191,6 @@ impl Bracket {
 
     fn sentence(&self) -> String {
         let after = self.after.map_or_else(|| String::from("?"), |after| after.to_string());
-        format!("; at the interruption {} known, then {after}", self.before)
+        format!("; {} before the interruption, {after} after", self.before)
     }
 }

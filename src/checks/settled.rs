@@ -21,23 +21,28 @@ impl Check for Settled {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = String::from("nothing changed after the final reads");
+        let expected = String::from("no changes after the final reads");
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the final reads were not done");
+            return tally.unknown("the final reads did not complete");
         }
         let positions = source_positions(history);
         for destination in &scope.destinations {
             let read = |why| history.cursor(TopicRole::Source, destination, why);
             let (Some(last), Some(later)) = (read(ReadWhy::Final), read(ReadWhy::Teardown)) else {
-                return tally.unknown(format!("where {destination} stands was not read twice"));
+                return tally.unknown(format!(
+                    "the committed offset or cursor of `{destination}` was not read twice"
+                ));
             };
             tally.examined();
             // Compared by what they acknowledge: an empty new ledger moves a mark, and no message.
             for (event, positions) in &positions {
                 let moved = |at| last.acknowledges(at) != later.acknowledges(at);
                 if positions.iter().any(moved) {
-                    tally.broken_because(event, format!("{destination}'s ACK changed afterwards"));
+                    tally.broken_because(
+                        event,
+                        format!("ACK state for `{destination}` changed after the final read"),
+                    );
                 }
             }
         }
@@ -48,11 +53,15 @@ impl Check for Settled {
         for (seq, event) in last.iter().chain(&later) {
             tally.examined();
             if last.contains_key(seq) != later.contains_key(seq) {
-                tally.broken_because(event, format!("audit row {seq} is in one of both reads"));
+                tally.broken_because(event, format!("audit row {seq} is in only one of two reads"));
             }
         }
         unmet(history, &mut tally);
-        tally.decide(format!("audit rows: {}, then {}", last.len(), later.len()))
+        tally.decide(format!(
+            "audit rows: {} at the final read, {} at teardown",
+            last.len(),
+            later.len()
+        ))
     }
 }
 
@@ -60,7 +69,7 @@ impl Check for Settled {
 fn unmet(history: &History, tally: &mut Tally) {
     for event in history.events() {
         if let Event::Waited { what, met: false, last_seen, .. } = event {
-            tally.doubt(format!("waited in vain for {what}, last seen: {last_seen}"));
+            tally.doubt(format!("timed out waiting for {what}, last seen: {last_seen}"));
         }
     }
     if settle_step(history, SettleStep::Expected) != Some(true) {

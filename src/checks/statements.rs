@@ -14,11 +14,11 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, Grade, Role};
 
-/// Statements of all consumers together, beginnings and ends of transactions among them.
+/// Counts the SQL statements of all consumers, including those that begin and end transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StatementsSpec {
-    /// How many there may be.
+    /// The expected number of statements.
     pub count: Bound,
 }
 
@@ -28,7 +28,7 @@ impl Check for StatementsSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = format!("{} statement(s) for the whole workload", self.count);
+        let expected = format!("{} for the whole workload", self.count.of("SQL statement"));
         let mut tally = Tally::new(self.name(), expected, Grade::Wire);
         let sent: BTreeMap<&Process, u64> = history
             .events()
@@ -40,14 +40,14 @@ impl Check for StatementsSpec {
             })
             .collect();
         if sent.is_empty() {
-            return tally.unknown("nobody counted the consumers' statements");
+            return tally.unknown("the consumers' SQL statements were not counted");
         }
         // A part of them could be few enough where all are too many.
         for event in history.events() {
             if let Event::WorkerStarted { process, role: Role::Consumer, .. } = event
                 && !sent.contains_key(process)
             {
-                tally.doubt(format!("nobody counted the statements of {process}"));
+                tally.doubt(format!("the SQL statements of {process} were not counted"));
             }
         }
         let sent: u64 = sent.into_values().sum();

@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::Tally;
+use super::finding::{Tally, counted};
 use super::observed::{final_reads_done, published_by_key};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::Grade;
 
-/// The total of each key is the sum of its events.
+/// Requires each key's total to equal the sum of its events.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SumsSpec {}
@@ -25,7 +25,7 @@ impl Check for SumsSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = "the total of each key is the sum of its events".to_owned();
+        let expected = "each key's total to equal the sum of its events".to_owned();
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
         if !final_reads_done(history) {
             return tally.unknown("the totals were not read");
@@ -36,18 +36,18 @@ impl Check for SumsSpec {
             for (key, events) in published_by_key(history) {
                 tally.examined();
                 let total = totals.get(&(destination.as_str(), key)).copied().unwrap_or(0);
-                seen.push(format!("{key}: {total} by {} events", events.len()));
+                seen.push(format!("{key}: {total} from {}", counted(events.len() as u64, "event")));
                 // None if one of them does not say what it adds.
                 let sum = events
                     .iter()
                     .try_fold(0_i64, |sum, planned| Some(sum.saturating_add(planned.amount?)));
                 match sum {
-                    None => tally.doubt(format!("an event of {key} does not say what it adds")),
+                    None => tally.doubt(format!("an event with key {key} has no amount")),
                     Some(sum) if sum == total => {}
                     // Any of them may be the one that is missing, or there twice.
                     Some(sum) => {
                         events.iter().for_each(|planned| tally.broken(&planned.event));
-                        tally.broken_because(&events[0].event, format!("{key} should be {sum}"));
+                        tally.broken_because(&events[0].event, format!("{key} should total {sum}"));
                     }
                 }
             }

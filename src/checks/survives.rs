@@ -16,13 +16,13 @@ use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, LogEntry};
 use crate::names::{Grade, ID_PATTERN, Position, Properties, TopicRole};
 
-/// What the broker keeps must be the same after a fault as before: every message that is left to do
-/// with its payload, key and properties, what is acknowledged behind it, every dead letter, and the
-/// settings that the scenario has made.
+/// Requires the broker's state to be the same before and after a fault: every unacknowledged
+/// message with its payload, key and properties, the ACKs of later messages, every dead letter, and
+/// the settings that the scenario applied.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SurvivesSpec {
-    /// Id of the fault that is in between.
+    /// The id of the fault to compare across.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub during: String,
 }
@@ -33,36 +33,35 @@ impl Check for SurvivesSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = format!("what the broker keeps is the same after {} as before", self.during);
+        let expected = format!("the same broker state before and after fault {}", self.during);
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         let Some((from, to)) = self.window(history) else {
-            return tally
-                .unknown(format!("{} was not seen from its begin to its end", self.during));
+            return tally.unknown(format!("the start or end of fault {} is missing", self.during));
         };
         let (mut told, mut is_empty) = (Vec::new(), true);
         for (topic, (before, after)) in pairs(history, from, to) {
             let (Some(before), Some(after)) = (before, after) else {
-                tally.doubt(format!("the {topic} topic was not read before and after it"));
+                tally.doubt(format!("the `{topic}` topic was not read both before and after"));
                 continue;
             };
             if let Some(who) = at_work(history, before.seq, after.seq) {
-                return tally.unknown(format!("{who} was at work between the two readings"));
+                return tally.unknown(format!("{who} was active between the two reads"));
             }
             is_empty &= before.entries.is_empty() && after.entries.is_empty();
             told.push(format!("{topic}: {}", before.compare(&after, &mut tally)));
         }
         if is_empty {
-            tally.doubt("every topic was empty all the time");
+            tally.doubt("every topic was empty before and after the fault");
         }
         match settings(history, from, to) {
             (None, _) => {}
-            (Some(_), None) => tally.doubt("the settings were not read before and after it"),
+            (Some(_), None) => tally.doubt("the settings were not read both before and after"),
             (Some(before), Some(after)) => {
                 for (name, value) in before {
                     tally.examined();
-                    let now = after.get(name).map_or("nothing", String::as_str);
+                    let now = after.get(name).map_or("unset", String::as_str);
                     if now != value {
-                        tally.breach(format!("{name} was {value} and is {now}"));
+                        tally.breach(format!("{name} changed from {value} to {now}"));
                     }
                 }
                 told.push(counted(before.len() as u64, "setting"));
@@ -158,7 +157,7 @@ impl Reading<'_> {
         for (who, cursor) in &self.stands {
             let is_there = after.stands.get(who).is_some_and(|now| !now.is_blank());
             if !cursor.is_blank() && !is_there {
-                tally.breach(format!("the broker has forgotten {who}"));
+                tally.breach(format!("the broker lost the committed offset or cursor of `{who}`"));
             }
         }
         let mut left = BTreeSet::new();
@@ -169,15 +168,15 @@ impl Reading<'_> {
             match after.entries.get(position) {
                 // What everybody is done with may go.
                 None if waits.is_empty() && !self.stands.is_empty() => continue,
-                None => tally.broken_because(&event, "gone"),
+                None => tally.broken_because(&event, "missing after the fault"),
                 Some(now) if !is_same(entry, now) => tally.broken_because(&event, "changed"),
                 Some(_) => {
                     let still = after.waits(position);
                     for who in waits.difference(&still) {
-                        tally.broken_because(&event, format!("{who} is done with it untouched"));
+                        tally.broken_because(&event, format!("skipped unprocessed for `{who}`"));
                     }
                     for who in still.difference(&waits) {
-                        tally.broken_because(&event, format!("{who} was done with it before"));
+                        tally.broken_because(&event, format!("the ACK from `{who}` was lost"));
                     }
                 }
             }
@@ -188,10 +187,10 @@ impl Reading<'_> {
         for (position, entry) in &after.entries {
             if !self.entries.contains_key(position) {
                 let event = entry.event.clone().unwrap_or_else(|| position.to_string());
-                tally.broken_because(&event, "was not there before");
+                tally.broken_because(&event, "appeared only after the fault");
             }
         }
-        format!("{} messages, {} of them left to do", self.entries.len(), left.len())
+        format!("{}, {} unacknowledged", counted(self.entries.len() as u64, "message"), left.len())
     }
 
     /// Who still has to handle the message.

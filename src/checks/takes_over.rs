@@ -13,8 +13,8 @@ use crate::faults::FaultSpec;
 use crate::faults::swap::Ending;
 use crate::names::Grade;
 
-/// Every version that is given the data of another one takes them over, or refuses them where the
-/// path says so.
+/// Requires each version to accept another version's data, or to reject it if the upgrade path
+/// declares that.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TakesOverSpec {}
@@ -25,11 +25,12 @@ impl Check for TakesOverSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected =
-            String::from("each version takes the data over, or refuses them as expected");
+        let expected = String::from(
+            "each version to accept or reject the existing data as the upgrade path declares",
+        );
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         let Some(path) = &scope.path else {
-            return tally.unknown("no path of versions is planned");
+            return tally.unknown("the plan has no upgrade path");
         };
         let (mut taken, mut refused) = (0, 0);
         let swaps = scope.faults.iter().filter_map(|fault| match fault {
@@ -49,21 +50,23 @@ impl Check for TakesOverSpec {
                 let is_ready =
                     matches!(one.last(), Some(FaultStage::Healed { verified: true, .. }));
                 match (said, wanted) {
-                    (None, _) if !is_ready => tally.doubt(format!("{pin} was never ready")),
+                    (None, _) if !is_ready => tally.doubt(format!("{pin} never became ready")),
                     (Some(_), Ending::Refuses) => refused += 1,
                     (None, Ending::TakesOver) => taken += 1,
                     (Some(said), Ending::TakesOver) => {
-                        tally.breach(format!("{pin} refuses the data: {said}"));
+                        tally.breach(format!("{pin} rejected the data: {said}"));
                     }
                     (None, Ending::Refuses) => {
-                        tally.breach(format!("{pin} takes the data over, and was to refuse them"));
+                        tally.breach(format!("{pin} accepted data that it should reject"));
                     }
                 }
                 tally.examined();
             }
         }
         let taken = counted(taken, "time");
-        tally
-            .decide(format!("taken over {taken}, refused as expected {}", counted(refused, "time")))
+        tally.decide(format!(
+            "data accepted {taken}, rejected as expected {}",
+            counted(refused, "time")
+        ))
     }
 }

@@ -15,11 +15,11 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ReadWhy, TopicCounts};
 use crate::names::{EventSet, Grade, TopicRole};
 
-/// Dead letters of these events must be gone.
+/// Requires that the dead letters of these events are no longer retained.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UnretainedSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
 }
 
@@ -29,30 +29,33 @@ impl Check for UnretainedSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = format!("dead letters ({}) that were published and are gone", self.of);
+        let expected = format!("dead letters (set `{}`) published but not retained", self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
         let Some(done) = administered(history) else {
             return tally.unknown("no administrative action took effect");
         };
         let Some(kept) = kept_after(history, done) else {
-            return tally.unknown("the dead letter topic was not read to its end afterwards");
+            return tally.unknown("the DLQ was not fully read after the action");
         };
         let set = history.ids(self.of);
         for event in &set {
             tally.examined();
             if kept.contains(event.as_str()) {
-                tally.broken_because(event, "still there");
+                tally.broken_because(event, "still in the DLQ");
             }
         }
         let published = counts_before(history, done);
         if kept.is_disjoint(&set.iter().map(String::as_str).collect()) {
             match published {
-                None => tally.doubt("the broker's counts were not read before the action"),
+                None => tally.doubt("the broker's counters were not read before the action"),
                 Some(counts) if !counts.subscriptions.is_empty() => {
-                    tally.doubt(format!("subscribed to by {}", counts.subscriptions.join(", ")));
+                    tally.doubt(format!(
+                        "DLQ subscriptions exist: {}",
+                        counts.subscriptions.join(", ")
+                    ));
                 }
                 Some(counts) if counts.messages_in.unwrap_or(0) < set.len() as u64 => {
-                    tally.doubt("the broker did not count one letter for each event");
+                    tally.doubt("the broker counted fewer dead letters than events");
                 }
                 Some(_) => {}
             }
@@ -62,7 +65,7 @@ impl Check for UnretainedSpec {
         let published = published.map_or_else(|| String::from("?"), |number| number.to_string());
         let gone = set.iter().filter(|event| !kept.contains(event.as_str()));
         let mut finding = tally.decide(format!(
-            "{published} published, {} kept; gone: {}",
+            "{published} published, {} retained; deleted: {}",
             counted(kept.len() as u64, "event"),
             named(gone)
         ));
@@ -121,7 +124,7 @@ fn would_come_again(history: &History, scope: &Scope, set: &BTreeSet<String>, ta
             continue;
         };
         if cursors.values().any(|cursor| !cursor.acknowledges(&entry.position)) {
-            tally.undecided(event, "its source message is not acknowledged, so it comes again");
+            tally.undecided(event, "its source message is unacknowledged and will be redelivered");
         }
     }
 }

@@ -15,11 +15,11 @@ use crate::evidence::History;
 use crate::evidence::event::{At, Event};
 use crate::names::{EventSet, Grade, Point};
 
-/// Each of these events must be handled inside the ack timeout.
+/// Requires each of these events to be handled within the ack timeout.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WithinLimitSpec {
-    /// The events that it is about.
+    /// The events to check.
     pub of: EventSet,
 }
 
@@ -29,24 +29,24 @@ impl Check for WithinLimitSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = format!("each event ({}) handled inside the ack timeout", self.of);
+        let expected = format!("each event (set `{}`) handled within the ack timeout", self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
         let Some(limit_ms) = scope.ack_timeout_ms else {
             return tally.unknown("no ack timeout is configured");
         };
         let Some(absence) = Absence::of(history) else {
-            return tally.unknown("the runner's own health was not recorded");
+            return tally.unknown("the runner's health was not recorded");
         };
         let limit_us = limit_ms.saturating_mul(1000);
         let mut longest_us = 0;
         for event in history.ids(self.of) {
             let handlings = handlings(history, &event);
             if handlings.is_empty() {
-                tally.undecided(&event, "no handler received it");
+                tally.undecided(&event, "never delivered to a handler");
             }
             for Handling { from_us, to_us } in handlings {
                 let Some(to_us) = to_us else {
-                    tally.undecided(&event, "its ACK never returned");
+                    tally.undecided(&event, "its ACK call never returned");
                     continue;
                 };
                 tally.examined();
@@ -55,13 +55,17 @@ impl Check for WithinLimitSpec {
                 let away_us = absence.around(from_us, to_us);
                 if took_us.abs_diff(limit_us) < away_us {
                     let away_ms = away_us / 1000;
-                    tally.undecided(&event, format!("the runner was away for {away_ms} ms"));
+                    tally.undecided(&event, format!("the runner stalled for {away_ms} ms"));
                 } else if took_us >= limit_us {
-                    tally.broken_because(&event, format!("{} ms", took_us / 1000));
+                    tally
+                        .broken_because(&event, format!("redelivered after {} ms", took_us / 1000));
                 }
             }
         }
-        tally.decide(format!("at most {} ms of {limit_ms} ms", longest_us / 1000))
+        tally.decide(format!(
+            "longest handling time {} ms, timeout {limit_ms} ms",
+            longest_us / 1000
+        ))
     }
 }
 
