@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::landing::{Fired, Landing, fired_by, steps};
+use crate::checks::counted;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::faults::barrier::BarrierSpec;
@@ -21,17 +22,20 @@ pub(super) fn barrier(spec: &BarrierSpec, history: &History) -> Landing {
         _ => None,
     });
     let Some((opened, held, waiting, wanted, ms, complete)) = gathered else {
-        return Err(format!("nobody was gathered at {} with {}", spec.when.point, fired.event));
+        return Err(format!("no barrier formed at {} for {}", spec.when.point, fired.event));
     };
     let there: BTreeSet<&Process> = held.iter().chain(waiting).collect();
     let point = spec.when.point;
     let shown = listed(&there);
     if !complete || there.len() < 2 || there.len() < wanted as usize {
-        let few = format!("{} of {wanted} came to {point} with {}", there.len(), fired.event);
+        let few = format!("{} of {wanted} reached {point} with {}", there.len(), fired.event);
         return Err(format!("{few} in {ms} ms: {shown}"));
     }
     if let Some(stranger) = there.iter().find(|p| !is_one_of(p, &workers)) {
-        return Err(format!("{stranger} is none of {}", workers.join(", ")));
+        return Err(format!(
+            "{stranger} is not one of the barrier's workers: {}",
+            workers.join(", ")
+        ));
     }
     for process in held {
         if !is_held(history, fired, process, point, opened) {
@@ -40,7 +44,7 @@ pub(super) fn barrier(spec: &BarrierSpec, history: &History) -> Landing {
     }
     for process in waiting {
         if !waits(history, fired, process, held, opened) {
-            return Err(format!("the database did not show {process} waiting for one of them"));
+            return Err(format!("the database did not show {process} blocked by a held process"));
         }
     }
     ledger_agrees(history, spec, fired, opened)?;
@@ -48,7 +52,7 @@ pub(super) fn barrier(spec: &BarrierSpec, history: &History) -> Landing {
         true => format!("all held at {point}"),
         false => format!("{} waiting for the lock", listed(&waiting.iter().collect())),
     };
-    Ok(format!("{shown} were in {} at once, {how}; let go after {ms} ms", fired.event))
+    Ok(format!("{shown} handled {} concurrently, {how}; released after {ms} ms", fired.event))
 }
 
 fn is_one_of(process: &Process, workers: &[&str]) -> bool {
@@ -100,15 +104,17 @@ fn ledger_agrees(
         _ => None,
     });
     let Some(probe) = looks.next_back() else {
-        return Err(format!("nobody looked at {} while they were held", fired.event));
+        return Err(format!("the state of {} was not read during the barrier", fired.event));
     };
     let before =
         matches!(spec.when.point, Point::Received | Point::BeforeEffect | Point::InTransaction);
     match probe.effects {
-        0 if !before => Err(format!("no effect of {} was there", fired.event)),
-        effects if before && effects > 0 => {
-            Err(format!("{effects} effect(s) of {} were there already", fired.event))
-        }
+        0 if !before => Err(format!("the database had no effect for {}", fired.event)),
+        effects if before && effects > 0 => Err(format!(
+            "the database already had {} for {}",
+            counted(effects, "effect"),
+            fired.event
+        )),
         _ => Ok(()),
     }
 }

@@ -3,6 +3,7 @@
 //! It must never accept a point that the worker only announced: the looks have to agree with it.
 
 use super::landing::{Fired, Landing, fired, received_by_others, steps};
+use crate::checks::counted;
 use crate::checks::observed::role_of;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Exit, FaultStage, Probe, ProbeWhen};
@@ -21,13 +22,13 @@ pub(super) fn kill(spec: &KillSpec, history: &History) -> Landing {
         _ => None,
     });
     let Some((died, dead, signal, exit)) = killed else {
-        return Err(format!("{process} was held at {} and not killed", spec.when.point));
+        return Err(format!("{process} was held at {} but not killed", spec.when.point));
     };
     if dead != process {
-        return Err(format!("{process} was held, and {dead} was killed"));
+        return Err(format!("{process} was held, but {dead} was killed"));
     }
     if signal != KILL || exit != Exit::Signal(KILL) {
-        return Err(format!("{process} was sent signal {signal} and ended with {exit}"));
+        return Err(format!("{process} was sent signal {signal} and exited with {exit}"));
     }
     let before: Vec<_> = looks(history, spec, fired, ProbeWhen::Before)
         .filter(|(seq, _)| fired.seq < *seq && *seq < died)
@@ -35,12 +36,12 @@ pub(super) fn kill(spec: &KillSpec, history: &History) -> Landing {
     let after: Vec<_> =
         looks(history, spec, fired, ProbeWhen::After).filter(|(seq, _)| died < *seq).collect();
     if before.is_empty() {
-        return Err(format!("nobody looked at {event} while {process} was held"));
+        return Err(format!("the state of {event} was not read while {process} was held"));
     }
     if after.is_empty() {
-        return Err(format!("nobody looked at {event} after the death of {process}"));
+        return Err(format!("the state of {event} was not read after {process} was killed"));
     }
-    let mut why = String::from("the two looks are not about the same destination");
+    let mut why = String::from("the two reads cover different groups or subscriptions");
     for (_, before) in &before {
         for (seq, after) in &after {
             if before.destination != after.destination {
@@ -124,15 +125,18 @@ impl Bracket<'_> {
             | Point::OutboxPublished
                 if before > 0 && self.earlier < 2 =>
             {
-                Err(format!("the worker says {}, and its effect is committed", self.point))
+                Err(format!(
+                    "the worker reported {}, but its effect was already committed",
+                    self.point
+                ))
             }
             Point::EffectCommitted | Point::BeforeAck if before == 0 => {
-                let hint = "one that acknowledges first is killed at ack_visible";
+                let hint = "use `ack_visible` for a worker that acknowledges first";
                 let point = self.point;
-                Err(format!("the worker says {point}, and the ledger shows no effect ({hint})"))
+                Err(format!("the worker reported {point}, but the database has no effect ({hint})"))
             }
             _ if before != after && !self.again => {
-                Err(format!("{before} effect(s) before the death, and {after} after it"))
+                Err(format!("the effect count changed from {before} to {after} across the crash"))
             }
             _ => Ok(()),
         }
@@ -140,19 +144,19 @@ impl Bracket<'_> {
 
     fn fits_redriven(&self) -> Result<(), String> {
         match (self.before.redriven, self.after.redriven) {
-            (Some(0), _) => Err(String::from("the worker says redriven, and recorded no letter")),
+            (Some(0), _) => Err(String::from("the worker reported a redrive but recorded none")),
             (Some(_), Some(_)) => Ok(()),
-            _ => Err(String::from("nobody looked how many letters were recorded as redriven")),
+            _ => Err(String::from("the number of redriven dead letters was not read")),
         }
     }
 
     fn fits_ack(&self) -> Result<(), String> {
         let (Some(before), Some(after)) = (self.before.acked, self.after.acked) else {
-            return Err(String::from("the broker did not say whether it is acknowledged"));
+            return Err(String::from("the broker did not report the message's ACK state"));
         };
         match self.point {
             Point::AckVisible if !before => Err(String::from("held before the ACK was visible")),
-            Point::AckVisible if !after => Err(String::from("the visible ACK was gone afterwards")),
+            Point::AckVisible if !after => Err(String::from("the ACK was lost after the crash")),
             Point::EffectCommitted
             | Point::BeforeAck
             | Point::BeforeNack
@@ -160,7 +164,10 @@ impl Bracket<'_> {
             | Point::Redriven
                 if before =>
             {
-                Err(format!("the worker says {}, and it was acknowledged already", self.point))
+                Err(format!(
+                    "the worker reported {}, but the message was already acknowledged",
+                    self.point
+                ))
             }
             Point::EffectCommitted
             | Point::BeforeAck
@@ -169,7 +176,7 @@ impl Bracket<'_> {
             | Point::Redriven
                 if after && !self.again =>
             {
-                Err(String::from("it was acknowledged by the time that the worker was dead"))
+                Err(String::from("the message was acknowledged by the time the worker was killed"))
             }
             _ => Ok(()),
         }
@@ -178,7 +185,7 @@ impl Bracket<'_> {
     fn sentence(&self, process: &str) -> String {
         let (point, event) = (self.point, &self.before.event);
         format!(
-            "{process} held at {point} with {event}: {}; ended by signal {KILL}; then: {}",
+            "{process} held at {point} with {event}: {}; killed by signal {KILL}; afterwards: {}",
             self.shown(self.before),
             self.shown(self.after)
         )
@@ -187,14 +194,14 @@ impl Bracket<'_> {
     fn shown(&self, probe: &Probe) -> String {
         let effects = probe.effects;
         let acked = match (self.role, probe.acked) {
-            (Role::Application, _) => return format!("{effects} order(s) committed"),
-            (Role::Relay, _) => return format!("{effects} row(s) marked as published"),
+            (Role::Application, _) => return format!("{} committed", counted(effects, "order")),
+            (Role::Relay, _) => return format!("{} marked as published", counted(effects, "row")),
             (_, Some(true)) => "acknowledged",
             (_, Some(false)) => "not acknowledged",
-            (_, None) => "ACK unknown",
+            (_, None) => "ACK state unknown",
         };
         let redriven =
             probe.redriven.map(|number| format!(", {number} redriven")).unwrap_or_default();
-        format!("{effects} effect(s), {acked}{redriven}")
+        format!("{}, {acked}{redriven}", counted(effects, "effect"))
     }
 }

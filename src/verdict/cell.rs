@@ -13,8 +13,8 @@ use super::numbers::{ages, counts, marks};
 use super::rate::Runs;
 use super::validity::Problem;
 use super::{Ages, CellReport, ControlReport, Counts, HistoryRef, Marks, RateReport, RunRecord};
-use crate::checks::Finding;
 use crate::checks::disposition::accounts;
+use crate::checks::{Finding, counted};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedSubject, Event};
 use crate::names::{Cause, Outcome, ServerKind};
@@ -49,8 +49,8 @@ impl Decision {
             let RateReport { runs, held, at_least, proven_per_mille, .. } = rate;
             let (percent, tenths) = (proven_per_mille / 10, proven_per_mille % 10);
             self.reason = format!(
-                "holds in {held} of {runs} runs, expected at least {at_least}, which proves \
-                 {percent}.{tenths} % of all with 95 % confidence; {}",
+                "passed {held} of {runs} runs ({at_least} required), a pass rate of at least \
+                 {percent}.{tenths}% with 95% confidence; {}",
                 self.reason
             );
         }
@@ -151,7 +151,7 @@ fn reproduce(cell: &Cell, run: &RunRecord) -> String {
 pub(super) fn fails(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> bool {
     let known = Known::of(cell, Runs::of(cell, units).shown(), run);
     // What only a cell with its controls can come to stays open.
-    let open = Problem::new(Cause::ControlNotCaught, "no control was judged yet");
+    let open = Problem::new(Cause::ControlNotCaught, "no negative control was judged yet");
     decide(cell, units, Some(open), &known, &Marks::default()).outcome == Outcome::Fail
 }
 
@@ -165,7 +165,7 @@ fn decide(
     marks: &Marks,
 ) -> Decision {
     if let Some(lack) = &cell.unsupported {
-        let reason = format!("no {}: {}", lack.capability, lack.reason);
+        let reason = format!("requires {}: {}", lack.capability, lack.reason);
         return Decision::plain(Outcome::Unsupported, reason);
     }
     let runs = Runs::of(cell, units);
@@ -190,7 +190,7 @@ fn decide(
         // The subject of such a cell is the defect itself, so holding is what went wrong.
         Standing::Good if cell.only_control => Decision::inconclusive(Problem::new(
             Cause::ControlNotCaught,
-            "every check holds: the defect was not caught",
+            "every check passed, so the deliberate defect was not caught",
         )),
         Standing::Good => match missing {
             Some(problem) => Decision::inconclusive(problem),
@@ -211,14 +211,15 @@ fn held(cell: &Cell, subject: &Judged<'_>, known: &Known, marks: &Marks) -> Deci
 }
 
 fn baseline(cell: &Cell, units: &JudgedUnits<'_>) -> Option<Problem> {
-    let failed =
-        |why: String| Some(Problem::new(Cause::BaselineFailed, format!("baseline: {why}")));
+    let failed = |why: String| {
+        Some(Problem::new(Cause::BaselineFailed, format!("fault-free baseline: {why}")))
+    };
     match units.get(cell.baseline.as_str()).map(Judged::standing) {
         Some(Standing::Good) => None,
         Some(Standing::Invalid(problem)) if problem.cause == Cause::Cancelled => Some(problem),
         // Nothing is wrong with the story where its evidence cannot be used.
         Some(Standing::Invalid(problem)) if problem.cause == Cause::DamagedEvidence => {
-            Some(Problem::new(problem.cause, format!("baseline: {}", problem.why)))
+            Some(Problem::new(problem.cause, format!("fault-free baseline: {}", problem.why)))
         }
         Some(Standing::Invalid(problem) | Standing::Open(problem)) => failed(problem.why),
         Some(Standing::Broken(why)) => failed(why),
@@ -231,10 +232,10 @@ fn controls(
     units: &JudgedUnits<'_>,
     run: &RunRecord,
 ) -> (Vec<ControlReport>, Option<Problem>) {
-    let none = || Problem::new(Cause::ControlNotCaught, "no control shows that it could fail");
+    let none = || Problem::new(Cause::ControlNotCaught, "the cell has no negative control");
     // A sweep that ended before its first moment: the story was recorded, and nobody struck.
     let unstruck =
-        || Problem::new(Cause::NothingExamined, "the exchange is recorded, nothing else");
+        || Problem::new(Cause::NothingExamined, "traffic was recorded, but no fault was injected");
     let mut missing = (cell.subject == cell.baseline).then(unstruck);
     missing = missing.or_else(|| cell.controls.is_empty().then(none));
     let mut reports = Vec::new();
@@ -257,12 +258,14 @@ fn passed(cell: &Cell, subject: &Judged<'_>, marks: &Marks) -> Decision {
     let (checks, faults) = (subject.findings.len(), subject.faults.len());
     let caught = cell.controls.len();
     let mut reason = format!(
-        "{checks} checks hold on {examined} things examined, faults landed: {faults}, controls \
-         caught: {caught}/{caught}"
+        "{} passed ({} checked), {} confirmed, {caught}/{caught} negative controls caught",
+        counted(checks as u64, "check"),
+        counted(examined, "item"),
+        counted(faults as u64, "fault")
     );
     for expected in &cell.expectations {
         let Expectation { check, of, versions } = expected;
-        reason.push_str(&format!("; {check} as expected of {of} {versions}"));
+        reason.push_str(&format!("; {check} as expected for {of} {versions}"));
     }
     let decision = Decision::plain(Outcome::Pass, reason);
     if !cell.hazard {
@@ -271,11 +274,17 @@ fn passed(cell: &Cell, subject: &Judged<'_>, marks: &Marks) -> Decision {
     let gone = hazard(&subject.findings, marks);
     match gone.len() {
         0 => {
-            let why = "the expected loss was not seen: no event is lost or gone";
+            let why = "the expected loss was not observed: no event was lost or deleted";
             Decision::inconclusive(Problem::new(Cause::NothingExamined, why))
         }
-        1 => Decision { hazard_shown: Some(String::from("hazard shown: 1 event")), ..decision },
-        n => Decision { hazard_shown: Some(format!("hazard shown: {n} events")), ..decision },
+        1 => Decision {
+            hazard_shown: Some(String::from("expected loss observed: 1 event")),
+            ..decision
+        },
+        n => Decision {
+            hazard_shown: Some(format!("expected loss observed: {n} events")),
+            ..decision
+        },
     }
 }
 

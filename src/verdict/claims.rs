@@ -41,7 +41,7 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
                 let is_unheard = !result.delivery.is_none_or(is_known);
                 let why = || {
                     let (event, delivery) = (&result.event, result.delivery.unwrap_or_default());
-                    format!("a result of delivery {delivery} of {event}, which it never received")
+                    format!("a result for unreported delivery {delivery} of {event}")
                 };
                 (&result.process, is_unheard.then(why))
             }
@@ -64,7 +64,7 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
     for row in history.audit(ReadWhy::Final) {
         let is_heard = || heard.contains(&(row.application.clone(), row.event.as_str()));
         if let Some(process) = consumers.get(&row.application).filter(|_| !is_heard()) {
-            let why = || format!("an effect of {}, which it never received", row.event);
+            let why = || format!("an effect for {} without a reported delivery", row.event);
             wrong.entry(process).or_insert_with(why);
         }
     }
@@ -72,7 +72,7 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
         wrong.entry(process).or_insert(why);
     }
     let problem = |(process, why): (&Process, String)| {
-        Problem::new(Cause::RunnerError, format!("{process} claims what cannot be: {why}"))
+        Problem::new(Cause::RunnerError, format!("inconsistent report from {process}: {why}"))
     };
     wrong.into_iter().map(problem).collect()
 }
@@ -103,7 +103,7 @@ fn silent<'a>(unit: &'a Unit, history: &'a History) -> impl Iterator<Item = (&'a
         let has_told = |event: &str| told.get(&(process, event)).copied().unwrap_or_default();
         let mut planned = (1_u32..).zip(history.planned());
         let (_, event) = planned.find(|(n, planned)| has_told(&planned.event) < owes(*n))?;
-        Some((process, format!("to be done, without a word on {}", event.event)))
+        Some((process, format!("it finished without a publish result for {}", event.event)))
     })
 }
 
@@ -148,7 +148,9 @@ impl<'a> Known<'a> {
         if let (Some(fingerprint), Some(known)) = (&at.fingerprint, payloads)
             && !known.contains(fingerprint.as_str())
         {
-            return Some(format!("{event} with contents that nobody published ({fingerprint})"));
+            return Some(format!(
+                "{event} with a payload that was never published ({fingerprint})"
+            ));
         }
         let position = at.position.as_ref()?;
         let other = self.events.get(position).filter(|other| **other != event.as_str());

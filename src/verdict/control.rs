@@ -24,7 +24,7 @@ pub(super) fn control(
     let (reason, problem) = match verdict {
         Ok(reason) => (reason, None),
         Err(problem) => {
-            let why = format!("control {}: {}", reference.id, problem.why);
+            let why = format!("negative control {}: {}", reference.id, problem.why);
             (problem.why, Some(Problem::new(problem.cause, why)))
         }
     };
@@ -57,14 +57,14 @@ fn caught(reference: &ControlRef, judged: &Judged<'_>) -> Result<String, Problem
     let not = |why: String| Problem::new(Cause::ControlNotCaught, why);
     let strikes = judged.history.map(|history| history.ids(reference.strikes)).unwrap_or_default();
     if strikes.is_empty() {
-        return Err(not(format!("it strikes no event ({})", reference.strikes)));
+        return Err(not(format!("its defect affects no events (set `{}`)", reference.strikes)));
     }
     let check = &reference.caught_by;
     let failed: BTreeSet<&String> =
         named(reference, judged).flat_map(|finding| &finding.events).collect();
     if named(reference, judged).next().is_none() {
         let instead = judged.findings.iter().find(|finding| finding.check == *check);
-        let instead = instead.map_or_else(|| String::from("was not examined"), said);
+        let instead = instead.map_or_else(|| String::from("the check did not run"), said);
         return Err(not(format!("{check} did not fail: {instead}")));
     }
     let missed: Vec<_> = strikes.iter().filter(|event| !failed.contains(event)).collect();
@@ -75,12 +75,12 @@ fn caught(reference: &ControlRef, judged: &Judged<'_>) -> Result<String, Problem
     for finding in judged.violated() {
         let others: Vec<_> = finding.events.difference(&strikes).collect();
         if finding.events.is_empty() {
-            return Err(not(format!("it failed on no event: {}", said(finding))));
+            return Err(not(format!("a check failed without naming an event: {}", said(finding))));
         }
         if !others.is_empty() {
             let check = &finding.check;
             return Err(not(format!(
-                "{check} failed on {} too, which it does not strike",
+                "{check} also failed on {}, which the defect does not affect",
                 list(others)
             )));
         }

@@ -152,7 +152,7 @@ fn without_the_middle(mut moments: Vec<Moment>) -> Vec<Moment> {
         lane: None,
         to: None,
         events: Vec::new(),
-        words: format!("{} moments like these are left out", excess + 1),
+        words: format!("{} similar steps omitted", excess + 1),
     };
     moments.splice(from..=from + excess, [skipped]);
     moments

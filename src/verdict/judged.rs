@@ -83,7 +83,7 @@ impl<'a> Judged<'a> {
     /// The first fault that did not land.
     pub(super) fn not_landed(&self) -> Option<Problem> {
         let fault = self.faults.iter().find(|fault| !fault.landed)?;
-        let why = format!("{} did not land: {}", fault.id, fault.receipt);
+        let why = format!("fault {} was not confirmed: {}", fault.id, fault.receipt);
         Some(Problem::new(Cause::FaultNotLanded, why))
     }
 
@@ -125,21 +125,23 @@ pub(super) fn said(finding: &Finding) -> String {
 
 fn torso(run: &RunRecord, why: &str) -> Problem {
     match run.cancelled {
-        true => Problem::new(Cause::Cancelled, format!("the run was ended early: {why}")),
+        true => Problem::new(Cause::Cancelled, format!("the run was cancelled: {why}")),
         false => Problem::new(Cause::DamagedEvidence, format!("the history cannot be used: {why}")),
     }
 }
 
 fn absent(unit: &Unit, run: &RunRecord) -> Problem {
     if let (Some(cell), false) = (&run.stopped_after, run.units.contains_key(&unit.id)) {
-        let why = format!("a part of it was not started, because {cell} had failed (--fail-fast)");
+        let why = format!("a unit was skipped because {cell} failed (--fail-fast)");
         return Problem::new(Cause::Cancelled, why);
     }
     match (run.cancelled, run.units.contains_key(&unit.id)) {
         // Without the name of the part: reports tell cells with one reason together.
-        (true, _) => Problem::new(Cause::Cancelled, "a part of it was not run to its end"),
+        (true, _) => {
+            Problem::new(Cause::Cancelled, "the run was cancelled before all units finished")
+        }
         (false, true) => {
-            Problem::new(Cause::DamagedEvidence, format!("{} left no history", unit.id))
+            Problem::new(Cause::DamagedEvidence, format!("the history of {} is missing", unit.id))
         }
         (false, false) => Problem::new(Cause::RunnerError, format!("{} never started", unit.id)),
     }

@@ -38,7 +38,7 @@ impl Known {
             return Ok(Self { issues: Vec::new() });
         }
         let day = started_on(run).ok_or_else(|| {
-            let why = format!("the record does not say when the run was started: {}", run.started);
+            let why = format!("invalid start time in the run record: {}", run.started);
             Problem::new(Cause::RunnerError, why)
         })?;
         let report = |issue: &KnownIssue| {
@@ -73,9 +73,8 @@ impl Known {
 
     /// What is to be said of issues past their day; empty where there is none.
     pub(super) fn expired(&self) -> String {
-        let said = |issue: &KnownReport| {
-            format!("; {}, was accepted until {} and is past that", named(issue), issue.expires)
-        };
+        let said =
+            |issue: &KnownReport| format!("; {} (expired after {})", named(issue), issue.expires);
         self.with(KnownStatus::Expired).map(said).collect()
     }
 
@@ -84,7 +83,7 @@ impl Known {
         let always = |issue: &&KnownReport| issue.occurs == Occurs::Always;
         let missed: Vec<String> =
             self.with(KnownStatus::NotShown).filter(always).map(named).collect();
-        let verdict = "did not show: remove it or narrow the range";
+        let verdict = "did not occur: remove it or narrow its version range";
         (!missed.is_empty()).then(|| format!("{} {verdict}", missed.join("; ")))
     }
 
@@ -92,7 +91,7 @@ impl Known {
     pub(super) fn shown(&self) -> Option<String> {
         let said = |issue: &KnownReport| {
             let KnownReport { version, expires, url, .. } = issue;
-            format!("{} (here {version}, accepted until {expires}): {url}", named(issue))
+            format!("{} (seen in {version}, accepted until {expires}): {url}", named(issue))
         };
         let shown: Vec<String> = self.with(KnownStatus::Shown).map(said).collect();
         (!shown.is_empty()).then(|| shown.join("; "))
@@ -102,7 +101,7 @@ impl Known {
 /// `known issue of effects in client pulsar <6.10: the count starts again`.
 fn named(issue: &KnownReport) -> String {
     let KnownReport { check, of, versions, reason, .. } = issue;
-    format!("known issue of {check} in {of} {versions}: {reason}")
+    format!("known issue with {check} in {of} {versions}: {reason}")
 }
 
 /// The day in UTC on which the run was started.

@@ -64,7 +64,7 @@ fn receipt(fault: &FaultSpec, history: &History, scope: &Scope) -> FaultReport {
             ("admin", spec.topic.to_string(), administered(spec, history), None)
         }
         FaultSpec::Cut(spec) => {
-            let target = format!("link to the {}", wire_name(&spec.link));
+            let target = format!("proxy to the {}", wire_name(&spec.link));
             ("cut", target, cut(spec, history), Some(healed(history, fault.id())))
         }
         FaultSpec::Frame(spec) => {
@@ -136,8 +136,8 @@ pub(super) fn steps<'a>(
 /// That the fault began in the middle of its phase.
 pub(super) fn begun(history: &History, fault: &str, phase: &str) -> Landing {
     match steps(history, fault).any(|(_, stage)| matches!(stage, FaultStage::Triggered { .. })) {
-        true => Ok(format!("phase {phase} was in its middle")),
-        false => Err(format!("never triggered: phase {phase} did not come to its middle")),
+        true => Ok(format!("phase {phase} was in progress")),
+        false => Err(format!("never triggered: phase {phase} did not reach its midpoint")),
     }
 }
 
@@ -162,10 +162,10 @@ pub(super) fn fired_by<'a>(
         _ => None,
     });
     let Some((seq, process, point, event)) = triggered else {
-        return Err(format!("never triggered: no {} at {}", when.worker, when.point));
+        return Err(format!("never triggered: {} did not reach {}", when.worker, when.point));
     };
     let (Some(process), Some(point), Some(event)) = (process, point, event) else {
-        return Err(String::from("triggered without a worker, a point and an event"));
+        return Err(String::from("the trigger record lacks a worker, failpoint or event"));
     };
     if !workers.iter().any(|worker| process.is_of(worker)) {
         return Err(format!("triggered by {process}, not by {}", workers.join(" or ")));
@@ -230,7 +230,7 @@ fn freeze(spec: &FreezeSpec, history: &History, scope: &Scope) -> Landing {
         None => Err(format!("{process} was not frozen")),
         Some((_, proof, false)) => Err(format!("{process} did not stop: {proof}")),
         Some((seq, _, true)) if seq < fired.seq => {
-            Err(format!("{process} was frozen before it had the event"))
+            Err(format!("{process} was frozen before it received the event"))
         }
         Some((_, proof, true)) => {
             let held = held_until(&spec.id, &spec.until, fired, history, scope)?;
@@ -254,9 +254,9 @@ fn stall(spec: &StallSpec, history: &History, scope: &Scope) -> Landing {
     });
     let Fired { process, event, .. } = fired;
     match went_on {
-        Some((point, next)) => {
-            Err(format!("{process} says that it is held with {event}, and is at {point} of {next}"))
-        }
+        Some((point, next)) => Err(format!(
+            "{process} reported being held with {event}, but continued to {point} of {next}"
+        )),
         None => Ok(landed),
     }
 }
@@ -281,7 +281,7 @@ fn held_until(
     };
     let held_ms = held_us / 1000;
     if !reached {
-        return Err(format!("{process} was held with {event} for {held_ms} ms in vain"));
+        return Err(format!("{process} held {event} for {held_ms} ms, but `until` was never met"));
     }
     match end {
         StallEnd::ReceivedElsewhere => {
@@ -292,7 +292,7 @@ fn held_until(
             }
             // It may have had the event before; the database's word is better than its own anyway.
             let Some((_, other)) = waiting_for(history, fired).find(inside) else {
-                return Err(format!("nobody else received {event} while {process} held it"));
+                return Err(format!("no other process received {event} while {process} held it"));
             };
             let until = format!("while {other} waited for it in the database");
             Ok(format!("{process} held {event} for {held_ms} ms, {until}"))
@@ -305,16 +305,16 @@ fn held_until(
                 return Err(String::from("no ack timeout is configured"));
             };
             if held_us.saturating_mul(100) < limit_ms.saturating_mul(1000 * u64::from(*percent)) {
-                let short = format!("less than {percent} % of {limit_ms} ms");
+                let short = format!("less than {percent}% of {limit_ms} ms");
                 return Err(format!("{process} held {event} for {held_ms} ms, {short}"));
             }
-            Ok(format!("{process} held {event} for {held_ms} ms, {percent} % of {limit_ms} ms"))
+            Ok(format!("{process} held {event} for {held_ms} ms, {percent}% of {limit_ms} ms"))
         }
         StallEnd::AfterMs(ms) => {
             if held_us < u64::from(*ms).saturating_mul(1000) {
                 return Err(format!("{process} held {event} for {held_ms} ms, less than {ms} ms"));
             }
-            Ok(format!("{process} held {event} for {held_ms} ms, {ms} ms at least"))
+            Ok(format!("{process} held {event} for {held_ms} ms (minimum {ms} ms)"))
         }
         StallEnd::Phase(name) => {
             let begins = |event: &Event| matches!(event, Event::Phase { name: n } if n == name);
@@ -322,7 +322,7 @@ fn held_until(
             let begun = meanwhile.find(|record| record.seq > fired.seq && begins(&record.event));
             match begun.is_some_and(|record| record.seq < released) {
                 true => Ok(format!("{process} held {event} for {held_ms} ms, into phase {name}")),
-                false => Err(format!("{process} held {event}, and no phase {name} began")),
+                false => Err(format!("phase {name} did not begin while {process} held {event}")),
             }
         }
     }
@@ -335,9 +335,9 @@ fn withheld(spec: &WithholdSpec, history: &History) -> Landing {
         _ => None,
     });
     match (proofs.next(), proofs.find(|(_, absent)| !absent)) {
-        (None, _) => Err(format!("nobody looked whether the {piece} is absent")),
+        (None, _) => Err(format!("the absence of the {piece} was not checked")),
         (Some((proof, false)), _) | (Some(_), Some((proof, _))) => {
-            Err(format!("the {piece} is there: {proof}"))
+            Err(format!("the {piece} exists: {proof}"))
         }
         (Some((proof, true)), None) => Ok(format!("the {piece} is absent: {proof}")),
     }
@@ -350,8 +350,8 @@ fn administered(spec: &AdminSpec, history: &History) -> Landing {
         _ => None,
     });
     match answer {
-        None => Err(format!("{action} was never done")),
-        Some((answer, false)) => Err(format!("{action} took no effect: {answer}")),
+        None => Err(format!("{action} was never run")),
+        Some((answer, false)) => Err(format!("{action} had no effect: {answer}")),
         Some((answer, true)) => Ok(format!("{action} took effect: {answer}")),
     }
 }

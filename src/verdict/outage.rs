@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::landing::{Landing, begun, steps};
 use super::validity::satisfies;
 use super::wire::struck;
-use crate::checks::Scope;
+use crate::checks::{Scope, counted};
 use crate::evidence::History;
 use crate::evidence::event::{At, CallResult, ContainerState, Event, FaultStage};
 use crate::faults::restart::{HowDown, RestartSpec};
@@ -43,10 +43,10 @@ pub(super) fn restart(spec: &RestartSpec, history: &History, scope: &Scope) -> L
         _ => None,
     });
     let Some((back_at, now, down_ms, told, answered)) = back else {
-        return Err(format!("the {server} was not brought back"));
+        return Err(format!("the {server} was not brought back up"));
     };
     if answered {
-        return Err(format!("the {server} answered while it was to be down: {told}"));
+        return Err(format!("the {server} responded during the planned outage: {told}"));
     }
     if spec.down_for.ms(scope.ack_timeout_ms).is_none_or(|wanted| down_ms < wanted) {
         return Err(format!("the {server} was down for {down_ms} ms, less than {}", spec.down_for));
@@ -55,16 +55,16 @@ pub(super) fn restart(spec: &RestartSpec, history: &History, scope: &Scope) -> L
     // either, but it has to be at work when that is gone.
     let since = if now.server == ServerKind::Postgres { down_at } else { back_at };
     if spec.alone_for.is_none() && !is_met(history, &spec.id, since) {
-        return Err(format!("whoever was at work by then had done with the {server} before"));
+        return Err(format!("the running workers had finished before the {server} outage"));
     }
     match (now.started_at == before.started_at, spec.how) {
         (true, HowDown::Stopped | HowDown::Killed) => {
-            Err(format!("the {server} shows no other start than before"))
+            Err(format!("the {server} did not restart: its start time is unchanged"))
         }
-        (false, HowDown::Paused) => Err(format!("the {server} was started anew, not frozen")),
+        (false, HowDown::Paused) => Err(format!("the {server} was restarted instead of frozen")),
         _ => Ok(format!(
-            "the {server} {how} and was down for {down_ms} ms, while {trigger}; the observer was \
-             told: {told}"
+            "the {server} {how} and was down for {down_ms} ms, while {trigger}; probe result: \
+             {told}"
         )),
     }
 }
@@ -76,7 +76,7 @@ pub(super) fn swap(spec: &SwapSpec, history: &History, scope: &Scope) -> Landing
         Some(at) => struck(&at.severed(&spec.id), history)?.1,
         None => begun(history, &spec.id, &spec.in_phase)?,
     };
-    let path = scope.path.as_ref().ok_or("no path of versions is planned")?;
+    let path = scope.path.as_ref().ok_or("the plan has no upgrade path")?;
     let stages: Vec<_> = steps(history, &spec.id).collect();
     let is_down = |(_, stage): &&(u64, &FaultStage)| matches!(stage, FaultStage::ServerDown { .. });
     if let Some((down_at, _)) = stages.iter().find(is_down) {
@@ -88,12 +88,15 @@ pub(super) fn swap(spec: &SwapSpec, history: &History, scope: &Scope) -> Landing
         let exchanged = Exchanged::of(one).map_err(|why| format!("the server {why}"))?;
         if spec.down_for.ms(scope.ack_timeout_ms).is_none_or(|wanted| exchanged.down_ms < wanted) {
             let down_ms = exchanged.down_ms;
-            return Err(format!("it was down for {down_ms} ms, less than {}", spec.down_for));
+            return Err(format!(
+                "the server was down for {down_ms} ms, less than {}",
+                spec.down_for
+            ));
         }
         let is_needed = !spec.target.is(ServerKind::Postgres);
         if is_needed && !is_met(history, &spec.id, exchanged.back_at) {
             return Err(format!(
-                "whoever was at work by then had done with the broker before {} was stopped",
+                "the running workers had finished before broker {} was stopped",
                 exchanged.before
             ));
         }
@@ -130,7 +133,7 @@ impl<'a> Exchanged<'a> {
             match stage {
                 FaultStage::ServerDown { then: state, .. } => then = Some(state),
                 FaultStage::ServerBack { told, answered: true, .. } => {
-                    return Err(format!("answered while it was to be down: {told}"));
+                    return Err(format!("responded during the planned outage: {told}"));
                 }
                 FaultStage::ServerBack { down_ms, .. } => {
                     back.get_or_insert((*seq, *down_ms));
@@ -141,9 +144,12 @@ impl<'a> Exchanged<'a> {
             }
         }
         let then = then.ok_or("was not taken down")?;
-        let (back_at, down_ms) = back.ok_or("was not brought back")?;
+        let (back_at, down_ms) = back.ok_or("was not brought back up")?;
         let [before, after] = versions[..] else {
-            return Err(format!("said {} times which version it is, not twice", versions.len()));
+            return Err(format!(
+                "reported its version {}, expected twice",
+                counted(versions.len() as u64, "time")
+            ));
         };
         Ok(Self { then, back_at, down_ms, refused, is_restored, before, after })
     }
@@ -154,23 +160,23 @@ impl<'a> Exchanged<'a> {
         let wanted = path.version(spec.to);
         match (refused, path.ending(spec)) {
             (Some(said), Ending::TakesOver) => {
-                Err(format!("{wanted} refused the data of {before}: {said}"))
+                Err(format!("{wanted} rejected the data from {before}: {said}"))
             }
             (Some(said), Ending::Refuses) if before == after => Ok(format!(
-                "{before} {how}, {wanted} refused its data as expected, and {before} went on with \
-                 them: {said}"
+                "{before} {how}, {wanted} rejected its data as expected, and {before} resumed on \
+                 that data: {said}"
             )),
             (None, Ending::Refuses) => {
-                Err(format!("{wanted} took the data of {before} over, and was to refuse them"))
+                Err(format!("{wanted} accepted the data from {before} but should have rejected it"))
             }
             (None, Ending::TakesOver) if before == after => {
-                Err(format!("{before} came back as what it was: nothing was exchanged"))
+                Err(format!("the version did not change: the server restarted as {before}"))
             }
             (None, Ending::TakesOver) if satisfies(after, wanted) => {
                 let data = if *is_restored { "with its data restored" } else { "on the same data" };
-                Ok(format!("{before} {how} and was {after} after {down_ms} ms, {data}"))
+                Ok(format!("{before} {how} and restarted as {after} after {down_ms} ms, {data}"))
             }
-            _ => Err(format!("{before} was {after} afterwards, not {wanted}")),
+            _ => Err(format!("{before} restarted as {after}, expected {wanted}")),
         }
     }
 }
@@ -221,12 +227,16 @@ fn alone(history: &History, spec: &RestartSpec) -> Landing {
         })
         .collect();
     let [first, last] = looks.as_slice() else {
-        return Err(format!("{} looks at the other brokers instead of two", looks.len()));
+        return Err(format!("expected 2 inspections of the other brokers, found {}", looks.len()));
     };
     if first.is_empty() || first.iter().chain(last.iter()).any(|follower| !follower.paused) {
-        return Err(String::from("the other brokers were not frozen all the time"));
+        return Err(String::from("the other brokers did not stay frozen"));
     }
-    Ok(format!("{} others had been frozen since phase {} began", first.len(), spec.in_phase))
+    Ok(format!(
+        "{} had been frozen since phase {} began",
+        counted(first.len() as u64, "other broker"),
+        spec.in_phase
+    ))
 }
 
 /// How it went down, by the engine's word, if that is how it was to go.
@@ -235,12 +245,12 @@ fn went(how: HowDown, then: &ContainerState) -> Result<String, String> {
         (HowDown::Paused, true, _) if then.paused => Ok(String::from("was frozen")),
         (HowDown::Killed, false, Some(KILLED)) => Ok(String::from("was killed")),
         (HowDown::Stopped, false, Some(code)) if code != KILLED => {
-            Ok(format!("ended with code {code}"))
+            Ok(format!("exited with code {code}"))
         }
         (HowDown::Stopped, false, Some(_)) => Err(String::from("had to be killed to stop")),
-        (_, true, _) => Err(format!("went on, and was to be {}", wire_name(&how))),
+        (_, true, _) => Err(format!("kept running instead of being {}", wire_name(&how))),
         (_, false, code) => {
-            Err(format!("ended with code {code:?}, and was to be {}", wire_name(&how)))
+            Err(format!("exited with code {code:?} instead of being {}", wire_name(&how)))
         }
     }
 }

@@ -94,7 +94,7 @@ impl<'a> Runs<'a> {
         });
         let (runs, least) = (tally.len(), self.at_least.unwrap_or(tally.len()));
         let first = first.unwrap_or_default();
-        format!("holds in {held} of {runs} runs, expected at least {least}; first {first}")
+        format!("passed {held} of {runs} runs ({least} required); first failure: {first}")
     }
 
     /// The numbers for the reports; none where the story is told once.

@@ -74,16 +74,16 @@ fn identity(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem> {
     match history.events().next() {
         Some(Event::Unit { unit: id, run, seed, .. }) => {
             if *id != unit.id {
-                wrong(format!("the history is about {id}"));
+                wrong(format!("the history belongs to unit {id}"));
             }
             if run != run_id {
-                wrong(format!("the history is of run {run}"));
+                wrong(format!("the history belongs to run {run}"));
             }
             if *seed != unit.seed {
-                wrong(format!("the history has seed {seed}, the plan {}", unit.seed));
+                wrong(format!("the history has seed {seed}, but the plan has {}", unit.seed));
             }
         }
-        _ => wrong(String::from("the history does not say what it is about")),
+        _ => wrong(String::from("the history does not start with a unit record")),
     }
     if !matches!(history.events().last(), Some(Event::Sealed { .. })) {
         wrong(String::from("the history is not sealed"));
@@ -91,7 +91,7 @@ fn identity(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem> {
     let planned: Vec<_> = history.planned().collect();
     if planned.len() != unit.workload.events as usize {
         let (had, wanted) = (planned.len(), unit.workload.events);
-        wrong(format!("{had} events were planned in the run, {wanted} in the plan"));
+        wrong(format!("the event count is {had} in the history but {wanted} in the plan"));
     }
     let are = |is: fn(&PlannedEvent) -> bool| -> BTreeSet<u32> {
         (1_u32..).zip(&planned).filter(|(_, event)| is(event)).map(|(n, _)| n).collect()
@@ -102,7 +102,7 @@ fn identity(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem> {
         ("marked", are(|event| event.marked), &workload.marked),
     ] {
         if are != planned.iter().copied().collect() {
-            wrong(format!("other events are {of} than the plan says"));
+            wrong(format!("the {of} events in the history differ from the plan"));
         }
     }
     problems
@@ -157,8 +157,11 @@ fn contradicted(pins: &[Pin], history: &History) -> Vec<Problem> {
         for (process, version) in attested(history, pin, pins) {
             if !satisfies(version, &pin.version) {
                 let who = process.map(|process| format!(" in {process}")).unwrap_or_default();
-                let why =
-                    format!("{}{who} is {version}, pinned is {}", about(&pin.subject), pin.version);
+                let why = format!(
+                    "{}{who} is {version}, but the pin is {}",
+                    about(&pin.subject),
+                    pin.version
+                );
                 problems.push(Problem::new(Cause::WrongVersion, why));
             }
         }
@@ -169,7 +172,7 @@ fn contradicted(pins: &[Pin], history: &History) -> Vec<Problem> {
 fn unattested(pins: &[Pin], history: &History) -> Vec<Problem> {
     let mut problems = Vec::new();
     let mut nobody = |what: String| {
-        problems.push(Problem::new(Cause::WrongVersion, format!("nobody attested {what}")));
+        problems.push(Problem::new(Cause::WrongVersion, format!("version not verified: {what}")));
     };
     for pin in pins {
         let answers: Vec<_> = attested(history, pin, pins).collect();
@@ -213,7 +216,7 @@ fn out_of_memory(history: &History) -> Vec<Problem> {
             Event::WorkerExited { process, exit: Exit::Signal(9), signalled_by_us }
                 if *signalled_by_us != Some(9) =>
             {
-                format!("{process} ended by signal 9, which the runner did not send")
+                format!("{process} was killed by signal 9, which the runner did not send")
             }
             _ => continue,
         };
@@ -270,7 +273,7 @@ fn containers(history: &History) -> Vec<Problem> {
         }
         let first = started.entry((state.server, state.node)).or_insert(&state.started_at);
         if **first != state.started_at {
-            wrong("was started again");
+            wrong("restarted unexpectedly");
         }
     }
     problems
@@ -287,15 +290,15 @@ fn processes(unit: &Unit, history: &History) -> Vec<Problem> {
     for event in history.events() {
         let problem = match event {
             Event::WorkerMisbehaved { process, what, .. } => {
-                Problem::new(Cause::RunnerError, format!("{process} broke the protocol: {what}"))
+                Problem::new(Cause::RunnerError, format!("{process} violated the protocol: {what}"))
             }
             Event::WorkerExited { process, exit, signalled_by_us: None }
                 if !matches!(exit, Exit::Code(0) | Exit::Signal(9))
                     && !may_end(unit, process, *exit) =>
             {
                 let why = match history.byes(process).find_map(|(_, error)| error) {
-                    Some(error) => format!("{process} gave up: {error}"),
-                    None => format!("{process} ended by itself with {exit}"),
+                    Some(error) => format!("{process} exited with an error: {error}"),
+                    None => format!("{process} exited unexpectedly with {exit}"),
                 };
                 Problem::new(Cause::Environment, why)
             }
@@ -311,17 +314,17 @@ fn unhealed(history: &History, faults: &[FaultReport]) -> Vec<Problem> {
     let mut problems: Vec<_> = faults
         .iter()
         .filter(|fault| fault.healed == Some(false))
-        .map(|fault| not(format!("nothing shows that {} is healed", fault.id)))
+        .map(|fault| not(format!("fault {} was not confirmed healed", fault.id)))
         .collect();
     for event in history.events() {
         if let Event::Fault(step) = event
             && let FaultStage::Healed { proof, verified: false } = &step.stage
         {
-            problems.push(not(format!("{} is not healed: {proof}", step.fault)));
+            problems.push(not(format!("fault {} was not healed: {proof}", step.fault)));
         }
     }
     if settle_step(history, SettleStep::Heal) == Some(false) {
-        problems.push(not(String::from("settle could not heal")));
+        problems.push(not(String::from("the runner could not heal the faults")));
     }
     problems
 }
@@ -332,26 +335,26 @@ fn unsettled(history: &History) -> Vec<Problem> {
     let stopped = history.events().any(|event| matches!(event, Event::CapReached { .. }));
     let is_late = settle_step(history, SettleStep::Expected) == Some(false);
     let steps: [(SettleStep, Cause, &str); 5] = [
-        (SettleStep::Heal, Cause::HealNotVerified, "heal"),
+        (SettleStep::Heal, Cause::HealNotVerified, "heal the faults"),
         (SettleStep::Expected, Cause::RunnerError, "wait for the expected state"),
         (SettleStep::StopWorkers, Cause::RunnerError, "stop the workers"),
-        (SettleStep::NoBackend, Cause::Environment, "see the last database backend go"),
-        (SettleStep::FinalReads, Cause::RunnerError, "read everything"),
+        (SettleStep::NoBackend, Cause::Environment, "confirm that all database sessions closed"),
+        (SettleStep::FinalReads, Cause::RunnerError, "complete the final reads"),
     ];
     let mut problems = Vec::new();
     for (step, cause, what) in steps {
         match settle_step(history, step) {
             None if !stopped => {
-                problems.push(Problem::new(cause, format!("settle did not come to: {what}")));
+                problems.push(Problem::new(cause, format!("the runner did not {what}")));
             }
             // What a worker waits for may keep it from ending, too.
             Some(false) if step == SettleStep::StopWorkers && is_late => {
-                let why = "the deadline passed before the story ended, and workers did not stop";
+                let why = "the scenario missed its deadline, and the workers did not stop";
                 problems.push(Problem::new(Cause::Deadline, why));
             }
             // Not healed is said by its fault; an expected state that did not come is a finding.
             Some(false) if !matches!(step, SettleStep::Heal | SettleStep::Expected) => {
-                problems.push(Problem::new(cause, format!("settle could not {what}")));
+                problems.push(Problem::new(cause, format!("the runner could not {what}")));
             }
             _ => {}
         }

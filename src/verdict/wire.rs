@@ -4,6 +4,7 @@
 
 use super::landing::{Landing, begun, fired, steps};
 use super::outage::is_met;
+use crate::checks::counted;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::faults::cut::{Begin, CutSpec, HowCut, Pace};
@@ -18,7 +19,7 @@ pub(super) fn wanted(spec: &FrameSpec) -> String {
         Which::Event(n) => format!("{names} of event {n}"),
         Which::Nth(n) => format!("{names}, number {n}"),
         Which::Since(Since { event, nth }) => {
-            format!("{names}, number {nth} since event {event} was handed over")
+            format!("{names}, number {nth} after event {event} was delivered")
         }
         Which::Every => format!("every {names}"),
     }
@@ -29,7 +30,7 @@ pub(super) fn frame(spec: &FrameSpec, history: &History) -> Landing {
     let (struck, sentence) = struck(spec, history)?;
     match (struck, spec.then) {
         (1, Some(_)) if !was_killed(history, &spec.id, u64::MAX) => {
-            Err(format!("{sentence}; and the worker was not killed"))
+            Err(format!("{sentence}, but the worker was not killed"))
         }
         (1, _) => Ok(format!("{sentence} ({})", action(spec.action))),
         (more, _) => Ok(format!("{more} frames ({}); the first: {sentence}", action(spec.action))),
@@ -64,41 +65,47 @@ pub(super) fn struck(spec: &FrameSpec, history: &History) -> Result<(u32, String
             continue;
         };
         if !process.is_of(&spec.worker) {
-            return Err(format!("a frame of {process} was struck, not of {}", spec.worker));
+            return Err(format!(
+                "the fault affected a frame of {process}, expected {}",
+                spec.worker
+            ));
         }
         if !spec.frame.values().any(|name| goes_by(frame, name)) {
-            return Err(format!("{frame} was struck, not {}", wanted(spec)));
+            return Err(format!("the fault affected {frame}, expected {}", wanted(spec)));
         }
         if wanted_event.is_some_and(|wanted| !events.iter().any(|event| event == wanted)) {
-            return Err(format!("the struck {frame} is not about {}", wanted_event.unwrap_or("?")));
+            return Err(format!("the affected {frame} is not for {}", wanted_event.unwrap_or("?")));
         }
         if !copies.contains(passed) {
             let copies = copies.end();
-            return Err(format!("{frame} of {process} went on {passed} times, not {copies}"));
+            return Err(format!(
+                "{frame} of {process} was forwarded {}, expected {copies}",
+                counted(u64::from(*passed), "time")
+            ));
         }
         if spec.action.holds() && !was_killed(history, &spec.id, seq) {
-            return Err(format!("{frame} of {process} was not held until the worker was dead"));
+            return Err(format!("{frame} of {process} was not held until the worker was killed"));
         }
         struck += 1;
         if struck == 1 {
             let id = id.map(|id| format!(" {id}")).unwrap_or_default();
             let about = match events.is_empty() {
                 true => String::new(),
-                false => format!(" about {}", crate::checks::named(events)),
+                false => format!(" for {}", crate::checks::named(events)),
             };
-            let fate = ["did not arrive", "arrived once", "arrived twice"][*passed as usize];
+            let fate = ["not forwarded", "forwarded once", "forwarded twice"][*passed as usize];
             sentence = format!("{frame}{id} of {process}{about}, {bytes} bytes, {fate}");
         }
     }
     match struck {
-        0 => Err(format!("never triggered: no {}", wanted(spec))),
+        0 => Err(format!("never triggered: no frame matched {}", wanted(spec))),
         _ => Ok((struck, sentence)),
     }
 }
 
 fn action(action: FrameAction) -> String {
     match action {
-        FrameAction::Delay(time) => format!("{time} later"),
+        FrameAction::Delay(time) => format!("delayed by {time}"),
         other => wire_name(&other),
     }
 }
@@ -114,13 +121,13 @@ pub(super) fn cut(spec: &CutSpec, history: &History) -> Landing {
     let trigger = match &spec.begins {
         Begin::At(when) => {
             let fired = fired(history, &spec.id, when)?;
-            format!("{} had {}", fired.process, fired.event)
+            format!("{} was handling {}", fired.process, fired.event)
         }
         Begin::InPhase(phase) => {
             let trigger = begun(history, &spec.id, phase)?;
             let since = steps(history, &spec.id).next().map_or(0, |(seq, _)| seq);
             if !is_met(history, &spec.id, since) {
-                return Err(String::from("whoever was at work by then had done with it before"));
+                return Err(String::from("the running workers had finished before the fault"));
             }
             trigger
         }
@@ -130,8 +137,8 @@ pub(super) fn cut(spec: &CutSpec, history: &History) -> Landing {
         (FaultStage::Slowed { connections, bytes, lasted_ms }, HowCut::Slow(pace)) => {
             let Pace { bytes_per_s, piece_bytes } = pace;
             let slow = format!(
-                "slow ({bytes} bytes passed, at most {piece_bytes} at once and {bytes_per_s} a \
-                 second)"
+                "throttled ({bytes} bytes forwarded, at most {piece_bytes} per write and \
+                 {bytes_per_s} per second)"
             );
             Some((*connections, *lasted_ms, slow))
         }
@@ -142,8 +149,8 @@ pub(super) fn cut(spec: &CutSpec, history: &History) -> Landing {
         _ => None,
     });
     match cut {
-        None => Err(format!("the link to the {link} was not cut")),
-        Some((0, ..)) => Err(format!("no connection to the {link} was met while {trigger}")),
+        None => Err(format!("no network fault was injected on the proxy to the {link}")),
+        Some((0, ..)) => Err(format!("no connection to the {link} was affected while {trigger}")),
         Some((met, ms, how)) => {
             let connections = if met == 1 { "connection" } else { "connections" };
             Ok(format!("{met} {connections} to the {link} {how} for {ms} ms, while {trigger}"))

@@ -42,7 +42,7 @@ fn moment(frame: &FrameSeen, lanes: &[String]) -> Moment {
     let (worker, broker) = (lane(&process.worker), lane(super::moments::BROKER));
     let ((from, to), does) = match to_server {
         true => ((worker, broker), "sends"),
-        false => ((broker, worker), "is sent"),
+        false => ((broker, worker), "receives"),
     };
     Moment {
         at_us: *seen_us,

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Moment, MomentKind, places};
+use crate::checks::counted;
 use crate::checks::disposition::Fate;
 use crate::evidence::History;
 use crate::evidence::event::{
@@ -130,15 +131,15 @@ impl<'a> Teller<'a> {
             Event::Fault(step) => self.fault(&step.fault, &step.stage),
             Event::Blocked { event, waiter, blocker } if self.told.contains(event.as_str()) => {
                 let lanes = (self.worker(waiter), Some(self.database()));
-                let words = format!("{waiter} waits for a row that {blocker} holds");
+                let words = format!("{waiter} waits for a row locked by {blocker}");
                 self.tell(MomentKind::Seen, lanes, &[event], words);
             }
             Event::CapReached { deliveries, cap } => {
-                let words = format!("{deliveries} deliveries, at most {cap} are allowed: stopped");
+                let words = format!("stopped after {deliveries} deliveries (limit {cap})");
                 self.tell(MomentKind::Seen, (None, None), &[], words);
             }
             Event::DiskFull { server, line } => {
-                let words = format!("the disk of {server} is full: {line}");
+                let words = format!("{server} is out of disk space: {line}");
                 self.tell(MomentKind::Seen, (None, None), &[], words);
             }
             Event::Trouble { place, detail, .. } => {
@@ -162,7 +163,7 @@ impl<'a> Teller<'a> {
         let lane = self.worker(&at.process);
         if at.point == Point::Received {
             let mut words = match self.redrivers.contains(worker.as_str()) {
-                true => format!("{} receives the letter", at.process),
+                true => format!("{} receives the dead letter", at.process),
                 false => {
                     let attempt = self.attempts.entry(&at.event).or_default();
                     *attempt += 1;
@@ -184,23 +185,23 @@ impl<'a> Teller<'a> {
         let (does, cannot, to) = match result.operation {
             Operation::Publish => ("publishes", "publish", self.broker()),
             Operation::Ack => ("acknowledges", "acknowledge", self.broker()),
-            Operation::Nack => ("gives it back", "give it back", self.broker()),
+            Operation::Nack => ("nacks it", "nack it", self.broker()),
             Operation::DeadLetter => {
                 ("publishes a dead letter", "publish a dead letter", self.broker())
             }
-            Operation::Redrive => ("publishes again", "publish again", self.broker()),
+            Operation::Redrive => ("redrives it", "redrive it", self.broker()),
             Operation::Effect => ("commits the effect", "handle it", self.database()),
         };
         let process = &result.process;
         let words = match result.outcome {
             CallOutcome::Ok => format!("{process} {does}"),
-            CallOutcome::Duplicate => format!("{process} knows it and changes nothing"),
-            CallOutcome::Superseded => format!("{process} has a newer one and changes nothing"),
-            CallOutcome::Rejected => format!("{process} rejects it on the record"),
-            CallOutcome::Conflict => format!("{process} knows another of this id, sets it apart"),
-            CallOutcome::Error => format!("{process} cannot {cannot}{}", because(result)),
+            CallOutcome::Duplicate => format!("{process} skips it as a duplicate"),
+            CallOutcome::Superseded => format!("{process} skips it as superseded"),
+            CallOutcome::Rejected => format!("{process} records a rejection"),
+            CallOutcome::Conflict => format!("{process} quarantines it as an id conflict"),
+            CallOutcome::Error => format!("{process} fails to {cannot}{}", because(result)),
             CallOutcome::Unknown => {
-                format!("{process} {does}, and does not know whether it is done{}", because(result))
+                format!("{process} {does}, outcome unknown{}", because(result))
             }
         };
         // A handler that fails has not come as far as the database.
@@ -224,7 +225,7 @@ impl<'a> Teller<'a> {
             ProbeWhen::Before => "before the fault",
             ProbeWhen::After => "after the fault",
         };
-        let words = format!("the runner looks {when}: {effects}{acked}");
+        let words = format!("state {when}: {effects}{acked}");
         let lanes = (Some(self.database()), Some(self.broker()));
         self.tell(MomentKind::Seen, lanes, &[&probe.event], words);
     }
@@ -236,7 +237,7 @@ impl<'a> Teller<'a> {
                 lane = process.as_ref().and_then(|process| self.worker(process));
                 events.extend(event.as_deref());
                 let at = point.map(|point| format!(" at {point}"));
-                format!("is triggered{}", at.unwrap_or_default())
+                format!("triggered{}", at.unwrap_or_default())
             }
             FaultStage::Killed { process, exit, .. } => {
                 lane = self.worker(process);
@@ -253,34 +254,37 @@ impl<'a> Teller<'a> {
             FaultStage::Gathered { point, held, waiting, held_us, .. } => {
                 let (held, waiting) = (held.len(), waiting.len());
                 let ms = held_us / 1000;
-                format!("{held} at {point}, {waiting} waiting for a lock, let go after {ms} ms")
+                format!("{held} at {point}, {waiting} waiting for a lock, released after {ms} ms")
             }
             FaultStage::Withheld { piece, proof, .. } => format!("{piece} is withheld: {proof}"),
             FaultStage::Administered { action, answer, .. } => format!("{action}: {answer}"),
             FaultStage::FrameStruck { process, frame, events: about, passed, bytes, .. } => {
                 lane = self.worker(process);
                 events.extend(about.iter().map(String::as_str).take(super::TOLD));
-                format!("frame {frame} of {process}, {bytes} bytes, went on {passed} times")
+                format!("frame {frame} of {process}, {bytes} bytes, copies forwarded: {passed}")
             }
             FaultStage::Cut { connections, lasted_ms } => {
-                format!("{connections} connections were cut for {lasted_ms} ms")
+                format!("{} disrupted for {lasted_ms} ms", counted(*connections, "connection"))
             }
             FaultStage::Slowed { connections, bytes, lasted_ms } => {
-                format!("{connections} connections slow for {lasted_ms} ms, {bytes} bytes passed")
+                format!(
+                    "{} throttled for {lasted_ms} ms, {bytes} bytes forwarded",
+                    counted(*connections, "connection")
+                )
             }
             FaultStage::FollowersFrozen { followers } => {
-                format!("{} other brokers are frozen", followers.len())
+                format!("{} frozen", counted(followers.len() as u64, "other broker"))
             }
             FaultStage::ServerDown { then, .. } => format!("the {} server is down", then.server),
             FaultStage::ServerBack { now, down_ms, .. } => {
-                format!("the {} server is started again after {down_ms} ms", now.server)
+                format!("the {} server is back after {down_ms} ms", now.server)
             }
-            FaultStage::Attested { version, .. } => format!("the server is {version}"),
+            FaultStage::Attested { version, .. } => format!("the server version is {version}"),
             FaultStage::Restored { bytes } => format!("restored from a dump of {bytes} bytes"),
-            FaultStage::Refused { pin, said, .. } => format!("{pin} refuses the data: {said}"),
+            FaultStage::Refused { pin, said, .. } => format!("{pin} rejected the data: {said}"),
             FaultStage::Healed { proof, .. } => {
                 kind = MomentKind::Heal;
-                format!("heals: {proof}")
+                format!("healed: {proof}")
             }
         };
         self.tell(kind, (lane, None), &events, format!("{fault}: {words}"));
@@ -294,7 +298,7 @@ impl<'a> Teller<'a> {
             }
             let what = match account.fate {
                 Fate::Accounted => places(account),
-                Fate::MayExist => "it may exist".to_owned(),
+                Fate::MayExist => "possibly never published".to_owned(),
                 Fate::Lost(why) => format!("lost: {why}"),
                 Fate::Undecided(why) => format!("undecided: {why}"),
             };
@@ -302,7 +306,7 @@ impl<'a> Teller<'a> {
                 0 | 1 => String::new(),
                 n => format!(", {n} effects"),
             };
-            let words = format!("at the end, for {destination}: {what}{twice}");
+            let words = format!("final state for `{destination}`: {what}{twice}");
             self.tell(MomentKind::End, (None, None), &[event], words);
         }
     }
@@ -314,7 +318,7 @@ fn because(result: &CallResult) -> String {
 
 fn ended(exit: Exit) -> String {
     match exit {
-        Exit::Code(code) => format!("ends with code {code}"),
-        Exit::Signal(signal) => format!("is ended by signal {signal}"),
+        Exit::Code(code) => format!("exits with code {code}"),
+        Exit::Signal(signal) => format!("is killed by signal {signal}"),
     }
 }
