@@ -53,9 +53,9 @@ use world::*;
 fn the_world_passes_as_it_is() {
     let report = World::new().report();
     let cell = &report.cells[0];
-    assert_outcome(cell, Outcome::Pass, None, "6 checks hold");
+    assert_outcome(cell, Outcome::Pass, None, "6 checks passed");
     assert!(cell.faults[0].landed && cell.faults[0].healed == Some(true));
-    assert!(cell.faults[0].receipt.contains("1 effect(s), not acknowledged; ended by signal 9"));
+    assert!(cell.faults[0].receipt.contains("1 effect, not acknowledged; killed by signal 9"));
     assert!(cell.controls[0].caught, "{}", cell.controls[0].reason);
     assert_eq!(cell.controls[0].finding.as_ref().unwrap().result, FindingResult::Violated);
     assert_eq!(cell.controls[0].history, "histories/control.ndjson");
@@ -130,7 +130,7 @@ fn a_unit_that_was_stopped_at_its_cap_fails_as_a_hot_loop() {
             story.without(unsettled).and(Event::CapReached { deliveries: 20, cap: 20 })
         });
     });
-    assert_outcome(&cell, Outcome::Fail, None, "hot_loop: expected no more than 20");
+    assert_outcome(&cell, Outcome::Fail, None, "hot_loop: expected at most 20 deliveries");
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn a_baseline_that_does_not_pass_decides_nothing() {
         world.tell(BASELINE, |story| story.without(|e| matches!(e, Event::Sockets { .. })));
     });
     inconclusive(failed, "the plan has no unit", |world| world.cell().baseline.push('2'));
-    inconclusive(Cause::Cancelled, "not run to its end", |world| {
+    inconclusive(Cause::Cancelled, "before all units finished", |world| {
         world.stories.remove(BASELINE);
         world.run.cancelled = true;
     });
@@ -170,7 +170,7 @@ fn a_baseline_that_does_not_pass_decides_nothing() {
 #[test]
 fn a_control_that_is_not_caught_makes_the_cell_inconclusive() {
     let not = Cause::ControlNotCaught;
-    inconclusive(not, "no control", |world| world.cell().controls.clear());
+    inconclusive(not, "no negative control", |world| world.cell().controls.clear());
     let passing = |world: &mut World| {
         let quiet = |event: &mut Event| {
             if let Event::Unit { unit, .. } = event {
@@ -186,17 +186,17 @@ fn a_control_that_is_not_caught_makes_the_cell_inconclusive() {
     inconclusive(not, "drained did not fail: drained: expected", |world| {
         world.cell().controls[0].caught_by = String::from("drained");
     });
-    inconclusive(not, "conserved did not fail: was not examined", |world| {
+    inconclusive(not, "conserved did not fail: the check did not run", |world| {
         world.cell().controls[0].caught_by = String::from("conserved");
     });
     inconclusive(not, "effects did not fail on e-0001", |world| {
         world.cell().controls[0].strikes = EventSet::All;
     });
-    inconclusive(not, "strikes no event (poison)", |world| {
+    inconclusive(not, "affects no events (set `poison`)", |world| {
         world.cell().controls[0].strikes = EventSet::Poison;
     });
-    inconclusive(not, "effects failed on e-0001 too", |world| world.tell(CONTROL, doubled));
-    inconclusive(not, "drained failed on e-0001 too", |world| {
+    inconclusive(not, "effects also failed on e-0001,", |world| world.tell(CONTROL, doubled));
+    inconclusive(not, "drained also failed on e-0001,", |world| {
         world.tell(CONTROL, |story| {
             let cursors = |event: &mut Event| {
                 if let Event::Stands { cursor, .. } = event {
@@ -206,7 +206,7 @@ fn a_control_that_is_not_caught_makes_the_cell_inconclusive() {
             story.with(cursors)
         });
     });
-    inconclusive(not, "failed on no event: hot_loop", |world| {
+    inconclusive(not, "failed without naming an event: hot_loop", |world| {
         world.tell(CONTROL, |story| {
             let silent = |e: &Event| matches!(e, Event::ClaimAt(at) if at.point == Point::Received);
             let by_nobody = |event: &mut Event| {
@@ -222,13 +222,17 @@ fn a_control_that_is_not_caught_makes_the_cell_inconclusive() {
 
 #[test]
 fn a_control_with_bad_evidence_keeps_its_own_cause() {
-    inconclusive(Cause::Oom, "control no-inbox: consumer/2 ended by signal 9", |world| {
+    inconclusive(Cause::Oom, "control no-inbox: consumer/2 was killed by signal 9", |world| {
         let dead = ends("consumer/2", Exit::Signal(9), None);
         world.tell(CONTROL, |story| story.and(dead));
     });
-    inconclusive(Cause::FaultNotLanded, "control no-inbox: kill did not land", |world| {
-        world.tell(CONTROL, |story| story.without(|e| matches!(e, Event::Probe(_))));
-    });
+    inconclusive(
+        Cause::FaultNotLanded,
+        "control no-inbox: fault kill was not confirmed",
+        |world| {
+            world.tell(CONTROL, |story| story.without(|e| matches!(e, Event::Probe(_))));
+        },
+    );
     inconclusive(Cause::RunnerError, "the plan has no unit", |world| {
         world.cell().controls[0].unit.push('2');
     });
@@ -248,7 +252,7 @@ fn other_rules_may_break_on_the_events_that_a_control_strikes() {
             world.unit(unit).checks.push(conserved);
         }
     });
-    assert_outcome(&cell, Outcome::Pass, None, "controls caught: 1/1");
+    assert_outcome(&cell, Outcome::Pass, None, "1/1 negative controls caught");
 }
 
 #[test]
@@ -296,11 +300,11 @@ fn a_hazard_passes_when_it_is_shown_and_only_then() {
         });
     };
     let shown = cell(hazard);
-    assert_outcome(&shown, Outcome::Pass, None, "hold");
-    assert_eq!(shown.hazard_shown.as_deref(), Some("hazard shown: 1 event"));
+    assert_outcome(&shown, Outcome::Pass, None, "checks passed");
+    assert_eq!(shown.hazard_shown.as_deref(), Some("expected loss observed: 1 event"));
     assert_eq!(shown.marks.lost.iter().collect::<Vec<_>>(), [&id(2)]);
     assert_eq!(shown.counts.lost.unwrap().value, 1);
-    inconclusive(Cause::NothingExamined, "the expected loss was not seen", |world| {
+    inconclusive(Cause::NothingExamined, "the expected loss was not observed", |world| {
         world.cell().hazard = true;
     });
 }
@@ -316,7 +320,12 @@ fn exit_codes_and_runs_that_show_nothing() {
     world.cell().unsupported = Some(lack);
     world.stories.clear();
     let report = world.report();
-    assert_outcome(&report.cells[0], Outcome::Unsupported, None, "no ack_timeout: has no such");
+    assert_outcome(
+        &report.cells[0],
+        Outcome::Unsupported,
+        None,
+        "requires ack_timeout: has no such",
+    );
     assert!(report.cells[0].histories.is_empty());
     assert_eq!(report.exit_code(), 3);
     // One supported cell beside it is enough.

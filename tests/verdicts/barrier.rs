@@ -76,11 +76,11 @@ fn refused(cell: &CellReport, reason: &str) {
 
 #[test]
 fn it_opens_when_all_are_there() {
-    let both_held = "consumer/1 and consumer/2 were in e-0002 at once, all held at in_transaction; \
-                     let go after 9 ms";
+    let both_held = "consumer/1 and consumer/2 handled e-0002 concurrently, all held at \
+                     in_transaction; released after 9 ms";
     landed(&told(vec![arrived(TWO), look(0), both()]), both_held);
-    let one_waits = "consumer/1 and consumer/2 were in e-0002 at once, consumer/2 waiting for the \
-                     lock; let go after 9 ms";
+    let one_waits = "consumer/1 and consumer/2 handled e-0002 concurrently, consumer/2 waiting \
+                     for the lock; released after 9 ms";
     landed(&told(vec![waits_for(ONE), look(0), opens(&[ONE], &[TWO], 2, true)]), one_waits);
 }
 
@@ -89,37 +89,40 @@ fn all_have_to_come_and_to_be_seen() {
     let alone = |complete| opens(&[ONE], &[], 2, complete);
     let waiting = || opens(&[ONE], &[TWO], 2, true);
     for (then, reason) in [
-        (vec![arrived(TWO), look(0)], "nobody was gathered"),
+        (vec![arrived(TWO), look(0)], "no barrier formed"),
         (
             vec![look(0), alone(false)],
-            "1 of 2 came to in_transaction with e-0002 in 9 ms: consumer/1",
+            "1 of 2 reached in_transaction with e-0002 in 9 ms: consumer/1",
         ),
-        (vec![look(0), alone(true)], "1 of 2 came"),
-        (vec![look(0), opens(&[ONE], &[ONE], 2, true)], "1 of 2 came"),
+        (vec![look(0), alone(true)], "1 of 2 reached"),
+        (vec![look(0), opens(&[ONE], &[ONE], 2, true)], "1 of 2 reached"),
         // Two are a barrier at least, whatever was wanted; and what the runner says counts as well.
-        (vec![look(0), opens(&[ONE], &[], 1, true)], "1 of 1 came"),
-        (vec![arrived(TWO), look(0), opens(&[ONE, TWO], &[], 3, true)], "2 of 3 came"),
-        (vec![arrived(TWO), look(0), opens(&[ONE, TWO], &[], 2, false)], "2 of 2 came"),
+        (vec![look(0), opens(&[ONE], &[], 1, true)], "1 of 1 reached"),
+        (vec![arrived(TWO), look(0), opens(&[ONE, TWO], &[], 3, true)], "2 of 3 reached"),
+        (vec![arrived(TWO), look(0), opens(&[ONE, TWO], &[], 2, false)], "2 of 2 reached"),
         (vec![look(0), both()], "consumer/2 was not held"),
         (vec![look(0), both(), arrived(TWO)], "consumer/2 was not held"),
         (vec![arrived_at(Point::Received, TWO), look(0), both()], "consumer/2 was not held"),
-        (vec![look(0), waiting()], "did not show consumer/2 waiting"),
-        (vec![look(0), waiting(), waits_for(ONE)], "did not show consumer/2 waiting"),
-        (vec![waits_for("other/1"), look(0), waiting()], "did not show consumer/2 waiting"),
-        (vec![look(0), opens(&[ONE, "other/1"], &[], 2, true)], "other/1 is none of consumer"),
+        (vec![look(0), waiting()], "did not show consumer/2 blocked"),
+        (vec![look(0), waiting(), waits_for(ONE)], "did not show consumer/2 blocked"),
+        (vec![waits_for("other/1"), look(0), waiting()], "did not show consumer/2 blocked"),
+        (
+            vec![look(0), opens(&[ONE, "other/1"], &[], 2, true)],
+            "other/1 is not one of the barrier's workers: consumer",
+        ),
     ] {
         refused(&told(then), reason);
     }
     // Who waited before the first one came did not wait for the barrier.
     let early = [waits_for(ONE), arrived(ONE), triggered("b", ONE, POINT, 2), look(0), waiting()];
-    refused(&barrier_at(POINT, early.into()), "did not show consumer/2 waiting");
+    refused(&barrier_at(POINT, early.into()), "did not show consumer/2 blocked");
 }
 
 #[test]
 fn the_ledger_has_to_agree_with_the_point() {
     let (before, after) = (|| vec![arrived(TWO), look(0)], || vec![both(), look(0)]);
-    refused(&told([vec![arrived(TWO)], after()].concat()), "nobody looked at e-0002");
-    refused(&told(vec![arrived(TWO), look(1), both()]), "1 effect(s) of e-0002 were there already");
+    refused(&told([vec![arrived(TWO)], after()].concat()), "the state of e-0002 was not read");
+    refused(&told(vec![arrived(TWO), look(1), both()]), "already had 1 effect for e-0002");
     // Only its own looks at this event count, and the last one while they were held.
     let others = [
         probe("b", ProbeWhen::After, 1, 1, false),
@@ -127,17 +130,17 @@ fn the_ledger_has_to_agree_with_the_point() {
         both(),
         look(1),
     ];
-    let at_once = "consumer/1 and consumer/2 were in e-0002 at once, all held at in_transaction; \
-                   let go after 9 ms";
+    let at_once = "consumer/1 and consumer/2 handled e-0002 concurrently, all held at \
+                   in_transaction; released after 9 ms";
     landed(&told([before(), others.into()].concat()), at_once);
     let early = [look(0), arrived(ONE), triggered("b", ONE, POINT, 2), arrived(TWO), both()];
-    refused(&barrier_at(POINT, early.into()), "nobody looked at e-0002");
+    refused(&barrier_at(POINT, early.into()), "the state of e-0002 was not read");
     // Behind the commit there has to be an effect.
     let committed = |effects| {
         let point = Point::BeforeAck;
         let first = [arrived_at(point, ONE), triggered("b", ONE, point, 2), arrived_at(point, TWO)];
         barrier_at(point, first.into_iter().chain([look(effects), both()]).collect())
     };
-    refused(&committed(0), "no effect of e-0002 was there");
+    refused(&committed(0), "the database had no effect for e-0002");
     assert_outcome(&committed(1), Outcome::Pass, None, "");
 }

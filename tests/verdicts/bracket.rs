@@ -22,20 +22,20 @@ fn a_kill_lands_only_with_its_whole_bracket() {
     };
     let probes = |when| move |event: &Event| matches!(event, Event::Probe(p) if p.when == when);
     without(not, "never triggered", stage(|s| matches!(s, FaultStage::Triggered { .. })));
-    without(not, "and not killed", stage(|s| matches!(s, FaultStage::Killed { .. })));
+    without(not, "but not killed", stage(|s| matches!(s, FaultStage::Killed { .. })));
     without(not, "while consumer/1 was held", probes(ProbeWhen::Before));
-    without(not, "after the death of consumer/1", probes(ProbeWhen::After));
-    lying("the ledger shows no effect", ProbeWhen::Before, |probe| probe.effects = 0);
-    lying("1 effect(s) before the death, and 0 after", ProbeWhen::After, |p| p.effects = 0);
-    lying("was acknowledged already", ProbeWhen::Before, |p| p.acked = Some(true));
-    lying("by the time that the worker was dead", ProbeWhen::After, |p| p.acked = Some(true));
-    lying("did not say whether", ProbeWhen::Before, |p| p.acked = None);
-    lying("did not say whether", ProbeWhen::After, |p| p.acked = None);
-    lying("same destination", ProbeWhen::After, |p| p.destination.push('2'));
+    without(not, "after consumer/1 was killed", probes(ProbeWhen::After));
+    lying("the database has no effect", ProbeWhen::Before, |probe| probe.effects = 0);
+    lying("effect count changed from 1 to 0", ProbeWhen::After, |p| p.effects = 0);
+    lying("was already acknowledged", ProbeWhen::Before, |p| p.acked = Some(true));
+    lying("by the time the worker was killed", ProbeWhen::After, |p| p.acked = Some(true));
+    lying("did not report the message's ACK state", ProbeWhen::Before, |p| p.acked = None);
+    lying("did not report the message's ACK state", ProbeWhen::After, |p| p.acked = None);
+    lying("different groups or subscriptions", ProbeWhen::After, |p| p.destination.push('2'));
     lying("while consumer/1 was held", ProbeWhen::Before, |p| p.event = id(1));
     lying("while consumer/1 was held", ProbeWhen::Before, |p| p.fault.push('2'));
     // Both looks without an effect agree with each other, and not with what the worker says.
-    inconclusive(not, "the worker says before_ack, and the ledger shows no effect", |world| {
+    inconclusive(not, "the worker reported before_ack, but the database has no effect", |world| {
         world.tell(SUBJECT, |story| {
             story.with(|event| {
                 if let Event::Probe(probe) = event {
@@ -74,22 +74,22 @@ fn a_kill_has_to_be_the_one_that_was_asked_for() {
             *who = Some(process("other/1"));
         }
     });
-    change("without a worker", |stage| {
+    change("lacks a worker", |stage| {
         if let FaultStage::Triggered { process, .. } = stage {
             *process = None;
         }
     });
-    change("consumer/1 was held, and consumer/0 was killed", |stage| {
+    change("consumer/1 was held, but consumer/0 was killed", |stage| {
         if let FaultStage::Killed { process: who, .. } = stage {
             *who = process("consumer/0");
         }
     });
-    change("signal 15 and ended with code 0", |stage| {
+    change("signal 15 and exited with code 0", |stage| {
         if let FaultStage::Killed { signal, exit, .. } = stage {
             (*signal, *exit) = (15, Exit::Code(0));
         }
     });
-    change("signal 9 and ended with code 0", |stage| {
+    change("signal 9 and exited with code 0", |stage| {
         if let FaultStage::Killed { exit, .. } = stage {
             *exit = Exit::Code(0);
         }
@@ -138,16 +138,31 @@ fn the_looks_have_to_agree_with_the_point() {
         assert_outcome(&cell, Outcome::Pass, None, "");
     }
     for (point, before, after, reason) in [
-        (Point::Received, (1, no), (1, no), "received, and its effect is committed"),
-        (Point::BeforeEffect, (1, no), (1, no), "before_effect, and its effect is committed"),
-        (Point::InTransaction, (0, no), (1, no), "0 effect(s) before the death, and 1 after"),
-        (Point::InTransaction, (1, no), (1, no), "in_transaction, and its effect is committed"),
-        (Point::EffectCommitted, (0, no), (0, no), "the ledger shows no effect"),
-        (Point::EffectCommitted, (1, yes), (1, yes), "acknowledged already"),
-        (Point::BeforeAck, (1, no), (1, yes), "by the time that the worker was dead"),
+        (Point::Received, (1, no), (1, no), "received, but its effect was already committed"),
+        (
+            Point::BeforeEffect,
+            (1, no),
+            (1, no),
+            "before_effect, but its effect was already committed",
+        ),
+        (Point::InTransaction, (0, no), (1, no), "effect count changed from 0 to 1"),
+        (
+            Point::InTransaction,
+            (1, no),
+            (1, no),
+            "in_transaction, but its effect was already committed",
+        ),
+        (Point::EffectCommitted, (0, no), (0, no), "the database has no effect"),
+        (Point::EffectCommitted, (1, yes), (1, yes), "already acknowledged"),
+        (Point::BeforeAck, (1, no), (1, yes), "by the time the worker was killed"),
         (Point::AckVisible, (0, no), (0, yes), "before the ACK was visible"),
-        (Point::AckVisible, (0, yes), (0, no), "the visible ACK was gone"),
-        (Point::BeforeNack, (0, yes), (0, yes), "before_nack, and it was acknowledged"),
+        (Point::AckVisible, (0, yes), (0, no), "the ACK was lost after the crash"),
+        (
+            Point::BeforeNack,
+            (0, yes),
+            (0, yes),
+            "before_nack, but the message was already acknowledged",
+        ),
         (Point::DlqPublished, (0, no), (0, yes), "by the time"),
     ] {
         let cell = kill_at(point, before, after);
@@ -233,9 +248,9 @@ fn a_redriver_is_held_with_letters_recorded() {
     assert_outcome(&landed, Outcome::Pass, None, "");
     let cause = Some(Cause::FaultNotLanded);
     for (before, after, reason) in [
-        (Some(0), Some(0), "recorded no letter"),
-        (None, Some(1), "nobody looked how many"),
-        (Some(1), None, "nobody looked how many"),
+        (Some(0), Some(0), "a redrive but recorded none"),
+        (None, Some(1), "redriven dead letters was not read"),
+        (Some(1), None, "redriven dead letters was not read"),
     ] {
         let cell = redriver(Point::Redriven, before, after);
         assert_outcome(&cell, Outcome::Inconclusive, cause, reason);
@@ -275,7 +290,7 @@ fn a_look_counts_on_its_own_side_of_the_death() {
     for (cell, reason) in [
         (looked(ProbeWhen::Before, Place::Before, triggered), "while consumer/1 was held"),
         (looked(ProbeWhen::Before, Place::Behind, killed), "while consumer/1 was held"),
-        (looked(ProbeWhen::After, Place::Before, killed), "after the death of consumer/1"),
+        (looked(ProbeWhen::After, Place::Before, killed), "after consumer/1 was killed"),
     ] {
         assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::FaultNotLanded), reason);
     }

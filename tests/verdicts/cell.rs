@@ -75,6 +75,6 @@ fn a_hazard_says_how_many_events_are_gone() {
         world.unit(SUBJECT).scope.faults.clear();
         world.tell(SUBJECT, |story| story.without(|event| matches!(event, Event::AuditRow(_))));
     });
-    assert_outcome(&cell, Outcome::Pass, None, "hold");
-    assert_eq!(cell.hazard_shown.as_deref(), Some("hazard shown: 2 events"));
+    assert_outcome(&cell, Outcome::Pass, None, "checks passed");
+    assert_eq!(cell.hazard_shown.as_deref(), Some("expected loss observed: 2 events"));
 }

@@ -36,7 +36,7 @@ fn a_claim_that_agrees_with_workload_and_log_is_taken() {
 
 #[test]
 fn contents_that_nobody_published_are_no_claim() {
-    impossible("contents that nobody published", received_as(&contents(2), "orders/0@0"));
+    impossible("a payload that was never published", received_as(&contents(2), "orders/0@0"));
     // The second publication may have other ones, and may be trimmed before anybody reads it.
     let published_again = |event, payload| {
         cell(|world| {
@@ -48,7 +48,7 @@ fn contents_that_nobody_published_are_no_claim() {
     // Nor does it excuse another event, or one whose second publication is the same.
     for cell in [published_again(2, AgainPayload::Other), published_again(1, AgainPayload::Same)] {
         let cause = Some(Cause::RunnerError);
-        assert_outcome(&cell, Outcome::Inconclusive, cause, "contents that nobody published");
+        assert_outcome(&cell, Outcome::Inconclusive, cause, "a payload that was never published");
     }
 }
 
@@ -96,7 +96,7 @@ fn a_result_needs_a_delivery() {
         result.delivery = Some(delivery);
         Event::ClaimResult(result)
     };
-    impossible("a result of delivery 2 of e-0002, which it never received", acked(2));
+    impossible("a result for unreported delivery 2 of e-0002", acked(2));
     let known = cell(|world| world.tell(SUBJECT, |story| story.and(acked(1))));
     assert_outcome(&known, Outcome::Pass, None, "");
     // A redriver receives letters: its claims are about another topic.
@@ -117,7 +117,7 @@ fn a_result_needs_a_delivery() {
 /// It says that it is held, works on, and keeps silent about it: the trail has what it did.
 #[test]
 fn an_effect_of_an_event_that_was_never_received_is_hidden_work() {
-    impossible("an effect of e-0001, which it never received", effect(9, "consumer/2", 1));
+    impossible("an effect for e-0001 without a reported delivery", effect(9, "consumer/2", 1));
 }
 
 /// It would be a publication that nobody can account for.
@@ -152,7 +152,8 @@ fn a_producer_that_came_to_its_end_has_a_word_on_each_of_its_messages() {
     let silent =
         [(all, &[][..]), (all, &[2]), (r#"{"role": "producer", "publishes": "again"}"#, &[2, 2])];
     for (spec, again) in silent {
-        let reason = "producer/1 claims what cannot be: to be done, without a word on e-0002";
+        let reason =
+            "inconsistent report from producer/1: it finished without a publish result for e-0002";
         let cause = Some(Cause::RunnerError);
         assert_outcome(&told(spec, again, None), Outcome::Inconclusive, cause, reason);
     }

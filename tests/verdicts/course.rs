@@ -28,11 +28,11 @@ fn a_struck_event_is_told_from_its_publication_to_its_end() {
     let expected = [
         "producer/1 publishes",
         "consumer/1 receives it, attempt 1",
-        "kill: is triggered at before_ack",
-        "the runner looks before the fault: 1 effect, not acknowledged",
-        "kill: consumer/1 is ended by signal 9",
+        "kill: triggered at before_ack",
+        "state before the fault: 1 effect, not acknowledged",
+        "kill: consumer/1 is killed by signal 9",
         "consumer/2 receives it, attempt 2",
-        "at the end, for shop: effect",
+        "final state for `shop`: effect",
     ];
     tells(&course, &expected);
     assert_eq!(Vec::from_iter(course.attempts), [(1, 1), (2, 1)]);
@@ -44,7 +44,7 @@ fn a_struck_event_is_told_from_its_publication_to_its_end() {
 fn what_is_wrong_is_told_first() {
     let course = cell(|world| world.tell(SUBJECT, doubled)).course;
     assert_eq!(course.told, [id(1), id(2)]);
-    tells(&course, &["at the end, for shop: effect, 2 effects"]);
+    tells(&course, &["final state for `shop`: effect, 2 effects"]);
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn a_claim_is_no_observation() {
     let course = cell(|_| {}).course;
     let kind = |words: &str| course.moments.iter().find(|own| own.words.contains(words)).unwrap();
     assert_eq!(kind("publishes").kind, MomentKind::Claim);
-    assert_eq!(kind("the runner looks").kind, MomentKind::Seen);
+    assert_eq!(kind("state before the fault").kind, MomentKind::Seen);
 }
 
 #[test]
@@ -63,8 +63,6 @@ fn an_event_that_comes_for_ever_is_told_briefly() {
     };
     let course = cell(|world| world.tell(SUBJECT, again)).course;
     assert!(course.moments.len() <= 56, "{}", course.moments.len());
-    assert!(
-        course.moments.iter().any(|own| own.words.ends_with("moments like these are left out"))
-    );
+    assert!(course.moments.iter().any(|own| own.words.ends_with("similar steps omitted")));
     assert_eq!(course.attempts.keys().max(), Some(&301));
 }

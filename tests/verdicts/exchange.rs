@@ -90,12 +90,12 @@ fn another_version_goes_on_with_the_data() {
     assert_outcome(&landed, Outcome::Pass, None, "");
     let receipt = &landed.faults[0];
     assert_eq!((receipt.kind.as_str(), receipt.target.as_str()), ("swap", "broker"));
-    let said = "4.1.2 ended with code 143 and was 4.3.1 after 50 ms, on the same data, while phase \
-                flow was in its middle";
+    let said = "4.1.2 exited with code 143 and restarted as 4.3.1 after 50 ms, on the same data, \
+                while phase flow was in progress";
     assert_eq!(receipt.receipt, said);
     for (before, after, reason) in [
-        ("4.3.1", "4.3.1", "4.3.1 came back as what it was: nothing was exchanged"),
-        ("4.1.2", "4.2.0", "4.1.2 was 4.2.0 afterwards, not 4.3.1"),
+        ("4.3.1", "4.3.1", "the version did not change: the server restarted as 4.3.1"),
+        ("4.1.2", "4.2.0", "4.1.2 restarted as 4.2.0, expected 4.3.1"),
     ] {
         let cell = swapped(Ending::TakesOver, steps(before, after));
         assert_outcome(&cell, Outcome::Inconclusive, LOST, reason);
@@ -110,16 +110,22 @@ fn data_that_were_dumped_and_restored_are_told_as_such() {
     let landed = swapped(Ending::TakesOver, steps);
     assert_outcome(&landed, Outcome::Pass, None, "");
     let receipt = &landed.faults[0].receipt;
-    assert!(receipt.contains("was 4.3.1 after 50 ms, with its data restored, while"), "{receipt}");
+    assert!(
+        receipt.contains("restarted as 4.3.1 after 50 ms, with its data restored, while"),
+        "{receipt}"
+    );
 }
 
 #[test]
 fn a_swap_without_all_of_its_steps_has_not_landed() {
     for (steps, reason) in [
-        (vec![healed("f")], "did not come to its middle"),
+        (vec![healed("f")], "did not reach its midpoint"),
         (vec![begun(), says("4.1.2"), healed("f")], "was not taken down"),
         (vec![begun(), says("4.1.2"), down(), healed("f")], "was not brought back"),
-        (vec![begun(), says("4.1.2"), down(), back(50), healed("f")], "said 1 times which version"),
+        (
+            vec![begun(), says("4.1.2"), down(), back(50), healed("f")],
+            "reported its version 1 time,",
+        ),
         (
             vec![begun(), says("4.1.2"), down(), back(49), says("4.3.1"), healed("f")],
             "was down for 49 ms, less than 50 ms",
@@ -148,9 +154,9 @@ fn the_frame_over_which_a_version_goes_is_held_until_it_is_down() {
     };
     assert_outcome(&told(vec![down(), struck(0)]), Outcome::Pass, None, "");
     for (steps, reason) in [
-        (vec![down()], "never triggered: no ProduceResponse of event 2"),
+        (vec![down()], "never triggered: no frame matched ProduceResponse of event 2"),
         (vec![struck(0), down()], "was not held until the server was down"),
-        (vec![down(), struck(1)], "went on 1 times, not 0"),
+        (vec![down(), struck(1)], "forwarded 1 time, expected 0"),
     ] {
         assert_outcome(&told(steps), Outcome::Inconclusive, LOST, reason);
     }
@@ -164,13 +170,13 @@ fn a_refusal_lands_where_it_is_expected() {
     };
     let landed = swapped(Ending::Refuses, steps());
     assert_outcome(&landed, Outcome::Pass, None, "");
-    let said = "4.3.1 refused its data as expected, and 4.1.2 went on with them";
+    let said = "4.3.1 rejected its data as expected, and 4.1.2 resumed on that data";
     assert!(landed.faults[0].receipt.contains(said), "{}", landed.faults[0].receipt);
     let surprise = swapped(Ending::TakesOver, steps());
-    let reason = "4.3.1 refused the data of 4.1.2: unknown record version";
+    let reason = "4.3.1 rejected the data from 4.1.2: unknown record version";
     assert_outcome(&surprise, Outcome::Inconclusive, LOST, reason);
     let taken = vec![begun(), says("4.1.2"), down(), back(50), says("4.3.1"), healed("f")];
-    let reason = "took the data of 4.1.2 over, and was to refuse them";
+    let reason = "accepted the data from 4.1.2 but should have rejected it";
     assert_outcome(&swapped(Ending::Refuses, taken), Outcome::Inconclusive, LOST, reason);
 }
 

@@ -77,8 +77,8 @@ fn a_violated_check_that_is_known_is_no_failure_and_says_why() {
     world.tell(SUBJECT, doubled);
     let report = world.report();
     let cell = &report.cells[0];
-    let reason = "known issue of effects in client rdkafka <2.2: it is made twice (here 2.1.0, \
-                  accepted until 2030-01-02): https://issues.example.org/1";
+    let reason = "known issue with effects in client rdkafka <2.2: it is made twice (seen in \
+                  2.1.0, accepted until 2030-01-02): https://issues.example.org/1";
     assert_eq!((cell.outcome, cell.cause, cell.reason.as_str()), (Outcome::Known, None, reason));
     assert_eq!((report.exit_code(), report.summary.known, report.summary.fail), (0, 1, 0));
     let issue = &cell.known[0];
@@ -97,7 +97,7 @@ fn a_violated_check_that_is_known_is_no_failure_and_says_why() {
 #[test]
 fn a_check_that_holds_passes_although_its_violation_is_known() {
     let cell = whole(vec![client("<2.2")], nothing);
-    assert_outcome(&cell, Outcome::Pass, None, "6 checks hold");
+    assert_outcome(&cell, Outcome::Pass, None, "6 checks passed");
     assert_eq!(statuses(&cell), [KnownStatus::NotShown]);
 }
 
@@ -117,8 +117,8 @@ fn it_is_accepted_through_its_last_day_in_utc_and_no_longer() {
         if outcome == Outcome::Fail {
             assert!(cell.reason.starts_with("effects: expected exactly 1"), "{}", cell.reason);
             let past = format!(
-                "; known issue of effects in client rdkafka <2.2: it is made twice, was accepted \
-                 until {expires} and is past that"
+                "; known issue with effects in client rdkafka <2.2: it is made twice (expired \
+                 after {expires})"
             );
             assert!(cell.reason.ends_with(&past), "{}", cell.reason);
             assert_eq!(statuses(&cell), [KnownStatus::Expired]);
@@ -130,7 +130,7 @@ fn it_is_accepted_through_its_last_day_in_utc_and_no_longer() {
 fn a_day_that_nobody_recorded_decides_nothing() {
     let undated = |world: &mut World| world.run.started = String::from("yesterday");
     let cell = broken(vec![client("<2.2")], undated);
-    let why = "the record does not say when the run was started: yesterday";
+    let why = "invalid start time in the run record: yesterday";
     assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::RunnerError), why);
     assert!(cell.known.is_empty());
     assert_outcome(&broken(Vec::new(), undated), Outcome::Fail, None, "effects");
@@ -139,17 +139,17 @@ fn a_day_that_nobody_recorded_decides_nothing() {
 #[test]
 fn what_always_occurs_has_to_show() {
     let cell = whole(vec![always(client("<2.2"))], nothing);
-    let why = "known issue of effects in client rdkafka <2.2: it is made twice did not show: \
-               remove it or narrow the range";
+    let why = "known issue with effects in client rdkafka <2.2: it is made twice did not occur: \
+               remove it or narrow its version range";
     assert_eq!((cell.outcome, cell.reason.as_str()), (Outcome::Fail, why));
     assert_eq!(statuses(&cell), [KnownStatus::NotShown]);
     // Past its day it is gone all the same.
     let past = KnownIssue { expires: "2029-01-01".parse().unwrap(), ..client("<2.2") };
-    assert_outcome(&whole(vec![always(past)], nothing), Outcome::Fail, None, "did not show");
+    assert_outcome(&whole(vec![always(past)], nothing), Outcome::Fail, None, "did not occur");
     // Beside one that showed it is missed as well.
     let drained = issue("drained", PinSubject::Server(ServerKind::Kafka), ">=4");
     let cell = broken(vec![client("<2.2"), always(drained)], nothing);
-    let missed = "known issue of drained in server kafka >=4: it is made twice did not show";
+    let missed = "known issue with drained in server kafka >=4: it is made twice did not occur";
     assert_outcome(&cell, Outcome::Fail, None, missed);
     assert_eq!(statuses(&cell), [KnownStatus::Shown, KnownStatus::NotShown]);
 }
@@ -160,9 +160,14 @@ fn nothing_is_missed_where_nothing_is_shown() {
     let missing = || vec![always(client("<2.2"))];
     let not_landed = Some(Cause::FaultNotLanded);
     let cell = whole(missing(), without_receipt);
-    assert_outcome(&cell, Outcome::Inconclusive, not_landed, "kill did not land");
+    assert_outcome(&cell, Outcome::Inconclusive, not_landed, "fault kill was not confirmed");
     let cell = whole(missing(), |world| world.cell().controls.clear());
-    assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::ControlNotCaught), "no control");
+    assert_outcome(
+        &cell,
+        Outcome::Inconclusive,
+        Some(Cause::ControlNotCaught),
+        "no negative control",
+    );
     let cell = whole(missing(), |world| {
         world.unit(SUBJECT).checks.push(effects(EventSet::Poison, Bound::Exactly(1)));
     });
@@ -180,13 +185,13 @@ fn any_other_violated_check_fails_as_ever() {
     // Both known: nothing else is broken.
     let drained = issue("drained", PinSubject::Server(ServerKind::Kafka), ">=4");
     let cell = broken(vec![client("<2.2"), drained], nothing_acknowledged);
-    assert_outcome(&cell, Outcome::Known, None, "; known issue of drained in server kafka >=4");
+    assert_outcome(&cell, Outcome::Known, None, "; known issue with drained in server kafka >=4");
     // Always-on rules can be known as well, by their names.
     let rule = issue("hot_loop", PinSubject::Server(ServerKind::Kafka), ">=4");
     let looped = |world: &mut World| {
         world.tell(SUBJECT, |story| story.and(Event::CapReached { deliveries: 20, cap: 20 }));
     };
-    assert_outcome(&whole(vec![rule], looped), Outcome::Known, None, "issue of hot_loop");
+    assert_outcome(&whole(vec![rule], looped), Outcome::Known, None, "issue with hot_loop");
     assert_outcome(&whole(Vec::new(), looped), Outcome::Fail, None, "hot_loop");
 }
 
@@ -195,7 +200,7 @@ fn one_that_is_past_its_day_is_not_saved_by_another() {
     let past = KnownIssue { expires: "2029-01-01".parse().unwrap(), ..client("<2.2") };
     let fresh = issue("effects", PinSubject::Server(ServerKind::Kafka), ">=4");
     for issues in [vec![past.clone(), fresh.clone()], vec![fresh, past]] {
-        assert_outcome(&broken(issues, nothing), Outcome::Fail, None, "is past that");
+        assert_outcome(&broken(issues, nothing), Outcome::Fail, None, "expired after");
     }
 }
 
@@ -227,10 +232,10 @@ fn only_versions_inside_the_range_are_excused_by_what_was_attested() {
         let versions: Vec<&str> = cell.known.iter().map(|issue| issue.version.as_str()).collect();
         if outcome == Outcome::Known {
             assert_eq!(versions, [version], "{said}");
-            assert_outcome(&held, Outcome::Fail, None, "did not show");
+            assert_outcome(&held, Outcome::Fail, None, "did not occur");
         } else {
             assert_eq!(versions, [""; 0], "{said}");
-            assert_outcome(&held, Outcome::Pass, None, "checks hold");
+            assert_outcome(&held, Outcome::Pass, None, "checks passed");
         }
     }
 }
@@ -241,7 +246,7 @@ fn invalid_evidence_and_a_failed_baseline_stay_inconclusive() {
     let cell = broken(vec![always(client("<2.2"))], |world| {
         world.tell(SUBJECT, |story| story.and(oom));
     });
-    assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::Oom), "ended by signal 9");
+    assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::Oom), "killed by signal 9");
     assert_eq!(statuses(&cell), [KnownStatus::Undecided]);
     let cell = broken(vec![client("<2.2")], |world| world.tell(BASELINE, doubled));
     assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::BaselineFailed), "baseline: effects");
@@ -250,7 +255,12 @@ fn invalid_evidence_and_a_failed_baseline_stay_inconclusive() {
     let kafka = issue("effects", PinSubject::Server(ServerKind::Kafka), "<=4.3");
     let postgres = issue("effects", PinSubject::Server(ServerKind::Postgres), "<=17.5");
     let cell = whole(vec![client("<2.2"), kafka, postgres], gone);
-    assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::DamagedEvidence), "left no history");
+    assert_outcome(
+        &cell,
+        Outcome::Inconclusive,
+        Some(Cause::DamagedEvidence),
+        "history of subject is missing",
+    );
     let versions: Vec<&str> = cell.known.iter().map(|issue| issue.version.as_str()).collect();
     assert_eq!(versions, ["2.1.0", "4.3.1"]);
     assert_eq!(statuses(&cell), [KnownStatus::Undecided; 2]);
@@ -263,10 +273,10 @@ fn a_known_issue_needs_its_faults_and_controls_like_a_pass() {
     assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::FaultNotLanded), "kill");
     let not = Some(Cause::ControlNotCaught);
     let cell = broken(known(), |world| world.cell().controls.clear());
-    assert_outcome(&cell, Outcome::Inconclusive, not, "no control");
+    assert_outcome(&cell, Outcome::Inconclusive, not, "no negative control");
     // Controls are judged as if nothing were known.
     let cell = broken(known(), |world| world.tell(CONTROL, doubled));
-    assert_outcome(&cell, Outcome::Inconclusive, not, "effects failed on e-0001 too");
+    assert_outcome(&cell, Outcome::Inconclusive, not, "effects also failed on e-0001,");
 }
 
 #[test]
@@ -299,7 +309,7 @@ fn an_expectation_for_these_versions_is_named() {
             versions: ">=4.1, <4.4".parse().unwrap(),
         }];
     });
-    let said = "controls caught: 1/1; effects as expected of server kafka >=4.1, <4.4";
+    let said = "1/1 negative controls caught; effects as expected for server kafka >=4.1, <4.4";
     assert_outcome(&cell, Outcome::Pass, None, said);
     let expected = &cell.expectations[0];
     let said = [&expected.check, &expected.of, &expected.versions];

@@ -54,27 +54,27 @@ fn a_frame_is_struck_as_its_action_says() {
     let receipt = &landed.faults[0];
     assert_eq!((receipt.kind.as_str(), receipt.target.as_str()), ("frame", "consumer"));
     assert_eq!(receipt.trigger, "OffsetCommitRequest of event 2");
-    let said = "OffsetCommitRequest 9 of consumer/1 about e-0001, e-0002, 80 bytes, did not arrive";
+    let said = "OffsetCommitRequest 9 of consumer/1 for e-0001, e-0002, 80 bytes, not forwarded";
     assert!(receipt.receipt.starts_with(said), "{}", receipt.receipt);
     let many = told(Which::Every, FrameAction::Duplicate, vec![commit(2), commit(2)]);
     assert_outcome(&many, Outcome::Pass, None, "");
     assert!(many.faults[0].receipt.starts_with("2 frames (duplicate)"));
     for (which, action, steps, reason) in [
         (Which::Event(2), FrameAction::Drop, vec![], "never triggered"),
-        (Which::Event(2), FrameAction::Drop, vec![commit(1)], "went on 1 times, not 0"),
-        (Which::Nth(1), FrameAction::SeverAfter, vec![commit(0)], "went on 0 times, not 1"),
-        (Which::Every, FrameAction::Sever, vec![commit(0), commit(1)], "went on 1 times"),
+        (Which::Event(2), FrameAction::Drop, vec![commit(1)], "forwarded 1 time, expected 0"),
+        (Which::Nth(1), FrameAction::SeverAfter, vec![commit(0)], "forwarded 0 times, expected 1"),
+        (Which::Every, FrameAction::Sever, vec![commit(0), commit(1)], "forwarded 1 time,"),
         (
             Which::Event(2),
             FrameAction::Drop,
             vec![struck("other/1", "OffsetCommitRequest", 0)],
-            "of other/1 was struck, not of consumer",
+            "affected a frame of other/1, expected consumer",
         ),
         (
             Which::Event(2),
             FrameAction::Drop,
             vec![struck("consumer/1", "FetchRequest", 0)],
-            "FetchRequest was struck, not OffsetCommitRequest",
+            "affected FetchRequest, expected OffsetCommitRequest",
         ),
     ] {
         assert_outcome(&told(which, action, steps), Outcome::Inconclusive, LOST, reason);
@@ -95,7 +95,7 @@ fn a_worker_that_is_to_die_with_its_frame_has_to_die() {
     let cell = told(vec![struck(), killed("f", "consumer/1"), again]);
     assert_outcome(&cell, Outcome::Pass, None, "");
     assert_eq!(cell.faults[0].healed, Some(true));
-    let reason = "did not arrive; and the worker was not killed";
+    let reason = "not forwarded, but the worker was not killed";
     assert_outcome(&told(vec![struck()]), Outcome::Inconclusive, LOST, reason);
 }
 
@@ -114,11 +114,11 @@ fn a_held_frame_goes_on_when_its_worker_is_dead() {
     for passed in [0, 1] {
         assert_outcome(&told(vec![dead(), struck(passed), again()]), Outcome::Pass, None, "");
     }
-    let reason = "was not held until the worker was dead";
+    let reason = "was not held until the worker was killed";
     let early = told(vec![struck(1), dead(), again()]);
     assert_outcome(&early, Outcome::Inconclusive, LOST, reason);
     let twice = told(vec![dead(), struck(2), again()]);
-    assert_outcome(&twice, Outcome::Inconclusive, LOST, "went on 2 times, not 1");
+    assert_outcome(&twice, Outcome::Inconclusive, LOST, "forwarded 2 times, expected 1");
 }
 
 #[test]
@@ -135,7 +135,12 @@ fn a_swallowed_frame_never_arrives_and_a_program_is_back_when_it_subscribes() {
     let cell = told(0, "consumer/2");
     assert_outcome(&cell, Outcome::Pass, None, "");
     assert_eq!(cell.faults[0].healed, Some(true));
-    assert_outcome(&told(1, "consumer/2"), Outcome::Inconclusive, LOST, "went on 1 times, not 0");
+    assert_outcome(
+        &told(1, "consumer/2"),
+        Outcome::Inconclusive,
+        LOST,
+        "forwarded 1 time, expected 0",
+    );
     assert_eq!(told(0, "consumer/1").faults[0].healed, Some(false));
 }
 
@@ -148,7 +153,7 @@ fn a_frame_about_other_events_is_another_frame() {
         events.pop();
     }
     let cell = instead(frame(Which::Event(2), FrameAction::Drop), vec![other], None);
-    assert_outcome(&cell, Outcome::Inconclusive, LOST, "is not about e-0002");
+    assert_outcome(&cell, Outcome::Inconclusive, LOST, "is not for e-0002");
 }
 
 #[test]
@@ -166,13 +171,13 @@ fn a_cut_meets_connections_and_is_heard_to_be_over() {
     let cut = |connections| fault("f", FaultStage::Cut { connections, lasted_ms: 50 });
     let landed = instead(spec(), vec![begun(), cut(2), healed("f")], None);
     assert_outcome(&landed, Outcome::Pass, None, "");
-    let said = "2 connections to the broker refused for 50 ms, while phase flow was in its middle";
+    let said = "2 connections to the broker refused for 50 ms, while phase flow was in progress";
     assert_eq!(landed.faults[0].receipt, said);
     assert_eq!(landed.faults[0].trigger, "in phase flow");
     for (steps, reason) in [
-        (vec![healed("f")], "did not come to its middle"),
-        (vec![begun(), healed("f")], "was not cut"),
-        (vec![begun(), cut(0), healed("f")], "no connection to the broker was met"),
+        (vec![healed("f")], "did not reach its midpoint"),
+        (vec![begun(), healed("f")], "no network fault was injected"),
+        (vec![begun(), cut(0), healed("f")], "no connection to the broker was affected"),
     ] {
         assert_outcome(&instead(spec(), steps, None), Outcome::Inconclusive, LOST, reason);
     }
@@ -184,7 +189,12 @@ fn a_cut_meets_connections_and_is_heard_to_be_over() {
     assert!(!beside(None).landed, "who was there had nothing left to do");
     assert!(beside(Some(received("consumer/9", 2))).landed);
     let silent = instead(spec(), vec![begun(), cut(2)], None);
-    assert_outcome(&silent, Outcome::Inconclusive, Some(Cause::HealNotVerified), "f is healed");
+    assert_outcome(
+        &silent,
+        Outcome::Inconclusive,
+        Some(Cause::HealNotVerified),
+        "f was not confirmed healed",
+    );
     let slow = || {
         let FaultSpec::Cut(cut) = spec() else { unreachable!() };
         let how = HowCut::Slow(Pace { bytes_per_s: 1000, piece_bytes: 10 });
@@ -193,17 +203,17 @@ fn a_cut_meets_connections_and_is_heard_to_be_over() {
     let slowed = fault("f", FaultStage::Slowed { connections: 1, bytes: 40, lasted_ms: 50 });
     let landed = instead(slow(), vec![begun(), slowed, healed("f")], None);
     assert_outcome(&landed, Outcome::Pass, None, "");
-    let said = "1 connection to the broker slow (40 bytes passed, at most 10 at once and 1000 a \
-                second) for 50 ms, while phase flow was in its middle";
+    let said = "1 connection to the broker throttled (40 bytes forwarded, at most 10 per write \
+                and 1000 per second) for 50 ms, while phase flow was in progress";
     assert_eq!(landed.faults[0].receipt, said);
     let whole = instead(slow(), vec![begun(), cut(1), healed("f")], None);
-    assert_outcome(&whole, Outcome::Inconclusive, LOST, "was not cut");
+    assert_outcome(&whole, Outcome::Inconclusive, LOST, "no network fault was injected");
     let FaultSpec::Cut(mut at_a_point) = spec() else { unreachable!() };
     let FaultSpec::Kill(kill) = kill() else { unreachable!() };
     at_a_point.begins = Begin::At(kill.when);
     let held = triggered("f", "consumer/1", Point::BeforeAck, 2);
     let cell = instead(FaultSpec::Cut(at_a_point), vec![held, cut(1), healed("f")], None);
     assert_outcome(&cell, Outcome::Pass, None, "");
-    assert!(cell.faults[0].receipt.ends_with("while consumer/1 had e-0002"));
+    assert!(cell.faults[0].receipt.ends_with("while consumer/1 was handling e-0002"));
     assert_eq!(cell.faults[0].trigger, "before_ack of event 2");
 }

@@ -73,25 +73,30 @@ fn a_killed_server_was_down_and_is_started_again() {
     let receipt = &landed.faults[0];
     assert_eq!((receipt.kind.as_str(), receipt.target.as_str()), ("restart", "broker"));
     assert_eq!(receipt.trigger, "in phase flow");
-    let said = "the broker was killed and was down for 50 ms, while phase flow was in its middle; \
-                the observer was told: connection refused";
+    let said = "the broker was killed and was down for 50 ms, while phase flow was in progress; \
+                probe result: connection refused";
     assert_eq!(receipt.receipt, said);
     // Whoever starts it once more is not the fault.
     let twice = instead(spec(HowDown::Killed), steps("later still"), None);
-    assert_outcome(&twice, Outcome::Inconclusive, Some(Cause::Environment), "was started again");
+    assert_outcome(
+        &twice,
+        Outcome::Inconclusive,
+        Some(Cause::Environment),
+        "restarted unexpectedly",
+    );
     for (steps, reason) in [
-        (vec![healed("f")], "did not come to its middle"),
+        (vec![healed("f")], "did not reach its midpoint"),
         (vec![begun(), healed("f")], "was not taken down"),
-        (vec![begun(), down(runs()), refused()], "went on, and was to be killed"),
-        (vec![begun(), down(ended(1)), refused()], "ended with code Some(1)"),
+        (vec![begun(), down(runs()), refused()], "kept running instead of being killed"),
+        (vec![begun(), down(ended(1)), refused()], "exited with code Some(1)"),
         (vec![begun(), down(ended(137))], "was not brought back"),
         (
             vec![begun(), down(ended(137)), back(runs(), 50, Err("refused"))],
-            "shows no other start than before",
+            "did not restart: its start time is unchanged",
         ),
         (
             vec![begun(), down(ended(137)), back(again(), 50, Ok("4.3.1"))],
-            "answered while it was to be down: 4.3.1",
+            "responded during the planned outage: 4.3.1",
         ),
         (
             vec![begun(), down(ended(137)), back(again(), 49, Err("refused"))],
@@ -122,7 +127,7 @@ fn a_paused_server_is_not_started_again() {
         instead(spec(HowDown::Paused), steps, None)
     };
     assert_outcome(&told(runs()), Outcome::Pass, None, "");
-    let reason = "was started anew, not frozen";
+    let reason = "was restarted instead of frozen";
     assert_outcome(&told(again()), Outcome::Inconclusive, LOST, reason);
 }
 
@@ -130,7 +135,12 @@ fn a_paused_server_is_not_started_again() {
 fn a_server_that_is_not_ready_again_or_died_of_hunger_is_no_evidence() {
     let steps = |then| vec![begun(), down(then), back(again(), 50, Err("refused"))];
     let cell = instead(spec(HowDown::Killed), steps(ended(137)), None);
-    assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::HealNotVerified), "f is healed");
+    assert_outcome(
+        &cell,
+        Outcome::Inconclusive,
+        Some(Cause::HealNotVerified),
+        "f was not confirmed healed",
+    );
     let hungry = ContainerState { oom_killed: true, ..ended(137) };
     let steps = steps(hungry).into_iter().chain([healed("f")]).collect();
     let cell = instead(spec(HowDown::Killed), steps, None);
@@ -154,7 +164,12 @@ fn a_server_that_nobody_needed_was_not_down_for_anybody() {
         let steps = steps.into_iter().chain(later).chain([healed("f"), exit]).collect();
         instead(spec(HowDown::Killed), steps, None)
     };
-    assert_outcome(&told(None), Outcome::Inconclusive, LOST, "had done with the broker before");
+    assert_outcome(
+        &told(None),
+        Outcome::Inconclusive,
+        LOST,
+        "had finished before the broker outage",
+    );
     let later = told(Some(received("consumer/9", 3)));
     assert!(!later.faults[0].landed, "what came afterwards had not waited for it");
     let again = told(Some(received("consumer/9", 2)));
@@ -175,7 +190,7 @@ fn a_database_is_gone_for_those_who_work_meanwhile() {
         instead(spec.clone(), steps, None).faults.remove(0)
     };
     let idle = told(None);
-    assert!(!idle.landed && idle.receipt.contains("had done with the database"), "{idle:?}");
+    assert!(!idle.landed && idle.receipt.contains("finished before the database"), "{idle:?}");
     let at_work = told(Some(received("consumer/9", 2)));
     assert!(at_work.landed, "{at_work:?}");
 }
@@ -206,13 +221,16 @@ fn a_frame_over_which_a_server_goes_down_is_held_until_then_and_never_arrives() 
     let landed = told(vec![begun(), gone(), struck(2, 0)]);
     assert_outcome(&landed, Outcome::Pass, None, "");
     assert_eq!(landed.faults[0].trigger, "OffsetCommitResponse of event 2");
-    let said = "while OffsetCommitResponse 9 of consumer/1 about e-0002, 80 bytes, did not arrive;";
+    let said = "while OffsetCommitResponse 9 of consumer/1 for e-0002, 80 bytes, not forwarded;";
     assert!(landed.faults[0].receipt.contains(said), "{}", landed.faults[0].receipt);
     for (steps, reason) in [
-        (vec![begun(), gone()], "never triggered: no OffsetCommitResponse of event 2"),
+        (
+            vec![begun(), gone()],
+            "never triggered: no frame matched OffsetCommitResponse of event 2",
+        ),
         (vec![begun(), struck(2, 0), gone()], "was not held until the server was down"),
-        (vec![begun(), gone(), struck(2, 1)], "went on 1 times, not 0"),
-        (vec![begun(), gone(), struck(1, 0)], "is not about e-0002"),
+        (vec![begun(), gone(), struck(2, 1)], "forwarded 1 time, expected 0"),
+        (vec![begun(), gone(), struck(1, 0)], "is not for e-0002"),
     ] {
         assert_outcome(&told(steps), Outcome::Inconclusive, LOST, reason);
     }
@@ -236,11 +254,11 @@ fn a_leader_was_alone_only_if_the_others_were_frozen_until_it_was_gone() {
     };
     let landed = told(&[true, true], &[true, true]);
     assert_outcome(&landed, Outcome::Pass, None, "");
-    let said = "while 2 others had been frozen since phase flow began";
+    let said = "while 2 other brokers had been frozen since phase flow began";
     assert!(landed.faults[0].receipt.contains(said), "{}", landed.faults[0].receipt);
     for (first, last) in [(&[][..], &[][..]), (&[true, false], &[true, true]), (&[true], &[false])]
     {
         let cell = told(first, last);
-        assert_outcome(&cell, Outcome::Inconclusive, LOST, "were not frozen all the time");
+        assert_outcome(&cell, Outcome::Inconclusive, LOST, "did not stay frozen");
     }
 }

@@ -41,8 +41,8 @@ fn thrice(at_least: u32, damage: impl FnOnce(&mut World)) -> CellReport {
 fn a_story_that_holds_each_time_passes_and_says_what_that_proves() {
     let cell = thrice(3, |_| {});
     // The third root of 0.05 is 0.368.
-    let said = "holds in 3 of 3 runs, expected at least 3, which proves 36.8 % of all with 95 % \
-                confidence; 6 checks hold";
+    let said = "passed 3 of 3 runs (3 required), a pass rate of at least 36.8% with 95% \
+                confidence; 6 checks passed";
     assert_outcome(&cell, Outcome::Pass, None, said);
     let rate = cell.rate.unwrap();
     assert_eq!((rate.runs, rate.held, rate.broken, rate.at_least), (3, 3, 0, 3));
@@ -78,7 +78,7 @@ fn it_fails_when_more_break_than_may() {
         if outcome == Outcome::Fail {
             let held = 3 - broken.len();
             let why = format!(
-                "holds in {held} of 3 runs, expected at least {at_least}; first {}: effects: \
+                "passed {held} of 3 runs ({at_least} required); first failure: {}: effects: \
                  expected exactly 1",
                 broken[0]
             );
@@ -105,7 +105,7 @@ fn a_run_with_bad_evidence_leaves_the_rate_undecided() {
         unreadable(world);
         world.tell(OTHERS[0], doubled);
     });
-    assert_outcome(&cell, Outcome::Fail, None, "holds in 1 of 3 runs, expected at least 3");
+    assert_outcome(&cell, Outcome::Fail, None, "passed 1 of 3 runs (3 required)");
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn a_fault_that_did_not_land_in_one_run_leaves_the_rate_undecided() {
     let is_after =
         |event: &Event| matches!(event, Event::Probe(probe) if probe.when == ProbeWhen::After);
     let cell = thrice(1, |world| world.tell(OTHERS[0], |story| story.without(is_after)));
-    let why = "subject+run-2: kill did not land";
+    let why = "subject+run-2: fault kill was not confirmed";
     assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::FaultNotLanded), why);
 }
 

@@ -88,12 +88,12 @@ fn a_stall_ends_when_another_process_has_the_event() {
     for (steps, reason) in [
         (vec![held("stall", "consumer/1", 9)], "never triggered"),
         (steps(received(), held("stall", "consumer/2", 9)), "was not held"),
-        (steps(received(), fault("stall", in_vain)), "for 9 ms in vain"),
-        (steps(own, held("stall", "consumer/1", 9)), "nobody else received e-0002"),
-        (steps(other, held("stall", "consumer/1", 9)), "nobody else received e-0002"),
-        (steps(by_another, held("stall", "consumer/1", 9)), "nobody else received e-0002"),
-        (steps(for_another, held("stall", "consumer/1", 9)), "nobody else received e-0002"),
-        (late(), "nobody else received e-0002"),
+        (steps(received(), fault("stall", in_vain)), "for 9 ms, but `until` was never met"),
+        (steps(own, held("stall", "consumer/1", 9)), "no other process received e-0002"),
+        (steps(other, held("stall", "consumer/1", 9)), "no other process received e-0002"),
+        (steps(by_another, held("stall", "consumer/1", 9)), "no other process received e-0002"),
+        (steps(for_another, held("stall", "consumer/1", 9)), "no other process received e-0002"),
+        (late(), "no other process received e-0002"),
     ] {
         let cell = instead(elsewhere(), steps, None);
         let cause = Some(Cause::FaultNotLanded);
@@ -116,10 +116,10 @@ fn a_stall_for_a_share_of_the_limit_lasts_that_long() {
     let held = |ms| steps(Vec::new(), crate::story::held("stall", "consumer/1", ms));
     let landed = instead(share(), held(600), Some(1000));
     assert_outcome(&landed, Outcome::Pass, None, "");
-    assert!(landed.faults[0].receipt.ends_with("60 % of 1000 ms"), "{}", landed.faults[0].receipt);
+    assert!(landed.faults[0].receipt.ends_with("60% of 1000 ms"), "{}", landed.faults[0].receipt);
     let cause = Some(Cause::FaultNotLanded);
     let short = instead(share(), held(599), Some(1000));
-    assert_outcome(&short, Outcome::Inconclusive, cause, "less than 60 % of 1000 ms");
+    assert_outcome(&short, Outcome::Inconclusive, cause, "less than 60% of 1000 ms");
     let free = instead(share(), held(600), None);
     assert_outcome(&free, Outcome::Inconclusive, cause, "no ack timeout");
 }
@@ -136,7 +136,7 @@ fn a_handler_that_goes_on_was_not_held() {
     assert_outcome(&short, Outcome::Inconclusive, cause, "less than 600 ms");
     let went_on = vec![crate::story::at("consumer/1", Point::AckReturned, 2)];
     let liar = instead(after(), held(went_on, 600), None);
-    assert_outcome(&liar, Outcome::Inconclusive, cause, "and is at ack_returned of e-0002");
+    assert_outcome(&liar, Outcome::Inconclusive, cause, "but continued to ack_returned of e-0002");
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn a_freeze_is_a_stopped_process_that_goes_on_again() {
         (told(Vec::new(), vec![thawed(true)]), "consumer/1 was not frozen"),
         (told(vec![frozen("consumer/2", true)], vec![thawed(true)]), "consumer/1 was not frozen"),
         (told(vec![frozen("consumer/1", false)], vec![thawed(true)]), "consumer/1 did not stop"),
-        (early(), "was frozen before it had the event"),
+        (early(), "was frozen before it received the event"),
     ] {
         assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::FaultNotLanded), reason);
     }
@@ -204,13 +204,13 @@ fn a_withheld_piece_is_absent_until_it_is_healed() {
     assert_eq!(made.faults[0].healed, Some(true));
     let cause = Some(Cause::HealNotVerified);
     let never = instead(spec(Some("later")), vec![withheld("f")], None);
-    assert_outcome(&never, Outcome::Inconclusive, cause, "nothing shows that f is healed");
+    assert_outcome(&never, Outcome::Inconclusive, cause, "fault f was not confirmed healed");
     let cause = Some(Cause::FaultNotLanded);
     for (steps, reason) in [
-        (vec![], "nobody looked whether the dead_letter_topic"),
-        (vec![there()], "is there: it has a leader"),
-        (vec![withheld("f"), there()], "is there: it has a leader"),
-        (vec![withheld("other")], "nobody looked"),
+        (vec![], "the absence of the dead_letter_topic was not checked"),
+        (vec![there()], "exists: it has a leader"),
+        (vec![withheld("f"), there()], "exists: it has a leader"),
+        (vec![withheld("other")], "was not checked"),
     ] {
         let cell = instead(spec(None), steps, None);
         assert_outcome(&cell, Outcome::Inconclusive, cause, reason);
@@ -231,9 +231,9 @@ fn an_administrative_action_takes_effect() {
     assert_outcome(&landed, Outcome::Pass, None, "");
     assert_eq!(landed.faults[0].trigger, "after phase dead");
     let cause = Some(Cause::FaultNotLanded);
-    assert_outcome(&instead(spec(), vec![], None), Outcome::Inconclusive, cause, "was never done");
+    assert_outcome(&instead(spec(), vec![], None), Outcome::Inconclusive, cause, "was never run");
     let (action, answer) = (String::new(), String::from("409"));
     let refused = FaultStage::Administered { action, answer, took_effect: false };
     let refused = instead(spec(), vec![fault("trim", refused)], None);
-    assert_outcome(&refused, Outcome::Inconclusive, cause, "took no effect: 409");
+    assert_outcome(&refused, Outcome::Inconclusive, cause, "had no effect: 409");
 }

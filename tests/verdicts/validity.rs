@@ -27,10 +27,12 @@ fn versions_that_nobody_attested_or_that_are_others_are_wrong() {
         AttestedSubject::Client { process: p, .. } => *p == process("consumer/2"),
         AttestedSubject::Server(_) => false,
     };
-    without(wrong, "nobody attested kafka 4.3.1", about(kafka));
-    without(wrong, "nobody attested rdkafka 2.1.0", about(client));
-    without(wrong, "nobody attested rdkafka 2.1.0 in consumer/2", about(second));
-    for (version, reason) in [("4.3.0", "kafka is 4.3.0, pinned is 4.3.1"), ("4", "kafka is 4,")] {
+    without(wrong, "version not verified: kafka 4.3.1", about(kafka));
+    without(wrong, "version not verified: rdkafka 2.1.0", about(client));
+    without(wrong, "version not verified: rdkafka 2.1.0 in consumer/2", about(second));
+    for (version, reason) in
+        [("4.3.0", "kafka is 4.3.0, but the pin is 4.3.1"), ("4", "kafka is 4,")]
+    {
         inconclusive(wrong, reason, |world| {
             world.tell(SUBJECT, |story| {
                 story.with(|event| {
@@ -76,7 +78,7 @@ fn whoever_does_anything_owes_the_version_of_its_client() {
         received(who, 1),
         call(who, Operation::Ack, 1, CallOutcome::Ok, None),
     ] {
-        let reason = "nobody attested rdkafka 2.1.0 in consumer/3";
+        let reason = "version not verified: rdkafka 2.1.0 in consumer/3";
         inconclusive(Cause::WrongVersion, reason, |world| {
             world.tell(SUBJECT, |story| {
                 let story = story.and(started(who, Role::Consumer)).and(done);
@@ -103,7 +105,7 @@ fn a_process_may_end_itself_where_its_handler_is_told_to() {
     for (worker, does, code) in
         [("consumer", "hang", CRASH_CODE), ("other", "crash", CRASH_CODE), ("consumer", "crash", 1)]
     {
-        let reason = format!("consumer/3 ended by itself with code {code}");
+        let reason = format!("consumer/3 exited unexpectedly with code {code}");
         let cause = Some(Cause::Environment);
         assert_outcome(&ended(worker, does, code), Outcome::Inconclusive, cause, &reason);
     }
@@ -129,19 +131,26 @@ fn a_worker_that_has_to_give_up_may_end_itself() {
     let cause = Some(Cause::Environment);
     for (worker, code) in [("second", 2), ("consumer", FATAL_CODE)] {
         let cell = refused(worker, code);
-        assert_outcome(&cell, Outcome::Inconclusive, cause, "second/1 gave up: taken");
+        assert_outcome(&cell, Outcome::Inconclusive, cause, "second/1 exited with an error: taken");
     }
 }
 
 #[test]
 fn a_worker_that_gives_up_is_quoted() {
     let who = || process("consumer/3");
-    inconclusive(Cause::Environment, "consumer/3 gave up: no route to the broker", |world| {
-        let (reason, error) = (String::from("fatal"), Some(String::from("no route to the broker")));
-        let bye = Event::ClaimBye { process: who(), reason, error };
-        let began = started("consumer/3", Role::Consumer);
-        world.tell(SUBJECT, |s| s.and(began).and(bye).and(ends("consumer/3", Exit::Code(1), None)));
-    });
+    inconclusive(
+        Cause::Environment,
+        "consumer/3 exited with an error: no route to the broker",
+        |world| {
+            let (reason, error) =
+                (String::from("fatal"), Some(String::from("no route to the broker")));
+            let bye = Event::ClaimBye { process: who(), reason, error };
+            let began = started("consumer/3", Role::Consumer);
+            world.tell(SUBJECT, |s| {
+                s.and(began).and(bye).and(ends("consumer/3", Exit::Code(1), None))
+            });
+        },
+    );
 }
 
 #[test]
@@ -171,9 +180,9 @@ fn a_producer_of_another_client_attests_that_one() {
     };
     assert_outcome(&cell(mixed("4.1.0")), Outcome::Pass, None, "");
     let wrong = Cause::WrongVersion;
-    inconclusive(wrong, "kafka-clients in producer/1 is 4.0.0, pinned", mixed("4.0.0"));
+    inconclusive(wrong, "kafka-clients in producer/1 is 4.0.0, but the pin", mixed("4.0.0"));
     // Its own client would do for consumers alone.
-    inconclusive(wrong, "nobody attested kafka-clients 4.1.0", |world| {
+    inconclusive(wrong, "version not verified: kafka-clients 4.1.0", |world| {
         mixed("4.1.0")(world);
         world.tell(SUBJECT, |story| {
             story.with(|event| {
@@ -212,7 +221,7 @@ fn a_consumer_with_the_client_before_attests_that_one() {
         }
     };
     assert_outcome(&cell(with_old("2.0.0")), Outcome::Pass, None, "");
-    let reason = "rdkafka in consumer/1 is 2.1.0, pinned is 2.0.0";
+    let reason = "rdkafka in consumer/1 is 2.1.0, but the pin is 2.0.0";
     inconclusive(Cause::WrongVersion, reason, with_old("2.1.0"));
 }
 
@@ -221,14 +230,14 @@ fn deaths_that_the_runner_did_not_cause_are_no_evidence() {
     let ended = |exit, signalled| ends("producer/1", exit, signalled);
     with(Cause::Oom, "signal 9, which the runner did not send", ended(Exit::Signal(9), None));
     with(Cause::Oom, "signal 9, which the runner", ended(Exit::Signal(9), Some(15)));
-    with(Cause::Environment, "by itself with signal 11", ended(Exit::Signal(11), None));
-    with(Cause::Environment, "by itself with code 101", ended(Exit::Code(101), None));
+    with(Cause::Environment, "unexpectedly with signal 11", ended(Exit::Signal(11), None));
+    with(Cause::Environment, "unexpectedly with code 101", ended(Exit::Code(101), None));
     let broke = Event::WorkerMisbehaved {
         process: process("consumer/1"),
         what: String::from("no JSON"),
         log_tail: String::new(),
     };
-    with(Cause::RunnerError, "broke the protocol: no JSON", broke);
+    with(Cause::RunnerError, "violated the protocol: no JSON", broke);
     let containers = |change: fn(&mut ContainerState)| {
         move |world: &mut World| {
             world.tell(SUBJECT, |story| {
@@ -244,7 +253,11 @@ fn deaths_that_the_runner_did_not_cause_are_no_evidence() {
     };
     inconclusive(Cause::Oom, "container ran out of memory", containers(|s| s.oom_killed = true));
     inconclusive(Cause::Environment, "was not running", containers(|s| s.running = false));
-    inconclusive(Cause::Environment, "was started again", containers(|s| s.started_at.push('2')));
+    inconclusive(
+        Cause::Environment,
+        "restarted unexpectedly",
+        containers(|s| s.started_at.push('2')),
+    );
 }
 
 #[test]
@@ -275,37 +288,37 @@ fn a_history_must_be_whole_and_the_units_own() {
     inconclusive(Cause::DamagedEvidence, "cannot be used: torn", |world| {
         world.unreadable.insert(SUBJECT.to_owned(), String::from("torn"));
     });
-    inconclusive(Cause::Cancelled, "ended early: torn", |world| {
+    inconclusive(Cause::Cancelled, "was cancelled: torn", |world| {
         world.run.cancelled = true;
         world.unreadable.insert(SUBJECT.to_owned(), String::from("torn"));
     });
-    inconclusive(Cause::DamagedEvidence, "left no history", |world| {
+    inconclusive(Cause::DamagedEvidence, "history of subject is missing", |world| {
         world.stories.remove(SUBJECT);
     });
     inconclusive(Cause::RunnerError, "never started", |world| {
         world.stories.remove(SUBJECT);
         world.run.units.remove(SUBJECT);
     });
-    inconclusive(Cause::Cancelled, "not run to its end", |world| {
+    inconclusive(Cause::Cancelled, "before all units finished", |world| {
         world.stories.remove(SUBJECT);
         world.run.cancelled = true;
     });
-    inconclusive(Cause::RunnerError, "the history is about control", |world| {
+    inconclusive(Cause::RunnerError, "the history belongs to unit control", |world| {
         let other = world.stories[CONTROL].clone();
         world.stories.insert(SUBJECT.to_owned(), other);
     });
-    inconclusive(Cause::RunnerError, "of run r-1", |world| world.run.id.push('0'));
-    inconclusive(Cause::RunnerError, "seed 7, the plan 8", |w| w.unit(SUBJECT).seed = 8);
-    inconclusive(Cause::RunnerError, "2 events were planned in the run, 3 in", |world| {
+    inconclusive(Cause::RunnerError, "belongs to run r-1", |world| world.run.id.push('0'));
+    inconclusive(Cause::RunnerError, "seed 7, but the plan has 8", |w| w.unit(SUBJECT).seed = 8);
+    inconclusive(Cause::RunnerError, "event count is 2 in the history but 3 in", |world| {
         world.unit(SUBJECT).workload.events = 3;
     });
-    inconclusive(Cause::RunnerError, "other events are poison", |world| {
+    inconclusive(Cause::RunnerError, "poison events in the history differ", |world| {
         world.unit(SUBJECT).workload.poison = vec![2];
     });
-    inconclusive(Cause::RunnerError, "other events are marked", |world| {
+    inconclusive(Cause::RunnerError, "marked events in the history differ", |world| {
         world.unit(SUBJECT).workload.marked = vec![2];
     });
-    without(Cause::RunnerError, "does not say what it is about", |event| {
+    without(Cause::RunnerError, "does not start with a unit record", |event| {
         matches!(event, Event::Unit { .. })
     });
     // A seal in the middle seals nothing.
@@ -327,17 +340,17 @@ fn every_step_of_settle_is_owed() {
         (SettleStep::Heal, Cause::HealNotVerified, "heal"),
         (SettleStep::Expected, Cause::RunnerError, "expected state"),
         (SettleStep::StopWorkers, Cause::RunnerError, "stop the workers"),
-        (SettleStep::NoBackend, Cause::Environment, "backend"),
-        (SettleStep::FinalReads, Cause::RunnerError, "read everything"),
+        (SettleStep::NoBackend, Cause::Environment, "database sessions"),
+        (SettleStep::FinalReads, Cause::RunnerError, "complete the final reads"),
     ] {
         without(cause, reason, |e| matches!(e, Event::Settle { step: s, .. } if *s == step));
     }
     for (step, cause, reason) in [
-        (SettleStep::Heal, Cause::HealNotVerified, "settle could not heal"),
+        (SettleStep::Heal, Cause::HealNotVerified, "the runner could not heal the faults"),
         (SettleStep::Expected, Cause::Deadline, "expected state was not reached"),
         (SettleStep::StopWorkers, Cause::RunnerError, "could not stop the workers"),
-        (SettleStep::NoBackend, Cause::Environment, "could not see the last database backend"),
-        (SettleStep::FinalReads, Cause::RunnerError, "could not read everything"),
+        (SettleStep::NoBackend, Cause::Environment, "could not confirm that all database sessions"),
+        (SettleStep::FinalReads, Cause::RunnerError, "could not complete the final reads"),
     ] {
         with(cause, reason, settle_as(step, false));
     }
@@ -346,7 +359,7 @@ fn every_step_of_settle_is_owed() {
 #[test]
 fn a_worker_past_its_link_invalidates_the_evidence() {
     let direct = sockets("consumer/2", 1, &["127.0.0.1:9092"]);
-    with(Cause::Environment, "consumer/2 goes to 127.0.0.1:9092", direct);
+    with(Cause::Environment, "consumer/2 connected directly to 127.0.0.1:9092", direct);
     without(Cause::NothingExamined, "links_only", |event| matches!(event, Event::Sockets { .. }));
 }
 
@@ -354,7 +367,7 @@ fn a_worker_past_its_link_invalidates_the_evidence() {
 fn a_restart_that_nobody_saw_is_not_healed() {
     without(
         Cause::HealNotVerified,
-        "nothing shows that kill is healed",
+        "fault kill was not confirmed healed",
         |event| matches!(event, Event::ClaimReady { process: p } if *p == process("consumer/2")),
     );
     let cell = cell(|world| {
