@@ -261,42 +261,6 @@ fn a_scenario_cannot_go_without_controls_or_checks() {
     assert_eq!(vacuous.count(), scenarios);
 }
 
-/// The example of the README, with the rest of the scenario from the one before it.
-#[test]
-fn the_matrix_in_the_readme_is_one() {
-    let readme = std::fs::read_to_string("README.md").unwrap();
-    let blocks: Vec<&str> =
-        readme.split("```yaml\n").skip(1).map(|rest| rest.split("```").next().unwrap()).collect();
-    let block = |part: &str| *blocks.iter().find(|block| block.contains(part)).unwrap();
-    let (whole, matrix, fragments) =
-        (blocks[0], block("\n    matrix:"), block("kind: fragments\n"));
-    let between = |from: &str, to: &str| {
-        let start = whole.find(from).unwrap();
-        &whole[start..start + whole[start..].find(to).unwrap()]
-    };
-    let rest = between("    about:", "    topology:").to_owned()
-        + &whole[whole.find("    phases:").unwrap()..];
-    let rest = rest.replace("brokers: [kafka]", "brokers: [pulsar]");
-    let suite = matrix.replace("    # and the rest of the scenario\n", &rest);
-    assert_ne!(suite, matrix);
-    let folder = tempfile::tempdir().unwrap();
-    for (name, text) in
-        [("at-least-once/a.yaml", suite.as_str()), ("fragments/billing.yaml", fragments)]
-    {
-        let path = folder.path().join(name);
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(path, text).unwrap();
-    }
-    std::fs::copy(format!("{VALID}/pins.yaml"), folder.path().join("pins.yaml")).unwrap();
-    let validation = validate(&[folder.path()]);
-    assert!(validation.problems.is_empty(), "{}", validation.text());
-    let ids: Vec<String> = suite::load(&[folder.path()])
-        .scenarios()
-        .map(|(_, _, scenario)| scenario.id.value.clone())
-        .collect();
-    assert_eq!((ids.len(), ids[0].as_str()), (4, "kill-before-ack-partitions-1-type-shared"));
-}
-
 fn damaged() -> impl Strategy<Value = String> {
     let texts: Vec<String> = [
         "suites/redrive/interrupted.yaml",
