@@ -20,23 +20,24 @@ pub type Properties = BTreeMap<String, String>;
 )]
 #[serde(rename_all = "snake_case")]
 pub enum BrokerKind {
-    /// Apache Kafka: a destination is a consumer group, an ACK is a committed offset.
+    /// Apache Kafka: each entry of `destinations` is a consumer group, and an ACK is an offset
+    /// commit.
     Kafka,
-    /// Apache Pulsar: a destination is a subscription, and each message has its own ACK.
+    /// Apache Pulsar: each entry of `destinations` is a subscription, with per-message ACKs.
     Pulsar,
 }
 
-/// A server that a plan pins: a broker, or the database behind the workers.
+/// A server with a pinned version: a broker or the effects database.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum ServerKind {
-    /// Apache Kafka, a broker.
+    /// The Apache Kafka broker.
     Kafka,
-    /// Apache Pulsar, a broker.
+    /// The Apache Pulsar broker.
     Pulsar,
-    /// PostgreSQL, the database in which workers have their effects.
+    /// PostgreSQL, the database that workers write their effects to.
     Postgres,
 }
 
@@ -49,33 +50,33 @@ impl From<BrokerKind> for ServerKind {
     }
 }
 
-/// A named moment in a worker's handling of one event; only *armed* points suspend the handler.
+/// A failpoint in a worker's processing of one event. The handler pauses only at armed failpoints.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Point {
-    /// The client has handed the message to the handler; nothing was done yet.
+    /// The client has delivered the message to the handler, and processing has not started.
     Received,
-    /// The handler is about to begin the transaction of its effect.
+    /// The handler is about to begin its database transaction.
     BeforeEffect,
-    /// The effect is written in a transaction that is not committed.
+    /// The effect is written, but its transaction is not yet committed.
     InTransaction,
-    /// The effect is committed.
+    /// The database transaction is committed.
     EffectCommitted,
-    /// The handler is about to acknowledge.
+    /// The handler is about to acknowledge the message (on Kafka, commit its offset).
     BeforeAck,
-    /// The client's acknowledge call came back; most clients only queue or group it.
+    /// The client's acknowledge call has returned. Most clients only queue or batch the ACK.
     AckReturned,
-    /// A gate of the runner: held at `ack_returned` until the broker shows the ACK.
+    /// The runner pauses the worker at `ack_returned` until the broker reports the ACK.
     AckVisible,
-    /// The handler failed and is about to give the message back.
+    /// The handler has failed and is about to negatively acknowledge (nack) the message.
     BeforeNack,
-    /// The publication of a dead letter was confirmed; its source is not acknowledged.
+    /// The broker has acknowledged the DLQ publish; the source message is still unacknowledged.
     DlqPublished,
-    /// A redriver has republished a letter and recorded it.
+    /// A redriver has republished a DLQ message and recorded it.
     Redriven,
-    /// A relay's message was confirmed; its outbox row is not marked as published.
+    /// The broker has acknowledged a relay's publish; the outbox row is not yet marked published.
     OutboxPublished,
 }
 
@@ -94,24 +95,23 @@ impl Point {
     }
 }
 
-/// What a worker does for the scenario.
+/// The role of a worker in a scenario.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// Publishes the workload and tells what the broker confirmed.
+    /// Publishes the workload and reports producer acknowledgments.
     Producer,
-    /// Receives for one destination, has effects in the database, and acknowledges.
+    /// Consumes for one consumer group or subscription, writes effects, and acknowledges.
     Consumer,
-    /// Brings dead letters back into the source topic.
+    /// Republishes DLQ messages to the source topic.
     Redriver,
-    /// Compares a read model with its source once, and corrects what has drifted.
+    /// Compares a read model with its source once and corrects any drift.
     Reconciler,
-    /// Is asked for each event of the workload: changes its domain, and sees to it that others hear
-    /// of it.
+    /// Handles one request per workload event: updates its domain tables and emits the event.
     Application,
-    /// Publishes what the outbox of an application holds.
+    /// Publishes the rows of an application's outbox.
     Relay,
 }
 
@@ -127,19 +127,19 @@ impl Role {
     }
 }
 
-/// How far the row of an outbox has come.
+/// The status of an outbox row.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum RowStatus {
-    /// Nobody has tried to publish it.
+    /// No publish has been attempted.
     Pending,
-    /// It could not be published, and will be tried again.
+    /// The publish failed and will be retried.
     Failed,
-    /// Its message was confirmed.
+    /// The broker acknowledged the publish.
     Published,
-    /// It was tried too often: an operator has to look at it.
+    /// Retries are exhausted, and an operator must intervene.
     Dead,
 }
 
@@ -150,7 +150,7 @@ impl RowStatus {
     }
 }
 
-/// What a worker reported about one call of its client or database.
+/// A client or database operation reported by a worker.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -160,17 +160,17 @@ pub enum Operation {
     Publish,
     /// A message was acknowledged.
     Ack,
-    /// A message was given back.
+    /// A message was negatively acknowledged (nacked).
     Nack,
-    /// A dead letter was published.
+    /// A message was published to the DLQ.
     DeadLetter,
-    /// A dead letter was published to the source topic again.
+    /// A DLQ message was republished to the source topic.
     Redrive,
-    /// The handler changed the database.
+    /// The handler wrote to the database.
     Effect,
 }
 
-/// How such a call ended, in the worker's own words.
+/// The self-reported result of a worker's operation.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -178,61 +178,61 @@ pub enum Operation {
 pub enum CallOutcome {
     /// The call succeeded.
     Ok,
-    /// The call failed, and nothing was done.
+    /// The call failed and changed nothing.
     Error,
-    /// Whether it was done cannot be told.
+    /// The call may or may not have taken effect.
     Unknown,
-    /// The event was handled before: nothing was changed.
+    /// The event was already processed, so nothing changed.
     Duplicate,
-    /// The event was handled before with other contents: nothing was changed.
+    /// The event id was already processed with a different payload, so nothing changed.
     Conflict,
-    /// The domain said no, and that is on record: there is no effect.
+    /// A business rule rejected the event. The rejection is recorded, and there is no effect.
     Rejected,
-    /// A newer fact was there: nothing was changed.
+    /// A newer version was already stored, so nothing changed.
     Superseded,
 }
 
-/// Which events of a scenario a rule is about.
+/// The events that a check or control applies to.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum EventSet {
-    /// Every event of the workload.
+    /// All events in the workload.
     All,
-    /// Those that a fault of this unit struck.
+    /// Events affected by a fault in this unit.
     Struck,
-    /// Those that no fault struck.
+    /// Events not affected by any fault.
     Unstruck,
-    /// Those that the workload marks as poison.
+    /// Events listed in `workload.poison`, whether or not a handler fails on them.
     Poison,
-    /// Those that are not poison.
+    /// Events not listed in `workload.poison`.
     Healthy,
-    /// Those that the workload marks, for whatever the story tells of them.
+    /// Events listed in `workload.marked`.
     Marked,
-    /// Those that it does not mark.
+    /// Events not listed in `workload.marked`.
     Unmarked,
 }
 
-/// How well a number is supported: by a claim only, or by something the worker cannot forge.
+/// The evidence source: self-reported by a worker, or observed independently of it.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Grade {
-    /// A worker says so, and nothing else does.
+    /// Self-reported by a worker, with no independent evidence.
     Claimed,
-    /// Read from tables of the database that no worker can write.
+    /// Read from audit tables in the effects database, which workers cannot write to.
     Ledger,
-    /// Read from the broker itself.
+    /// Read directly from the broker.
     Broker,
-    /// Seen on the connection between worker and server.
+    /// Observed in the network traffic between a worker and a server.
     Wire,
     /// Read from an installed file: a version and its hash.
     Artifact,
 }
 
-/// Where a topic stands in the scenario.
+/// The role of a topic in a scenario.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -240,75 +240,78 @@ pub enum Grade {
 pub enum TopicRole {
     /// The topic that the workload is published to.
     Source,
-    /// The topic for letters that could not be handled.
+    /// The dead letter queue (DLQ): the topic for messages that could not be processed.
     DeadLetter,
-    /// The retry topic of a Pulsar client: what its handler puts off waits there.
+    /// A Pulsar client's retry topic, where messages wait for delayed redelivery.
     Retry,
 }
 
-/// The outcome of a cell, worst first where nothing invalidates the evidence.
+/// The outcome of a cell, listed from worst to best given valid evidence.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
-    /// A guarantee is broken.
+    /// A guarantee was violated.
     Fail,
-    /// The evidence does not carry a verdict; the cause says why.
+    /// The evidence is insufficient for a verdict; `cause` gives the reason.
     Inconclusive,
-    /// A declared deviation showed as it was declared.
+    /// A known deviation occurred as declared.
     Known,
     /// The client or broker lacks a capability that the scenario needs.
     Unsupported,
-    /// Every check held on something examined, every fault landed, every control was caught.
+    /// Every check passed on at least one item, every fault injection was confirmed, and every
+    /// negative control was caught.
     Pass,
 }
 
-/// Why a cell is inconclusive; a closed list, because a reader acts on it.
+/// The reason that a cell is inconclusive.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Cause {
-    /// Something else than the pinned version answered.
+    /// A server or client reported a version other than the pinned one.
     WrongVersion,
-    /// A process or container was killed for lack of memory.
+    /// A process or container ran out of memory and was killed.
     Oom,
     /// A server, an image or the container engine failed.
     Environment,
     /// A tool that builds or runs a worker failed or is missing.
     Toolchain,
-    /// `ackproof` itself or a worker's side of the protocol failed.
+    /// `ackproof` had an internal error, or a worker violated the worker protocol.
     RunnerError,
-    /// A history is missing, cannot be read, or was changed after the run.
+    /// A history is missing or unreadable, or was modified after the run.
     DamagedEvidence,
-    /// What a fault took away was not seen to be back.
+    /// The runner could not confirm that a fault was healed.
     HealNotVerified,
-    /// The story fails without any fault.
+    /// The scenario fails even without faults.
     BaselineFailed,
-    /// A fault has no receipt that it struck where it should.
+    /// No receipt confirms that a fault was injected at its intended target.
     FaultNotLanded,
-    /// The story did not come to its end before its deadline.
+    /// The scenario did not finish before its deadline.
     Deadline,
-    /// A deliberate defect went unnoticed.
+    /// The checks missed the deliberate defect in a negative control.
     ControlNotCaught,
-    /// A check had nothing to look at.
+    /// A check had no events, messages or rows to examine.
     NothingExamined,
     /// The run was interrupted.
     Cancelled,
 }
 
-/// Level of a scenario: core must hold everywhere, extended is cheap to leave out.
+/// The level of a scenario, used for selection and to group conformance results. A failure at any
+/// level fails the run.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Level {
-    /// Must hold everywhere.
+    /// Required of every broker, client and version.
     Core,
-    /// Holds everywhere too, and is cheap to leave out.
+    /// Also expected to pass everywhere, but omitted from the `core` profile.
     Extended,
-    /// Shows what a client or broker does; nothing rests on it.
+    /// Documents client or broker behaviour; omitted from the `core` and `extended` profiles. If
+    /// selected, it is judged like any other scenario, and a failure fails the run.
     Informational,
 }
 
@@ -382,7 +385,7 @@ impl fmt::Display for Position {
 
 /// A text that is no position; the worker that sent it breaks the protocol.
 #[derive(Debug, thiserror::Error)]
-#[error("'{0}' is no position: expected topic/partition@offset or topic/ledger:entry[:batch]")]
+#[error("invalid position '{0}': expected topic/partition@offset or topic/ledger:entry[:batch]")]
 pub struct BadPosition(String);
 
 impl FromStr for Position {

@@ -19,24 +19,24 @@ use crate::faults::frame::{FrameAction, FrameSpec};
 use crate::faults::stall::StallEnd;
 use crate::names::{BrokerKind, EventSet, Point, ServerKind};
 
-/// A deliberate defect that a named check must catch.
+/// A negative control: a deliberate defect that a named check must catch.
 #[derive(Debug, Clone, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ControlSpec {
-    /// Name of the control inside its scenario.
+    /// Name of the negative control, unique within its scenario.
     #[schemars(with = "Id")]
     pub id: String,
-    /// In what the defect lies.
+    /// The kind of defect.
     pub defect: Defect,
-    /// Wire name of the check that must fail, for example `effects`.
+    /// Name of the check that must fail, for example `effects`.
     #[schemars(with = "CheckName")]
     pub caught_by: String,
-    /// The events on which it must fail.
+    /// The events that the check must fail on.
     #[serde(default = "struck")]
     pub strikes: EventSet,
-    /// The defect itself: what is otherwise than in the scenario.
+    /// The overrides that introduce the defect into the scenario.
     pub change: Change,
-    /// Only on these brokers; all of the scenario's if empty.
+    /// Brokers to run this negative control on. Defaults to all of the scenario's brokers.
     #[serde(default)]
     pub brokers: Vec<BrokerKind>,
 }
@@ -52,121 +52,121 @@ fn struck() -> EventSet {
     EventSet::Struck
 }
 
-/// The kinds of controls.
+/// The kind of defect in a negative control.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Defect {
-    /// A worker that does it wrong on purpose.
+    /// A deliberately faulty worker.
     WrongWorker,
-    /// A setting of topology or fault under which the guarantee does not hold.
+    /// A topology or fault setting that violates the guarantee.
     WrongSetting,
-    /// The same story with a stated falsehood: the check itself must fail.
+    /// The same scenario with a deliberately incorrect expectation, so the check must fail.
     WrongExpectation,
-    /// A server that breaks its word; the links play it, in `lies`.
+    /// A server that violates its guarantee, simulated by the TCP proxy as set in `lies`.
     WrongServer,
 }
 
-/// What a control overrides.
+/// The overrides of a negative control.
 #[derive(Debug, Clone, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Change {
-    /// Other workers, by name.
+    /// Worker overrides, by worker name.
     #[serde(default)]
     #[schemars(with = "BTreeMap<Id, WorkerChange>")]
     pub workers: BTreeMap<String, WorkerChange>,
-    /// Another point, way or end for a fault, by fault id.
+    /// Overrides of a fault's trigger, action or end condition, by fault id.
     #[serde(default)]
     #[schemars(with = "BTreeMap<Id, FaultChange>")]
     pub faults: BTreeMap<String, FaultChange>,
-    /// Frames that links strike in this control alone, so that a server seems to break its word.
+    /// Frame faults that the proxy injects only in this control, to simulate a faulty server.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lies: Vec<FrameSpec>,
-    /// Other settings of the unit's own topics or namespace, by broker; the rest stays.
+    /// Overrides of the unit's topic or namespace settings, by broker. Other settings are kept.
     #[serde(default)]
     #[schemars(with = "Keyed<BrokerKind, BTreeMap<String, Scalar>>")]
     pub settings: BTreeMap<BrokerKind, BTreeMap<String, String>>,
-    /// Other settings of the database; the rest stays.
+    /// Overrides of database settings. Other settings are kept.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub database: BTreeMap<String, String>,
-    /// Other types of subscriptions, by destination.
+    /// Subscription type overrides, by name in `destinations`.
     #[serde(default)]
     #[schemars(with = "BTreeMap<Id, SubscriptionType>")]
     pub subscriptions: BTreeMap<String, SubscriptionType>,
-    /// Another dead letter topic; a fault that withholds what is made here is left out.
+    /// Replaces the DLQ topology. A `withhold` fault on a resource created here is skipped.
     #[serde(default)]
     pub dead_letter: Option<DeadLetterTopology>,
-    /// Other expectations; they replace the checks of the same kind.
+    /// Checks that replace the scenario's checks of the same kind.
     #[serde(default)]
     pub checks: Vec<CheckSpec>,
 }
 
-/// Overrides of one worker.
+/// Overrides for one worker.
 #[derive(Debug, Clone, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WorkerChange {
-    /// Another way to handle an event.
+    /// Replaces the worker's processing pattern.
     #[serde(default)]
     #[schemars(with = "Option<PatternName>")]
     pub pattern: Option<String>,
-    /// Another program in its place. A pattern puts a worker of this project there.
+    /// Replaces the worker with a black-box consumer. Use `pattern` for a reference worker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<ProgramSpec>,
-    /// Other rules for its handler, in place of all that it has.
+    /// Replaces all of the worker's handler rules.
     #[serde(default)]
     pub handler: Option<Vec<HandlerRule>>,
-    /// Another one who publishes its dead letters.
+    /// Overrides how DLQ messages are published.
     #[serde(default)]
     pub dead_letter_mode: Option<DeadLetterMode>,
-    /// Another number of handings-over before a letter is dead.
+    /// Overrides the number of deliveries before a message goes to the DLQ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1000))]
     pub max_deliveries: Option<u32>,
-    /// The outbox of another application.
+    /// Uses the outbox of another application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Id>")]
     pub outbox: Option<String>,
-    /// Another answer to a dead letter that cannot be published.
+    /// Overrides the action taken when a DLQ publish fails.
     #[serde(default)]
     pub on_dead_letter_failure: Option<OnDeadLetterFailure>,
-    /// Other client options, by broker; those that are not named here stay as they are.
+    /// Client option overrides, by broker. Other options are kept.
     #[serde(default)]
     #[schemars(with = "Keyed<BrokerKind, BTreeMap<String, Scalar>>")]
     pub options: BTreeMap<BrokerKind, BTreeMap<String, String>>,
-    /// The same for one client library alone, by its name.
+    /// Client option overrides, by client library.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<Word, BTreeMap<String, Instead>>")]
     pub client_options: BTreeMap<String, BTreeMap<String, Option<String>>>,
-    /// Another number of processes.
+    /// Overrides the number of processes.
     #[serde(default)]
     #[schemars(range(min = 1, max = 64))]
     pub count: Option<u32>,
 }
 
-/// Overrides of one fault.
+/// Overrides for one fault.
 #[derive(Debug, Clone, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FaultChange {
-    /// Another point for a fault that a point triggers.
+    /// Overrides the failpoint that triggers the fault.
     #[serde(default)]
     pub at: Option<Point>,
-    /// Another event for it.
+    /// Overrides the event that triggers the fault.
     #[serde(default)]
     pub event: Option<EventRef>,
-    /// Another end for a stall.
+    /// Overrides the end condition of a stall.
     #[serde(default)]
     pub until: Option<StallEnd>,
-    /// Another frame for a fault that strikes one, by server.
+    /// Overrides the protocol frame that a `frame` fault targets, by server.
     #[serde(default)]
     #[schemars(with = "Option<BTreeMap<ServerKind, String>>")]
     pub frame: Option<BTreeMap<ServerKind, String>>,
-    /// Another thing that happens to that frame.
+    /// Overrides the action applied to the frame.
     #[serde(default)]
     pub action: Option<FrameAction>,
-    /// Another way in which connections are cut.
+    /// Overrides the kind of network fault.
     #[serde(default)]
     pub how: Option<HowCut>,
-    /// Another time for which they are.
+    /// Overrides the duration of the network fault.
     #[serde(default)]
     pub lasts: Option<Time>,
 }

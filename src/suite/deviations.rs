@@ -12,13 +12,13 @@ use crate::names::{ServerKind, wire_name};
 use crate::suite::pins::Globs;
 use crate::suite::schema::{RuleName, Scalar, URL_PATTERN};
 
-/// A file of deviations, beside the suites that they are about.
+/// A file of known deviations, stored with the suites that it applies to.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeviationsFile {
-    /// Says that this file has deviations.
+    /// Identifies a deviations file.
     pub kind: DeviationsKind,
-    /// The deviations.
+    /// The list of known deviations.
     pub deviations: Vec<DeviationSpec>,
 }
 
@@ -26,95 +26,95 @@ pub struct DeviationsFile {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DeviationsKind {
-    /// Deviations that everybody knows about.
+    /// Known deviations of clients or servers.
     Deviations,
 }
 
-/// A deviation of several scenarios.
+/// A known deviation that applies to several scenarios.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeviationSpec {
-    /// Globs over `property/scenario`; each has to match something.
+    /// Globs over `property/scenario` ids. Each must match at least one scenario.
     pub scenarios: Vec<String>,
-    /// Wire name of the check that is violated.
+    /// Name of the check that is expected to fail.
     #[schemars(with = "RuleName")]
     pub check: String,
-    /// In which versions of which client or server.
+    /// The affected client or server, and its versions.
     #[serde(rename = "for")]
     pub versions_of: VersionsOf,
-    /// What is wrong there, in a sentence.
+    /// A one-sentence description of the defect.
     pub reason: String,
-    /// Where a reader can see it.
+    /// URL of the upstream bug report or documentation.
     #[schemars(regex(pattern = URL_PATTERN))]
     pub url: String,
-    /// The last day on which it is accepted, for example `2027-06-30`.
+    /// Expiry date (inclusive) as YYYY-MM-DD, for example `2027-06-30`.
     #[schemars(regex(pattern = "^[0-9]{4}-[0-9]{2}-[0-9]{2}$"))]
     pub expires: String,
-    /// Whether it has to show each time.
+    /// Whether the deviation must occur in every run.
     pub occurs: Occurs,
 }
 
-/// A deviation of the scenario that it stands in.
+/// A known deviation of the enclosing scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KnownSpec {
-    /// Wire name of the check that is violated.
+    /// Name of the check that is expected to fail.
     #[schemars(with = "RuleName")]
     pub check: String,
-    /// In which versions of which client or server.
+    /// The affected client or server, and its versions.
     #[serde(rename = "for")]
     pub versions_of: VersionsOf,
-    /// What is wrong there, in a sentence.
+    /// A one-sentence description of the defect.
     pub reason: String,
-    /// Where a reader can see it.
+    /// URL of the upstream bug report or documentation.
     #[schemars(regex(pattern = URL_PATTERN))]
     pub url: String,
-    /// The last day on which it is accepted, for example `2027-06-30`.
+    /// Expiry date (inclusive) as YYYY-MM-DD, for example `2027-06-30`.
     #[schemars(regex(pattern = "^[0-9]{4}-[0-9]{2}-[0-9]{2}$"))]
     pub expires: String,
-    /// Whether it has to show each time.
+    /// Whether the deviation must occur in every run.
     pub occurs: Occurs,
 }
 
-/// Versions of one thing: a client library or a server.
+/// A version range of one client library or one server.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct VersionsOf {
-    /// Name of a client library, as worker manifests have it.
+    /// Name of a client library, as listed in worker manifests.
     #[serde(default)]
     pub client: Option<String>,
-    /// A server.
+    /// The server that the version range applies to.
     #[serde(default)]
     pub server: Option<ServerKind>,
-    /// A range: `<6.10`, or `>=4.1, <4.3`.
+    /// A version range, such as `<6.10` or `>=4.1, <4.3`.
     #[schemars(with = "Scalar")]
     pub versions: String,
 }
 
-/// Other expectations in some versions: they replace the scenario's checks of the same kind.
+/// Version-specific checks that replace the scenario's checks of the same kind.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ExpectFor {
-    /// Name of a client library, as worker manifests have it.
+    /// Name of a client library, as listed in worker manifests.
     #[serde(default)]
     pub client: Option<String>,
-    /// A server.
+    /// The server that the version range applies to.
     #[serde(default)]
     pub server: Option<ServerKind>,
-    /// A range: `<6.10`, or `>=4.1, <4.3`.
+    /// A version range, such as `<6.10` or `>=4.1, <4.3`.
     #[schemars(with = "Scalar")]
     pub versions: String,
-    /// What is expected there.
+    /// The checks to use for these versions.
     pub checks: Vec<CheckSpec>,
 }
 
-/// Whether a deviation shows in every run.
+/// Whether a deviation occurs in every run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Occurs {
-    /// It is gone when it does not show once, and the entry with it.
+    /// Must occur in every run. If it does not, the entry is stale and must be removed.
     Always,
-    /// It may show or not, as races do.
+    /// Occurs intermittently, for example because of a race.
     Sometimes,
 }
 

@@ -17,72 +17,72 @@ pub const CRASH_CODE: i32 = 70;
 /// Exit code of a process that gave up, and said so in its `bye` (`PROTOCOL.md`, section 1).
 pub const FATAL_CODE: i32 = 1;
 
-/// One rule of a handler. The first rule that concerns an event and is not used up decides; without
-/// one the event is handled as the worker's pattern says.
+/// A handler rule. The first matching rule that has not exhausted its `times` applies. If none
+/// matches, the worker's pattern processes the event.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HandlerRule {
-    /// The events that it concerns.
+    /// The events that the rule matches.
     pub of: Selection,
-    /// What it does with them.
+    /// The action to take on matching events.
     pub does: Behaviour,
-    /// Only for so many first handings-over of each event to one process; always if left out.
+    /// Applies only to the first N deliveries of each event to one process. Defaults to all.
     #[serde(default)]
     #[schemars(range(min = 1))]
     pub times: Option<u32>,
 }
 
-/// Which events of the workload a rule concerns.
+/// The workload events that a rule matches.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Selection {
-    /// Every event.
+    /// All events.
     All,
-    /// The events that the workload marks as poison.
+    /// Events listed in `workload.poison`.
     Poison,
-    /// The events that are not poison.
+    /// Events not listed in `workload.poison`.
     Healthy,
-    /// The events that the workload marks.
+    /// Events listed in `workload.marked`.
     Marked,
-    /// The events that it does not mark.
+    /// Events not listed in `workload.marked`.
     Unmarked,
-    /// These, by ordinal from 1.
+    /// The listed events, by 1-based ordinal.
     Events(Vec<u32>),
-    /// Every so-manieth event: `every: 3` takes 3, 6, 9, …
+    /// Every Nth event: `every: 3` selects 3, 6, 9, …
     Every(#[schemars(range(min = 1))] u32),
 }
 
-/// What a handler does with an event that it was handed.
+/// The action that a handler takes on a delivered event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Behaviour {
-    /// Handles it as the pattern says; ends the search for a rule.
+    /// Processes the event with the worker's pattern, skipping any later rules.
     Ok,
-    /// Fails before any effect and gives it back: a fault of the moment, worth another attempt.
+    /// Fails with a transient, retryable error before any effect, and nacks the message.
     Fail,
-    /// Fails before any effect and for good: with dead letters of the application it is dead at
-    /// once.
+    /// Fails permanently before any effect. If the application publishes its own DLQ messages, the
+    /// message goes to the DLQ without retries.
     FailForGood,
-    /// Cannot read the payload; for good as well.
+    /// Fails to decode the payload, which is a permanent failure.
     Undecodable,
-    /// Reads the payload as the JSON of an order first: what is none is undecodable, everything
-    /// else is handled as the pattern says.
+    /// Parses the payload as a JSON order. An invalid payload is treated as `undecodable`; a valid
+    /// one is processed with the worker's pattern.
     Decode,
-    /// Works for this long before it touches the database, then goes on.
+    /// Waits this long before accessing the database, then continues.
     Slow(Time),
-    /// Never comes back; only the end of the process ends it.
+    /// Blocks until the process exits.
     Hang,
-    /// Has its effect and never acknowledges, nor gives it back.
+    /// Writes the effect, but never acknowledges or nacks the message.
     ForgetAck,
-    /// Has its effect, and acknowledges it together with everything before it.
+    /// Writes the effect, then acknowledges this message and all earlier ones.
     AckCumulative,
-    /// Gives it back by negative ACK, without an attempt.
+    /// Negatively acknowledges (nacks) the message without processing it.
     Nack,
-    /// Gives it back by negative ACK, and handles it all the same, as the pattern says.
+    /// Nacks the message, then processes it anyway with the worker's pattern.
     NackFirst,
-    /// Hands it to the client's own retry topic, to come back after this long.
+    /// Sends the message to the client's retry topic, for redelivery after this delay.
     ReconsumeLater(Time),
-    /// Ends the process at once, with exit code 70.
+    /// Exits the process immediately with code 70.
     Crash,
 }
 

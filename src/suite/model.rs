@@ -28,24 +28,24 @@ pub use super::workload::{Again, AgainPayload, RawPayload, Workload};
 /// Pulsar's own name for the setting; it is off unless somebody asks for it.
 const COORDINATOR: &str = "transactionCoordinatorEnabled";
 
-/// A suite file: scenarios about one property.
+/// A suite file: scenarios that test one property.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SuiteFile {
-    /// Says that this file is a suite.
+    /// Identifies a suite file.
     pub kind: SuiteKind,
-    /// The property that all scenarios of this file show: a word of the author's, first in ids.
+    /// Your name for the property that these scenarios test. It prefixes each scenario id.
     #[schemars(with = "Id")]
     pub property: Spanned<String>,
-    /// Files of fragments, relative to this one; their anchors are known here.
+    /// Fragments files, relative to this file. Their anchors become available here.
     #[serde(default)]
     #[schemars(with = "Vec<String>")]
     pub include: Vec<FragmentsFile>,
-    /// Variables of all scenarios of this file.
+    /// Variables shared by all scenarios in this file.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub vars: BTreeMap<String, String>,
-    /// The stories.
+    /// The scenarios in this suite.
     #[schemars(with = "Vec<Scenario>")]
     pub scenarios: Vec<Spanned<Scenario>>,
 }
@@ -54,73 +54,73 @@ pub struct SuiteFile {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SuiteKind {
-    /// Scenarios about one property.
+    /// Scenarios that test one property.
     Suite,
 }
 
-/// One story, for every broker that it names.
+/// A test scenario, which runs on each of its brokers.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
-    /// Name inside the property; the full id is `property/id`.
+    /// Name of the scenario, unique within the property. The full id is `property/id`.
     #[schemars(with = "Id")]
     pub id: Spanned<String>,
-    /// One line for tables.
+    /// A one-line title, shown in tables.
     #[schemars(length(min = 1))]
     pub title: String,
-    /// The story in words, for reports.
+    /// A description of the scenario, shown in reports.
     #[schemars(length(min = 1))]
     pub about: String,
-    /// Clauses of the delivery contract that it shows, for example `ACK-3`.
+    /// The delivery contract clauses that the scenario tests, for example `ACK-3`.
     #[schemars(with = "Vec<ClauseId>")]
     pub clauses: Vec<Spanned<String>>,
-    /// How much rests on it.
+    /// The level, used by profiles, filters and conformance reports. It does not affect verdicts.
     pub level: Level,
-    /// The brokers that it is run on, each in a cell of its own.
+    /// The brokers to run on. Each gets its own cell.
     pub brokers: Vec<BrokerKind>,
-    /// Capabilities that the client must have; the cell is unsupported where one is lacking.
+    /// Required client capabilities. If the client lacks one, the cell is unsupported.
     #[serde(default)]
     #[schemars(with = "Vec<CapabilityName>")]
     pub needs: Vec<Spanned<String>>,
-    /// Topics, and who reads them.
+    /// Topics, consumer groups and subscriptions.
     pub topology: Topology,
-    /// What is published.
+    /// The events to publish.
     pub workload: Workload,
-    /// The processes of the story, by name.
+    /// The scenario's worker processes, by name.
     #[schemars(with = "BTreeMap<Id, WorkerSpec>")]
     pub workers: BTreeMap<String, Spanned<WorkerSpec>>,
-    /// The stretches of the story, one after the other.
+    /// The phases of the scenario, in execution order.
     #[schemars(with = "Vec<Phase>")]
     pub phases: Vec<Spanned<Phase>>,
-    /// What goes wrong; each leaves a receipt that it did.
+    /// Faults to inject. Each injection is confirmed by a receipt.
     #[serde(default)]
     #[schemars(with = "Vec<FaultSpec>")]
     pub faults: Vec<Spanned<FaultSpec>>,
-    /// What must hold at the end; beside them some rules always apply.
+    /// Checks that must pass at the end, in addition to the always-on checks.
     #[schemars(with = "Vec<CheckSpec>")]
     pub checks: Vec<Spanned<CheckSpec>>,
-    /// When the unit is given up.
+    /// The time and delivery limits at which a unit is aborted.
     pub limits: Limits,
-    /// How often the story is told, and in how many of the runs it must hold; once if left out.
+    /// How many times to run the scenario, and how many runs must pass. Defaults to one run.
     #[serde(default)]
     pub repeat: Option<RepeatSpec>,
-    /// A hazard scenario shows an expected loss; it passes as *hazard shown*.
+    /// Marks a scenario that demonstrates data loss. It passes if the expected loss is observed.
     #[serde(default)]
     pub hazard: bool,
-    /// Deliberate defects that a named check must catch: without them a pass proves nothing.
+    /// Negative controls: deliberate defects that a named check must catch for a pass to count.
     #[schemars(with = "Vec<ControlSpec>")]
     pub controls: Vec<Spanned<ControlSpec>>,
-    /// Deviations that are known: they show as `known`, and everything else still fails.
+    /// Known deviations, reported as `known`. Any other violation still fails.
     #[serde(default)]
     pub known: Vec<KnownSpec>,
-    /// Other expectations in some versions of a client or server.
+    /// Alternative checks for specific client or server versions.
     #[serde(default)]
     pub expect_for: Vec<ExpectFor>,
-    /// Variables of this scenario, filled in where `${name}` stands; they go before the file's.
+    /// Variables substituted for `${name}` in this scenario. They override file-level variables.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub vars: BTreeMap<String, String>,
-    /// Axes: every combination of their values is a scenario of its own.
+    /// Matrix axes. Each combination of values generates a separate scenario.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, Vec<Scalar>>")]
     pub matrix: BTreeMap<String, Vec<String>>,
@@ -129,38 +129,38 @@ pub struct Scenario {
     pub combination: Option<Combination>,
 }
 
-/// Topics and who reads them.
+/// Topics, consumer groups and subscriptions.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Topology {
-    /// Partitions of every topic (Pulsar: 1 means a topic without partitions).
+    /// Partitions per topic. On Pulsar, 1 creates a non-partitioned topic.
     #[schemars(range(min = 1, max = 64))]
     pub partitions: u32,
-    /// Brokers that make one cluster, each with a copy of every topic; Kafka alone has several.
+    /// Brokers in the cluster, each with a replica of every topic. More than 1 requires Kafka.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     #[schemars(range(min = 1, max = 5))]
     pub nodes: u32,
-    /// Who must have its own effect, by name: a Pulsar subscription or a Kafka consumer group.
+    /// Kafka consumer groups or Pulsar subscriptions, by name. Each must write its own effects.
     #[schemars(with = "BTreeMap<Id, Destination>")]
     pub destinations: BTreeMap<String, Destination>,
-    /// The topic for what cannot be handled; none unless it is named.
+    /// The dead letter queue (DLQ) topic. If omitted, there is no DLQ.
     #[serde(default)]
     pub dead_letter: Option<DeadLetterTopology>,
-    /// A service outside of the database that charges for events; none unless it is named.
+    /// An external payment service that charges for events. If omitted, none is started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<ProviderSpec>,
-    /// Settings of the server beside the fast defaults, by broker and by the server's own names.
-    /// Units with the same settings share a server.
+    /// Broker settings applied on top of the fast test defaults, by broker and native setting name.
+    /// Units with identical settings share a server.
     #[serde(default)]
     #[schemars(with = "Keyed<BrokerKind, BTreeMap<String, Scalar>>")]
     pub server: BTreeMap<BrokerKind, BTreeMap<String, String>>,
-    /// Settings of the database beside the fast defaults, by its own names, for example
-    /// `synchronous_commit`. Units with the same settings share one.
+    /// PostgreSQL settings applied on top of the fast test defaults, such as `synchronous_commit`.
+    /// Units with identical settings share a server.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub database: BTreeMap<String, String>,
-    /// Settings of what the unit owns: on Kafka of its topics, by name (`retention.ms`); on Pulsar
-    /// of its namespace, by policy of the admin API with its JSON (`deduplication`: `true`).
+    /// Per-unit settings: Kafka topic configs (such as `retention.ms`), or Pulsar namespace
+    /// policies by admin API name with a JSON value (such as `deduplication`: `true`).
     #[serde(default)]
     #[schemars(with = "Keyed<BrokerKind, BTreeMap<String, Scalar>>")]
     pub settings: BTreeMap<BrokerKind, BTreeMap<String, String>>,
@@ -218,16 +218,16 @@ pub fn has_coordinator(settings: &BTreeMap<String, String>) -> bool {
     settings.get(COORDINATOR).is_some_and(|value| value == "true")
 }
 
-/// A service that charges for events over HTTP, honours idempotency keys, and can be asked what
-/// became of a charge.
+/// An HTTP payment service that charges for events. It supports idempotency keys and charge status
+/// lookups.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProviderSpec {
-    /// Events whose first charge it makes and never answers; it answers all others.
+    /// Events whose first charge succeeds without a response. All other requests get a response.
     #[serde(default)]
     pub silent: Option<Selection>,
-    /// Events whose first charge it makes late: whoever asked for it has given up by then, and is
-    /// told once that there is none.
+    /// Events whose first charge is applied late: after the caller has timed out and one status
+    /// lookup has found no charge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub late: Option<Selection>,
 }
@@ -236,106 +236,106 @@ pub struct ProviderSpec {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Destination {
-    /// How its consumers share the messages.
+    /// How messages are distributed among the consumers.
     pub subscription: SubscriptionType,
-    /// Settings of its group on Kafka, by the broker's own names
-    /// (`share.record.lock.duration.ms`); they are made before its first consumer starts.
+    /// Kafka group configs by native name, such as `share.record.lock.duration.ms`. They are
+    /// applied before the first consumer starts.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub group: BTreeMap<String, String>,
 }
 
-/// Pulsar's subscription types, and Kafka's share groups; other groups of Kafka are `shared`.
+/// A Pulsar subscription type or a Kafka share group. Use `shared` for a Kafka consumer group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SubscriptionType {
-    /// One consumer at a time; a second one is refused.
+    /// One consumer at a time. The broker rejects a second one.
     Exclusive,
-    /// One consumer at a time; another one stands by and takes over.
+    /// One active consumer, with a standby that takes over.
     Failover,
-    /// Messages are spread over all consumers.
+    /// Messages are distributed across all consumers.
     Shared,
-    /// Messages are spread over all consumers, those of one key to one consumer at a time.
+    /// Messages are distributed across all consumers, with each key on one consumer at a time.
     KeyShared,
-    /// Kafka alone: records of one partition are spread over all consumers, each with its own ACK.
+    /// Kafka only: consumers share the records of a partition and acknowledge them individually.
     ShareGroup,
 }
 
-/// Which parts of the dead letter topic exist before the first message.
+/// The DLQ resources that exist before the first message is published.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeadLetterTopology {
-    /// Whether the dead letter topic is made.
+    /// Whether the runner creates the DLQ topic.
     pub topic: Presence,
-    /// The subscription (or group) of the redriver on it.
+    /// Whether the runner creates the redriver's subscription or consumer group on the DLQ.
     pub subscription: Presence,
-    /// Partitions of the dead letter topic; as many as the source has if left out.
+    /// Number of DLQ partitions. Defaults to that of the source topic.
     #[serde(default)]
     #[schemars(range(min = 1, max = 64))]
     pub partitions: Option<u32>,
 }
 
-/// Whether a piece of topology is made when the cell is provisioned.
+/// Whether the runner creates a resource when it provisions the cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Presence {
-    /// It is there before the first message.
+    /// Created before the first message is published.
     Created,
-    /// It is not there unless something makes it.
+    /// Not created during provisioning.
     Absent,
 }
 
-/// One worker: a separate process, or several alike.
+/// A worker: one process, or several identical processes.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WorkerSpec {
-    /// What it does for the story.
+    /// The worker's role in the scenario.
     pub role: Role,
-    /// How it handles an event, for example `inbox`; producers have none.
+    /// The processing pattern, for example `inbox`. Producers do not need one.
     #[serde(default)]
     #[schemars(with = "Option<PatternName>")]
     pub pattern: Option<String>,
-    /// An ordinary program that consumes, in the place of a worker with a pattern.
+    /// An unmodified (black-box) consumer to run instead of a worker with a `pattern`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<ProgramSpec>,
-    /// Which version of its client it has, where `client_paths` of a pins file lead from one to
-    /// another; the new one unless this says `old`.
+    /// The client version to use on an upgrade path from `client_paths` in a pins file: `new` (the
+    /// default) or `old`.
     #[serde(default, skip_serializing_if = "End::is_new")]
     pub client: End,
-    /// The destination that a consumer serves.
+    /// The consumer group or subscription to join, from `topology.destinations`.
     #[serde(default)]
     #[schemars(with = "Option<Id>")]
     pub destination: Option<String>,
-    /// How many processes of it run side by side, named `name-1`, `name-2`, …
+    /// Number of processes to run in parallel, named `name-1`, `name-2`, …
     #[serde(default = "one")]
     #[schemars(range(min = 1, max = 64))]
     pub count: u32,
-    /// Client options by broker, verbatim as the client names them.
+    /// Client options by broker, using the client's native option names.
     #[serde(default)]
     #[schemars(with = "Keyed<BrokerKind, BTreeMap<String, Scalar>>")]
     pub options: BTreeMap<BrokerKind, BTreeMap<String, String>>,
-    /// Options of one client library alone, by its name: beside those of its broker, or in their
-    /// place; `null` takes one of those away. Clients differ in what they can be told.
+    /// Options for a specific client library, by library name. They extend or override `options`;
+    /// `null` removes an option that the library does not support.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<Word, BTreeMap<String, Instead>>")]
     pub client_options: BTreeMap<String, BTreeMap<String, Option<String>>>,
-    /// What its handler does with some of the events beside its pattern (a *fix* is another worker
-    /// that has no such rule).
+    /// Rules that override the pattern for selected events. To model a bug fix, start another
+    /// worker without the rule.
     #[serde(default)]
     pub handler: Vec<HandlerRule>,
-    /// Which part of the workload a producer publishes, or an application is asked for; all of it
-    /// if left out.
+    /// The subset of the workload that a producer publishes or an application handles. Defaults to
+    /// the whole workload.
     #[serde(default)]
     pub publishes: Option<Share>,
-    /// The application whose outbox an application writes, or a relay publishes: its own, or that
-    /// of the only one, if left out.
+    /// The application whose outbox this worker writes to or relays. Defaults to the application
+    /// itself or, for a relay, the only application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Id>")]
     pub outbox: Option<String>,
-    /// How a consumer gets rid of what it cannot handle; it never does unless this is given.
+    /// The consumer's DLQ policy. If omitted, the consumer never publishes to the DLQ.
     #[serde(default)]
     pub dead_letter: Option<DeadLetterSpec>,
-    /// How a redriver works through the dead letters; redrivers need it, nobody else has it.
+    /// DLQ redrive settings. Required for redrivers and not allowed for other roles.
     #[serde(default)]
     pub redrive: Option<RedriveSpec>,
 }
@@ -362,103 +362,102 @@ impl WorkerSpec {
     }
 }
 
-/// How a consumer gets rid of what it cannot handle.
+/// A consumer's DLQ policy for messages that it cannot process.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeadLetterSpec {
-    /// Who publishes the dead letter.
+    /// How DLQ messages are published.
     pub mode: DeadLetterMode,
-    /// Handings-over to the handler before the letter is dead.
+    /// Number of deliveries to the handler before a message goes to the DLQ.
     #[schemars(range(min = 1, max = 1000))]
     pub max_deliveries: u32,
-    /// What follows when the dead letter cannot be published.
+    /// The action to take when a DLQ publish fails.
     pub on_failure: OnDeadLetterFailure,
 }
 
-/// Who publishes the dead letter.
+/// How DLQ messages are published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DeadLetterMode {
-    /// The client's own policy.
+    /// The client library's built-in DLQ policy publishes the message.
     Client,
-    /// The worker, with the full envelope.
+    /// The worker publishes the DLQ message, with the full envelope.
     Application,
-    /// The worker as well, together with the ACK of the source in one transaction of its client.
+    /// The worker publishes the DLQ message and acknowledges the source in one broker transaction.
     Transaction,
 }
 
-/// What a consumer does when the dead letter cannot be published.
+/// The action that a consumer takes when a DLQ publish fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum OnDeadLetterFailure {
-    /// The source is not acknowledged, and the event comes again.
+    /// Leaves the source message unacknowledged, so it is redelivered.
     Retry,
-    /// Wrong on purpose: logs the failure and acknowledges the source.
+    /// Deliberately faulty: logs the failure and acknowledges the source message.
     LogAndAck,
 }
 
-/// How a redriver works through the dead letters.
+/// DLQ redrive settings.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RedriveSpec {
-    /// Letters of the first batch, whose effects are checked before the rest follows.
+    /// Size of the canary batch, whose effects are verified before the rest is redriven.
     #[schemars(range(min = 1, max = 100_000))]
     pub pilot: u32,
-    /// Letters a second after the pilot.
+    /// Messages to redrive per second after the canary batch.
     #[schemars(range(min = 1, max = 100_000))]
     pub rate_per_s: u32,
 }
 
-/// A stretch of the story: who starts, what is waited for, who stops.
+/// A scenario phase: starts workers, waits for a condition, then stops workers.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Phase {
-    /// Name of the phase, for reports and for what refers to it.
+    /// Name of the phase, used in reports and references.
     #[schemars(with = "Id")]
     pub name: String,
-    /// Workers that are started at its beginning.
+    /// Workers to start when the phase begins.
     #[serde(default)]
     #[schemars(with = "Vec<Id>")]
     pub start: Vec<String>,
-    /// What ends the phase.
+    /// The condition that ends the phase.
     pub until: Until,
-    /// Workers that are stopped in good order at its end.
+    /// Workers to shut down gracefully (SIGTERM) when the phase ends.
     #[serde(default)]
     #[schemars(with = "Vec<Id>")]
     pub stop: Vec<String>,
 }
 
-/// What ends a phase; every condition has the unit's deadline.
+/// The condition that ends a phase. The unit's deadline applies to every condition.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Until {
-    /// Every workload event is confirmed and acknowledged for every destination; where applications
-    /// have the workload, every event that they have committed.
+    /// Every event has a producer acknowledgment and is acknowledged by every consumer group or
+    /// subscription. If applications handle the workload, only their committed events count.
     Drained,
-    /// The broker counts one dead letter for each poison event at least.
+    /// The broker reports at least as many DLQ messages as there are poison events.
     DeadLettered,
-    /// The publication of a dead letter was refused, and the worker said so.
+    /// A worker has reported that a DLQ publish was rejected.
     DeadLetterRefused,
-    /// Nothing is left on the dead letter topic for the redriver, and the source is drained.
+    /// The redriver has no DLQ backlog, and the source topic is drained.
     Redriven,
-    /// Whatever this topic holds is acknowledged by those who read it (of dead letters: by the
-    /// redriver), also where a publication was never confirmed or what was sent back still waits.
+    /// This topic's consumers (for the DLQ, the redriver) have acknowledged all of its messages,
+    /// even if a publish was never acknowledged or redriven messages are still pending.
     Acknowledged(TopicRole),
-    /// Every process of this consumer is ready, and on Kafka each of them has partitions: nothing
-    /// published from here on meets a group that is still sharing them out. One that has ended is
-    /// not waited for.
+    /// Every process of this consumer is ready and, on Kafka, has partitions assigned, so later
+    /// messages do not arrive during the rebalance. Processes that have exited are ignored.
     Assigned(#[schemars(with = "Id")] String),
-    /// Kafka has removed the offsets of this destination: nobody was in its group for longer than
-    /// the server's `offsets.retention.minutes`.
+    /// Kafka has expired this consumer group's offsets, because the group was empty for longer than
+    /// `offsets.retention.minutes`.
     Forgotten(#[schemars(with = "Id")] String),
-    /// This worker (all of its processes) has ended by itself.
+    /// All processes of this worker have exited on their own.
     Exited(#[schemars(with = "Id")] String),
-    /// This application has come to its end, no row of its outbox waits, and everything that was
-    /// published is acknowledged.
+    /// This application has finished, its outbox has no pending rows, and all published messages
+    /// are acknowledged.
     Relayed(#[schemars(with = "Id")] String),
-    /// Every fault that is triggered by a point has been injected.
+    /// Every fault with a failpoint trigger has been injected.
     FaultsDone,
-    /// This fault has been triggered: its worker stands at the point, with the event.
+    /// This fault has been triggered: its worker has reached the failpoint with the event.
     Triggered(#[schemars(with = "Id")] String),
 }
 
@@ -469,14 +468,14 @@ impl Until {
     }
 }
 
-/// Bounds; none has a default, because each decides what a run proves.
+/// Limits of a unit. They have no defaults, because they affect the verdict.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Limits {
-    /// Seconds until the whole unit is given up; up to three times as many while it goes forward.
+    /// Timeout for the whole unit, in seconds. Extends up to threefold while it makes progress.
     #[schemars(range(min = 1, max = 3600))]
     pub deadline_s: u32,
-    /// Handings-over to handlers, all workers together, after which it counts as a hot loop.
+    /// Total deliveries across all workers after which the unit counts as a hot loop.
     #[schemars(range(min = 1, max = 10_000_000))]
     pub deliveries: u64,
 }

@@ -12,30 +12,31 @@ use super::schema::Scalar;
 /// Names in a message that stand for the event's id: as text, as a whole number, as a UUID.
 pub const IDS: [&str; 3] = ["event", "integer", "uuid"];
 
-/// An ordinary program in the place of a worker: it speaks no protocol, and is seen from outside.
+/// An unmodified (black-box) consumer. It does not use the worker protocol; the runner observes it
+/// externally.
 ///
-/// `{broker}`, `{topic}`, `{group}`, `{database}` and `{worker}` in its command and its variables
-/// become what they are called; `{database_host}`, `{database_port}`, `{database_name}`,
-/// `{database_user}` and `{database_password}` are the parts of the database's URL.
+/// `{broker}`, `{topic}`, `{group}`, `{database}` and `{worker}` are substituted in `command` and
+/// `env`, as are the components of the database URL: `{database_host}`, `{database_port}`,
+/// `{database_name}`, `{database_user}` and `{database_password}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProgramSpec {
-    /// Starts it, in the folder in which `ackproof` is started.
+    /// Command that starts the consumer, in the working directory of `ackproof`.
     #[schemars(length(min = 1))]
     pub command: Vec<String>,
-    /// Variables of its environment, beside `BROKER`, `TOPIC`, `GROUP`, `DATABASE_URL` and those
-    /// that PostgreSQL's own clients read.
+    /// Environment variables to set in addition to `BROKER`, `TOPIC`, `GROUP`, `DATABASE_URL` and
+    /// the standard PostgreSQL client variables.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub env: BTreeMap<String, String>,
-    /// File with the SQL that makes its tables, which are its alone; found as the command is.
+    /// SQL file that creates the consumer's private tables, relative to the working directory.
     pub schema: String,
-    /// By table: the column in which a row says its event. Each row is an effect.
+    /// Maps each table to its event id column. Each row counts as one effect.
     #[schemars(length(min = 1))]
     pub effects: BTreeMap<String, String>,
-    /// What the messages say that it reads. The event's id is filled in for `{event}`, as `e-0007`,
-    /// for `{integer}` or for `{uuid}`, as the column in `effects` takes it; `{key}` and `{amount}`
-    /// are more values. The orders that reference workers read, if left out.
+    /// Message payload template. Insert the event id with `{event}` (such as `e-0007`), `{integer}`
+    /// or `{uuid}`, to match the column in `effects`. `{key}` and `{amount}` are also available.
+    /// Defaults to the JSON orders that reference workers consume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }

@@ -179,32 +179,32 @@ macro_rules! text_schemas {
 text_schemas! {
     /// A name that the author of a suite gives.
     Id: json_schema!({
-        "title": "name: lower-case letters, digits, dashes",
+        "title": "name (a-z, 0-9 and dashes)",
         "type": "string",
         "pattern": ID_PATTERN,
     });
     /// A name that stands in ids and that somebody else has given.
     Word: json_schema!({
-        "title": "word: letters, digits, dots, dashes, underscores",
+        "title": "identifier (A-Z, a-z, 0-9, dots, dashes and underscores)",
         "type": "string",
         "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,59}$",
     });
     /// A version; YAML reads `17` and `4.2` as numbers.
     Version: json_schema!({
-        "title": "version, such as `4.3.1`, or a major, such as `17`",
+        "title": "version, such as `4.3.1`, or major version, such as `17`",
         "type": ["string", "number"],
         "pattern": "^[0-9]+(\\.[0-9]+){0,3}(-[A-Za-z0-9.]+)?$",
     });
     /// A piece of a suite, whatever it is.
-    Piece: json_schema!({"title": "piece of a suite"});
+    Piece: json_schema!({"title": "YAML fragment"});
     /// Whatever stands for a text where every value is one.
     Scalar: json_schema!({
-        "title": "text, number or truth value",
+        "title": "string, number or boolean",
         "type": ["string", "number", "boolean"],
     });
     /// What stands in the place of another such value: another one, or nothing.
     Instead: json_schema!({
-        "title": "text, number or truth value; null for none",
+        "title": "string, number or boolean; null removes the option",
         "anyOf": [{"type": ["string", "number", "boolean"]}, {"const": null}],
     });
 }
@@ -231,13 +231,13 @@ word_schemas! {
     /// A clause of the delivery contract.
     ClauseId: "A clause of the delivery contract.", |_| listed(CLAUSES);
     /// Something that a client can do.
-    CapabilityName: "Something that a client can do or lacks.", |_| listed(CAPABILITIES);
+    CapabilityName: "A client capability.", |_| listed(CAPABILITIES);
     /// A pattern of a reference worker.
-    PatternName: "How a worker handles an event.", |_| listed(PATTERNS);
+    PatternName: "The pattern that a worker uses to process events.", |_| listed(PATTERNS);
     /// The wire name of a check.
-    CheckName: "A check of the scenario.", check_names;
+    CheckName: "One of the scenario's checks.", check_names;
     /// The wire name of a check, or of a rule that always applies.
-    RuleName: "A check of the scenario, or a rule that always applies.", rule_names;
+    RuleName: "One of the scenario's checks, or an always-on check.", rule_names;
 }
 
 fn listed(words: &[(&str, &str)]) -> Vec<Value> {

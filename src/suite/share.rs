@@ -9,23 +9,23 @@ use super::handler::Selection;
 use super::lint::taken;
 use super::workload::Workload;
 
-/// A part of the workload.
+/// A subset of the workload.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Share {
     /// Every event once.
     Once,
-    /// The events that the workload marks as poison, once.
+    /// Each event in `workload.poison`, once.
     Poison,
-    /// The events that are not poison, once.
+    /// Each event not in `workload.poison`, once.
     Healthy,
-    /// The events that the workload marks, once.
+    /// Each event in `workload.marked`, once.
     Marked,
-    /// The events that it does not mark, once.
+    /// Each event not in `workload.marked`, once.
     Unmarked,
-    /// These, by ordinal from 1, once and in the order of the workload.
+    /// The listed events (1-based ordinals), once each and in workload order.
     Events(Vec<u32>),
-    /// The second publications (`workload.again`) alone.
+    /// Only the repeat publishes in `workload.again`.
     Again,
 }
 

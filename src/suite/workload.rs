@@ -5,74 +5,75 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-/// What is published.
+/// The events to publish.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Workload {
-    /// How many events; they are named `e-0001`, `e-0002`, …
+    /// Number of events, named `e-0001`, `e-0002`, …
     #[schemars(range(min = 1, max = 100_000))]
     pub events: u32,
-    /// How many different keys they are spread over, round robin.
+    /// Number of distinct message keys, assigned round-robin.
     #[schemars(range(min = 1, max = 100_000))]
     pub keys: u32,
-    /// Least size of a payload in bytes (JSON, padded).
+    /// Minimum payload size in bytes. The JSON payload is padded to this size.
     #[schemars(range(max = 900_000))]
     pub payload_bytes: u32,
-    /// Amounts of the events of each key, in turn: with `[1, -1]` each key has a like, an unlike
-    /// and so on. From 1 to 100, by the seed, if left out.
+    /// Amounts assigned in rotation to each key's events: `[1, -1]` alternates a like and an
+    /// unlike. Defaults to values from 1 to 100, derived from the seed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(range(min = -1_000_000, max = 1_000_000)))]
     pub amounts: Vec<i64>,
-    /// Ordinals (from 1) of the events that handlers can be told to fail on.
+    /// 1-based ordinals of the events in the `poison` set. This only labels them: to make them
+    /// fail, add a `handler` rule or an invalid payload under `bytes`.
     #[serde(default)]
     #[schemars(inner(range(min = 1, max = 100_000)))]
     pub poison: Vec<u32>,
-    /// Ordinals (from 1) of events that the story tells something else about than of the others.
+    /// 1-based ordinals of the events in the `marked` set, which rules and checks can select.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(range(min = 1, max = 100_000)))]
     pub marked: Vec<u32>,
-    /// Events whose payload is these bytes and not the JSON of an order; the event id stands in
-    /// header or property alone.
+    /// Events with a raw payload instead of a JSON order. Their event id is sent only in a header
+    /// or property.
     #[serde(default)]
     pub bytes: Vec<RawPayload>,
-    /// Events that are published once more under the same id, after all of the others.
+    /// Events to publish a second time with the same id, after all other events.
     #[serde(default)]
     pub again: Vec<Again>,
 }
 
-/// A payload that is given byte by byte.
+/// A raw message payload.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RawPayload {
-    /// Ordinal of the event, from 1.
+    /// The 1-based ordinal of the event.
     #[schemars(range(min = 1, max = 100_000))]
     pub event: u32,
-    /// The bytes, in Base64; the empty text is the empty payload.
+    /// The Base64-encoded payload. An empty string gives an empty payload.
     pub base64: String,
 }
 
-/// A second publication of an event.
+/// A repeat publish of an event.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Again {
-    /// Ordinal of the event, from 1.
+    /// The 1-based ordinal of the event.
     #[schemars(range(min = 1, max = 100_000))]
     pub event: u32,
-    /// What it carries the second time.
+    /// The payload of the repeat publish.
     pub payload: AgainPayload,
-    /// Ordinal of the key that it has the second time, from 1; its own if left out. With another
-    /// key it can lie in another partition, and come to another consumer at the same time.
+    /// 1-based ordinal of the key for the repeat publish. Defaults to the original key. A different
+    /// key can route it to another partition, where another consumer can process it concurrently.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100_000))]
     pub key: Option<u32>,
 }
 
-/// What a second publication carries.
+/// The payload of a repeat publish.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AgainPayload {
     /// The same bytes: a duplicate.
     Same,
-    /// Another amount under the same id: a conflict.
+    /// The same id with a different amount: a conflict.
     Other,
 }
