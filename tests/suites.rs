@@ -137,7 +137,7 @@ fn files_that_cannot_be_read_are_problems_like_others() {
     std::fs::write(path("ignored.txt"), "kind: [").unwrap();
     let found = validate(&[folder.path()]);
     let messages: Vec<&str> = found.problems.iter().map(|p| p.message.as_str()).collect();
-    let expected = ["byte 0 is not UTF-8", "2097152 bytes are too many for a suite file"];
+    let expected = ["invalid UTF-8 at byte 0", "file is too large: 2097152 bytes"];
     assert_eq!(messages, expected);
 }
 
@@ -155,7 +155,7 @@ fn a_file_with_thousands_of_problems_shows_a_thousand() {
     for text in files {
         std::fs::write(&path, text).unwrap();
         let found = validate(&[&path]).problems;
-        let rest = "more than 1000 problems: here begin the others";
+        let rest = "more than 1000 problems: the rest are omitted";
         assert!(found.iter().any(|problem| problem.message == rest), "{}", found.len());
         assert!((1_001..1_020).contains(&found.len()), "{}", found.len());
     }
@@ -176,8 +176,8 @@ fn only_regular_files_are_read() {
     std::fs::copy(format!("{VALID}/pins.yaml"), path("pins.yaml")).unwrap();
     let found = validate(&[folder.path()]);
     let messages: Vec<&str> = found.problems.iter().map(|p| p.message.as_str()).collect();
-    let special = "this is no file with a text in it";
-    assert_eq!(messages, ["there is no such file or folder", special, special, special]);
+    let special = "not a regular file";
+    assert_eq!(messages, ["no such file or directory", special, special, special]);
     assert_eq!(found.scenarios, 1, "a link to a regular file is followed");
     assert_eq!(validate(&[Path::new("/dev/zero")]).problems[0].message, special);
     assert_eq!(manifest::load(&pipe).unwrap_err()[0].message, special);
@@ -257,7 +257,7 @@ fn a_scenario_cannot_go_without_controls_or_checks() {
         }
     }
     let problems = suite::validate(&loaded);
-    let vacuous = problems.iter().filter(|p| p.message.contains("passes whatever happens"));
+    let vacuous = problems.iter().filter(|p| p.message.contains("has no checks"));
     assert_eq!(vacuous.count(), scenarios);
 }
 

@@ -71,7 +71,7 @@ pub fn load<P: AsRef<Path>>(paths: &[P]) -> Loaded {
             file.folder = is_folder.then(|| path.to_owned());
         }
         if (found.len(), loaded.problems.len()) == before {
-            let words = Words::new("there is no YAML file in this folder");
+            let words = Words::new("no YAML files found in this directory");
             let problem = Problem::of_file(Rule::NoSuiteFile, &display(path), words);
             loaded.problems.push(problem);
         }
@@ -201,7 +201,7 @@ fn read(
         }
         None => {
             let help = Some(format!("add `kind:` with one of: {}", KINDS.join(", ")));
-            let message = "this file does not say what it is: `kind` is missing";
+            let message = "missing top-level key `kind`";
             return Err(vec![source.problem_with_help(Rule::MissingKind, &kind, message, help)]);
         }
     }
@@ -275,13 +275,13 @@ pub(crate) fn open(path: &Path, relative: &str) -> Result<Source, Vec<Problem>> 
 pub(super) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
     let metadata = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
     if metadata.len() > MAX_BYTES {
-        let message = format!("{} bytes are too many for a suite file", metadata.len());
+        let message = format!("file is too large: {} bytes", metadata.len());
         return Err(too_large(name, message));
     }
     if !metadata.is_file() {
         // A pipe waits for a writer, and a device may never end.
-        let words = Words::new("this is no file with a text in it")
-            .help("only regular files are read".to_owned());
+        let words = Words::new("not a regular file")
+            .help("pass a regular YAML file or a directory".to_owned());
         return Err(Problem::of_file(Rule::UnreadableFile, name, words));
     }
     let mut bytes = Vec::new();
@@ -290,11 +290,11 @@ pub(super) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
         .and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes))
         .map_err(|error| unreadable(path, &error))?;
     if bytes.len() as u64 > MAX_BYTES {
-        return Err(too_large(name, "too many bytes for a suite file".to_owned()));
+        return Err(too_large(name, "file is too large".to_owned()));
     }
     let text = String::from_utf8(bytes).map_err(|error| {
         let at = error.utf8_error().valid_up_to();
-        Problem::of_file(Rule::NotUtf8, name, Words::new(format!("byte {at} is not UTF-8")))
+        Problem::of_file(Rule::NotUtf8, name, Words::new(format!("invalid UTF-8 at byte {at}")))
     })?;
     Ok(text.strip_prefix('\u{FEFF}').map_or(text.clone(), str::to_owned))
 }
@@ -302,17 +302,17 @@ pub(super) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
 fn unreadable(path: &Path, error: &std::io::Error) -> Problem {
     let words = match error.kind() {
         ErrorKind::NotFound => {
-            let help = "name one that is there; `ackproof init FOLDER` writes a first suite";
-            Words::new("there is no such file or folder").help(help.to_owned())
+            let help = "check the path, or create a suite with `ackproof init FOLDER`";
+            Words::new("no such file or directory").help(help.to_owned())
         }
-        ErrorKind::PermissionDenied => Words::new("this program may not read it"),
-        _ => Words::new(format!("cannot be read: {error}")),
+        ErrorKind::PermissionDenied => Words::new("permission denied"),
+        _ => Words::new(format!("read failed: {error}")),
     };
     Problem::of_file(Rule::UnreadableFile, &display(path), words)
 }
 
 fn too_large(name: &str, message: String) -> Problem {
-    let help = format!("at most {MAX_BYTES} bytes");
+    let help = format!("split the file: the limit is {MAX_BYTES} bytes");
     Problem::of_file(Rule::TooLarge, name, Words::new(message).help(help))
 }
 

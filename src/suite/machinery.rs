@@ -10,12 +10,12 @@ use crate::faults::{FaultSpec, unbuilt};
 use crate::names::Role;
 
 /// Where a reader finds what is not built yet.
-const WHERE: &str = "README.md#words-without-machinery";
+const WHERE: &str = "docs/faults.md";
 /// Where a reader finds what can be known of programs.
-const PROGRAMS: &str = "README.md#programs-of-your-own";
+const PROGRAMS: &str = "docs/testing-your-consumer.md";
 
 /// Where a reader finds how old and new versions meet.
-const UPGRADES: &str = "README.md#upgrades-and-the-way-back";
+const UPGRADES: &str = "docs/upgrades.md";
 
 /// The first thing in a scenario that cannot be done here.
 pub fn missing(scenario: &Scenario, unplayed: Option<Role>) -> Option<Lack> {
@@ -28,7 +28,10 @@ pub fn missing(scenario: &Scenario, unplayed: Option<Role>) -> Option<Lack> {
         let reason = unbuilt::reason(&fault.value)?;
         Some(lack(format!("fault {}", fault.value.id()), reason))
     });
-    let role = unplayed.map(|role| lack(format!("role {role}"), "no worker at hand plays it"));
+    let role = unplayed.map(|role| Lack {
+        url: "docs/workers.md".to_owned(),
+        ..lack(format!("role {role}"), "no available worker supports this role")
+    });
     fault.or(role).or_else(|| unseen(scenario))
 }
 
@@ -36,7 +39,7 @@ pub fn missing(scenario: &Scenario, unplayed: Option<Role>) -> Option<Lack> {
 pub fn no_path(library: &str) -> Lack {
     Lack {
         capability: String::from("client old"),
-        reason: format!("no `client_paths` lead between versions of {library} that are at hand"),
+        reason: format!("no `client_paths` entry connects two available versions of {library}"),
         url: UPGRADES.to_owned(),
     }
 }
@@ -56,7 +59,7 @@ fn unseen(scenario: &Scenario) -> Option<Lack> {
         _ => fault.trigger().is_some_and(|when| is_program(&when.worker)),
     });
     if let Some(fault) = at_a_point {
-        let reason = "a program has no points at which it could be held: strike a `frame`";
+        let reason = "a black-box consumer has no failpoints: use a `frame` fault";
         return Some(lack(format!("fault {}", fault.id()), reason));
     }
     if !scenario.workers.keys().any(|name| is_program(name)) {
@@ -68,9 +71,11 @@ fn unseen(scenario: &Scenario) -> Option<Lack> {
             | CheckSpec::NotRedelivered(_)
             | CheckSpec::RedeliveryCounts(_)
             | CheckSpec::WithinLimit(_)
-            | CheckSpec::Overlap(_) => "it rests on what handlers say, and a program says nothing",
+            | CheckSpec::Overlap(_) => {
+                "a black-box consumer does not report the handler events that it needs"
+            }
             CheckSpec::Order(spec) if spec.by == OrderBy::Delivery => {
-                "it rests on what handlers say, and a program says nothing"
+                "a black-box consumer does not report the handler events that it needs"
             }
             CheckSpec::Agrees(_)
             | CheckSpec::Answers(_)
@@ -78,7 +83,7 @@ fn unseen(scenario: &Scenario) -> Option<Lack> {
             | CheckSpec::Issued(_)
             | CheckSpec::Lookups(_)
             | CheckSpec::Reconciled(_)
-            | CheckSpec::Sums(_) => "it reads tables that a program does not have",
+            | CheckSpec::Sums(_) => "it reads tables that a black-box consumer does not have",
             _ => return None,
         };
         Some(lack(format!("check {}", check.value.name()), reason))

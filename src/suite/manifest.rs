@@ -22,16 +22,16 @@ use crate::suite::vocabulary::{
 };
 use crate::suite::{Read, open, parse, variant};
 
-/// Why a cell cannot be run, as data with a source.
+/// A missing capability that makes a cell unsupported, with a reason and a reference.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Lack {
-    /// What is missing.
+    /// The missing capability.
     #[schemars(with = "CapabilityName")]
     pub capability: String,
-    /// Why it is missing, in a sentence.
+    /// A one-sentence explanation of why it is missing.
     pub reason: String,
-    /// Where a reader can see that it is missing.
+    /// URL that documents the limitation.
     #[schemars(regex(pattern = URL_PATTERN))]
     pub url: String,
 }
@@ -39,40 +39,40 @@ pub struct Lack {
 /// Other versions of one client at most.
 const MOST_OTHERS: usize = 50;
 
-/// What a folder under `fixtures/workers` says about its program.
+/// A worker manifest: how to build and run a worker, such as those in `fixtures/workers`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
-    /// Says that this file is a worker's manifest.
+    /// Identifies a worker manifest.
     pub kind: WorkerKind,
-    /// Stands in cells and reports.
+    /// The worker's name in cells and reports.
     #[schemars(with = "Word")]
     pub name: String,
-    /// The programming language, as the worker's `hello` states it.
+    /// The programming language, as reported in the worker's `hello` message.
     pub language: String,
-    /// What has to be installed to build it.
+    /// The toolchain required to build the worker.
     pub toolchain: Option<Toolchain>,
-    /// Files and folders that the artifact depends on, relative to the manifest.
+    /// Files and directories that the artifact depends on, relative to the manifest.
     #[serde(default)]
     pub inputs: Vec<String>,
-    /// Files that pin the libraries and their hashes, relative to the manifest: `--locked` compares
-    /// them, or all inputs if none is named.
+    /// Files that pin library versions and hashes, relative to the manifest. `--locked` compares
+    /// these files, or all `inputs` if the list is empty.
     #[serde(default)]
     pub lock_files: Vec<String>,
-    /// How it is built, in the folder of the manifest.
+    /// How to build the worker. The build runs in the manifest's directory.
     pub build: Option<Build>,
-    /// A container image that has the worker, in the place of a toolchain and a build. It runs with
-    /// the network of this host.
+    /// A container image with the worker, used instead of `toolchain` and `build`. It runs on the
+    /// host network.
     pub image: Option<String>,
-    /// Command that starts it; `{artifact}`, `{target}` and `{temporary}` are filled in. An image
-    /// may have one.
+    /// Command that starts the worker; `{artifact}`, `{target}` and `{temporary}` are substituted.
+    /// Optional with `image`.
     #[serde(default)]
     pub run: Vec<String>,
-    /// The client library for each broker that it can work with.
+    /// The client library for each supported broker.
     #[schemars(with = "Keyed<BrokerKind, ClientManifest>")]
     pub clients: BTreeMap<BrokerKind, ClientManifest>,
-    /// Patterns that it has beside those of every reference worker. Where it has none of an
-    /// application or relay, another worker at hand plays that role, and publishes for it.
+    /// Patterns supported in addition to those of every reference worker. If the worker has no
+    /// application or relay pattern, another available worker takes that role and publishes for it.
     #[serde(default)]
     #[schemars(with = "Vec<PatternName>")]
     pub patterns: Vec<String>,
@@ -101,8 +101,8 @@ impl Manifest {
         let missing = patterns.find(|name| is_expected(name) && !self.patterns.contains(name))?;
         Some(Lack {
             capability: format!("pattern {missing}"),
-            reason: format!("worker `{}` has no such pattern", self.name),
-            url: "fixtures/workers/PROTOCOL.md#62-patterns".to_owned(),
+            reason: format!("worker `{}` does not implement this pattern", self.name),
+            url: "docs/workers.md".to_owned(),
         })
     }
 }
@@ -115,77 +115,78 @@ fn usual() -> bool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WorkerKind {
-    /// The manifest of a worker.
+    /// A worker manifest.
     Worker,
 }
 
-/// What has to be installed to build the worker.
+/// The toolchain required to build the worker.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Toolchain {
-    /// Name of the tool, for messages.
+    /// The tool's name in error messages.
     pub name: String,
-    /// Command that succeeds where the toolchain is there.
+    /// Command that succeeds if the toolchain is installed.
     #[schemars(length(min = 1))]
     pub probe: Vec<String>,
 }
 
-/// How the worker is built.
+/// How to build the worker.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Build {
-    /// Command that builds it.
+    /// The build command.
     #[schemars(length(min = 1))]
     pub command: Vec<String>,
-    /// Variables of that command.
+    /// Environment variables for the build command.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub env: BTreeMap<String, String>,
-    /// Path of what the build makes; `{target}` is the folder for build products.
+    /// Path of the build artifact. `{target}` is the build output directory.
     pub artifact: String,
-    /// Command that runs once with the artifact at its final place, `{artifact}`; what it leaves in
-    /// that folder belongs to it.
+    /// Command that runs once after the artifact is installed at `{artifact}`. Files that it
+    /// creates in that directory become part of the artifact.
     #[serde(default)]
     pub warm_up: Vec<String>,
 }
 
-/// A client library inside the worker.
+/// A client library used by the worker.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ClientManifest {
-    /// Name of the library; stands in cells.
+    /// The library's name in cell ids.
     #[schemars(with = "Word")]
     pub library: String,
-    /// The version that the worker's `hello` has to state.
+    /// The version that the worker must report in its `hello` message.
     #[schemars(with = "Version")]
     pub version: String,
-    /// What the client can do.
+    /// Capabilities that the client supports.
     #[schemars(with = "Vec<CapabilityName>")]
     pub capabilities: Vec<String>,
-    /// What it cannot do, each with reason and source.
+    /// Capabilities that the client lacks, each with a reason and a URL.
     #[serde(default)]
     pub lacks: Vec<Lack>,
-    /// What suites can tell it under `options`; where a manifest does not say that, whatever they
-    /// do is passed on unread.
+    /// The client options that suites can set under `options`. If omitted, options are passed
+    /// through without validation.
     #[serde(default)]
     pub options: Option<ClientOptions>,
-    /// Other versions that the worker can be built with: `--pin LIBRARY=VERSION` or a set of client
-    /// versions chooses one, and `{LIBRARY.version}` stands for it wherever the worker is built.
+    /// Other library versions that the worker can be built with. Select one with
+    /// `--pin LIBRARY=VERSION` or a client version set; it replaces `{LIBRARY.version}` in the
+    /// build.
     #[serde(default)]
     pub others: Vec<OtherVersion>,
 }
 
-/// Another version of a client library.
+/// An alternative version of a client library.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OtherVersion {
-    /// What `{LIBRARY.version}` stands for, and what the worker's `hello` has to state.
+    /// The value of `{LIBRARY.version}`, which the worker must report in its `hello` message.
     #[schemars(with = "Version")]
     pub version: String,
-    /// What this version can do, where that is something else.
+    /// Capabilities that this version supports, if they differ from the default version's.
     #[schemars(with = "Option<Vec<CapabilityName>>")]
     pub capabilities: Option<Vec<String>>,
-    /// What this version cannot do, where that is something else.
+    /// Capabilities that this version lacks, if they differ from the default version's.
     pub lacks: Option<Vec<Lack>>,
 }
 
@@ -209,14 +210,14 @@ pub(crate) fn validate(read: &Read<Manifest>, problems: &mut Vec<Problem>) {
     let (source, file) = (&read.source, &read.file);
     let root = Route::default();
     if !is_word(&file.name) {
-        let message = format!("`{}` cannot stand in ids", file.name);
+        let message = format!("invalid name `{}`", file.name);
         problems.push(source.problem(Rule::BadName, &root.key("name"), message));
     }
     validate_origin(source, file, problems);
     for (index, pattern) in file.patterns.iter().enumerate().take(SPECIAL_PATTERNS.len() + 1) {
         let known = SPECIAL_PATTERNS.iter().map(|(name, _)| *name);
         if !known.clone().any(|name| name == pattern) {
-            let message = format!("`{pattern}` is no pattern that a worker could lack");
+            let message = format!("`{pattern}` is not an optional pattern");
             let help = suggest(pattern, known);
             let route = root.key("patterns").item(index);
             problems.push(source.problem_with_help(Rule::UnknownPattern, &route, message, help));
@@ -226,16 +227,16 @@ pub(crate) fn validate(read: &Read<Manifest>, problems: &mut Vec<Problem>) {
         problems.push(source.problem(
             Rule::NoClient,
             &root.key("clients"),
-            "a worker without a client",
+            "the worker has no client library",
         ));
     }
     for (broker, client) in &file.clients {
         validate_client(source, *broker, client, problems);
         let version = variant::placeholder(client);
         if !client.others.is_empty() && !file.texts().any(|text| text.contains(&version)) {
-            let message = format!("nothing asks for {version}: every build would be the same");
+            let message = format!("{version} is never used, so all versions would build the same");
             let route = root.key("clients").key(&broker.to_string()).key("others");
-            let help = Some("write it into `build`, `inputs` or `lock_files`".to_owned());
+            let help = Some("use it in `build`, `inputs` or `lock_files`".to_owned());
             problems.push(source.problem_with_help(Rule::Contradiction, &route, message, help));
         }
     }
@@ -260,7 +261,7 @@ fn validate_origin(source: &Source, file: &Manifest, problems: &mut Vec<Problem>
         (None, None, Some(image)) if file.inputs.is_empty() => {
             // The version of a client may be a part of it.
             if !file.filled().image.is_some_and(|image| is_image(&image)) {
-                let message = format!("`{image}` is no image");
+                let message = format!("invalid image reference `{image}`");
                 problems.push(source.problem(Rule::BadImage, &root.key("image"), message));
             }
             if !file.run.is_empty() {
@@ -268,24 +269,27 @@ fn validate_origin(source: &Source, file: &Manifest, problems: &mut Vec<Problem>
             }
         }
         _ => {
-            let message = "a worker has `toolchain`, `inputs` and `build`, or an `image` alone";
+            let message =
+                "a worker needs either `toolchain`, `inputs` and `build`, or only `image`";
             problems.push(source.problem(Rule::Contradiction, &root, message));
         }
     }
     for (word, meant) in file.misspelt() {
-        let message = format!("`{word}` stands for nothing");
+        let message = format!("unknown placeholder `{word}`");
         let help = Some(format!("did you mean `{meant}`?"));
         problems.push(source.problem_with_help(Rule::UnknownVariable, &root, message, help));
     }
     for (route, command) in commands {
         if command.first().is_none_or(|program| program.trim().is_empty()) {
-            problems.push(source.problem(Rule::EmptyCommand, &route, "an empty command"));
+            problems.push(source.problem(Rule::EmptyCommand, &route, "the command is empty"));
         }
     }
     for (route, text) in texts {
         if text.trim().is_empty() {
-            let help = Some("every build, `hello` and report depends on it".to_owned());
-            problems.push(source.problem_with_help(Rule::EmptyText, &route, "an empty text", help));
+            let help = Some(
+                "set a value: builds, the `hello` message and reports depend on it".to_owned(),
+            );
+            problems.push(source.problem_with_help(Rule::EmptyText, &route, "empty value", help));
         }
     }
 }
@@ -298,11 +302,11 @@ fn validate_client(
 ) {
     let route = Route::default().key("clients").key(&broker.to_string());
     if !is_word(&client.library) {
-        let message = format!("`{}` cannot stand in ids", client.library);
+        let message = format!("invalid name `{}`", client.library);
         problems.push(source.problem(Rule::BadName, &route.key("library"), message));
     }
     if !is_pin(&client.version) {
-        let message = format!("`{}` is no version", client.version);
+        let message = format!("invalid version `{}`", client.version);
         problems.push(source.problem(Rule::BadVersion, &route.key("version"), message));
     }
     let abilities = Abilities { capabilities: &client.capabilities, lacks: &client.lacks };
@@ -310,17 +314,18 @@ fn validate_client(
     for (index, other) in client.others.iter().take(MOST_OTHERS + 1).enumerate() {
         let route = route.key("others").item(index);
         if index == MOST_OTHERS {
-            let message = format!("{} other versions: at most {MOST_OTHERS}", client.others.len());
+            let message =
+                format!("too many versions: {} (limit {MOST_OTHERS})", client.others.len());
             problems.push(source.problem(Rule::OutOfBounds, &route, message));
             continue;
         }
         if !is_pin(&other.version) {
-            let message = format!("`{}` is no version", other.version);
+            let message = format!("invalid version `{}`", other.version);
             problems.push(source.problem(Rule::BadVersion, &route.key("version"), message));
         }
         let mut earlier = client.others[..index].iter().map(|other| &other.version);
         if other.version == client.version || earlier.any(|version| *version == other.version) {
-            let message = format!("version {} stands here already", other.version);
+            let message = format!("duplicate version {}", other.version);
             problems.push(source.problem(Rule::DuplicateItem, &route.key("version"), message));
         }
         let abilities = Abilities {
@@ -350,7 +355,8 @@ impl Abilities<'_> {
         let lists = [("capabilities", self.capabilities.len()), ("lacks", self.lacks.len())];
         for (key, length) in lists {
             if length > CAPABILITIES.len() {
-                let message = format!("{length} {key}: there are {} at most", CAPABILITIES.len());
+                let message =
+                    format!("too many entries in `{key}`: {length} (limit {})", CAPABILITIES.len());
                 problems.push(source.problem(Rule::OutOfBounds, &route.key(key), message));
             }
         }
@@ -358,7 +364,7 @@ impl Abilities<'_> {
         let known: Vec<&str> = names.filter(|name| concerns(name, broker)).collect();
         let mut is_known = |name: &String, route: &Route| {
             if !known.contains(&name.as_str()) {
-                let message = format!("{broker} clients have no capability `{name}`");
+                let message = format!("unknown {broker} client capability `{name}`");
                 let help = suggest(name, known.iter().copied());
                 let rule = Rule::UnknownCapability;
                 problems.push(source.problem_with_help(rule, route, message, help));
@@ -373,13 +379,16 @@ impl Abilities<'_> {
         for (index, lack) in self.lacks.iter().take(CAPABILITIES.len()).enumerate() {
             let route = route.key("lacks").item(index);
             if self.capabilities.contains(&lack.capability) {
-                let message = format!("`{}` is both there and lacking", lack.capability);
+                let message =
+                    format!("`{}` is in both `capabilities` and `lacks`", lack.capability);
                 let route = route.key("capability");
                 problems.push(source.problem(Rule::Contradiction, &route, message));
             }
             if !is_url(&lack.url) {
-                let help = Some("say where a reader can see that the client lacks it".to_owned());
-                let (route, message) = (route.key("url"), "this is no URL");
+                let help = Some(
+                    "give an http:// or https:// URL that documents the limitation".to_owned(),
+                );
+                let (route, message) = (route.key("url"), "invalid URL");
                 problems.push(source.problem_with_help(Rule::BadUrl, &route, message, help));
             }
         }

@@ -13,23 +13,23 @@ use crate::names::{BrokerKind, Role};
 /// Before the options of the second client of a Kafka consumer, which publishes.
 const SECOND: &str = "producer.";
 
-/// What a client can be told, by name of the option.
+/// The options that a client accepts, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ClientOptions {
-    /// Options of whoever receives and of whoever publishes.
+    /// Options for both consumers and producers.
     #[serde(default)]
     pub either: BTreeMap<String, Values>,
-    /// Options of whoever receives.
+    /// Consumer options.
     #[serde(default)]
     pub consumer: BTreeMap<String, Values>,
-    /// Options of whoever publishes: on Kafka a consumer's second client, too, behind `producer.`.
+    /// Producer options. Prefix them with `producer.` to configure a Kafka consumer's own producer.
     #[serde(default)]
     pub producer: BTreeMap<String, Values>,
 }
 
-/// What an option can be: words, whole numbers (`1..3600000`, `0..`), or `text` for whatever is
-/// written, with `|` between them. Behind a comma, as in `0..,`, a list of such may stand.
+/// Allowed values, separated by `|`: keywords, integer ranges (`1..3600000`, `0..`), or `text` for
+/// any string. A trailing comma, as in `0..,`, allows a comma-separated list.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Values(#[schemars(with = "Scalar")] String);
@@ -38,12 +38,12 @@ impl Values {
     /// For people.
     pub fn in_words(&self) -> String {
         let number = |text: &str| match text.split_once("..") {
-            Some((least, "")) => format!("a whole number from {least}"),
-            Some((least, most)) => format!("a whole number from {least} to {most}"),
+            Some((least, "")) => format!("an integer of at least {least}"),
+            Some((least, most)) => format!("an integer from {least} to {most}"),
             None => text.to_owned(),
         };
         let one = |text: &str| match text.strip_suffix(',') {
-            Some(each) => format!("{}, or several with commas between them", number(each)),
+            Some(each) => format!("{}, or a comma-separated list of these", number(each)),
             None => number(text),
         };
         self.0.split('|').map(|text| one(text.trim())).collect::<Vec<_>>().join(", ")

@@ -146,23 +146,20 @@ fn keys_missing(source: &Source, error: &Error, lacking: &Lacking, missing: &[&s
     let text = source.filled();
     let names: Vec<String> = missing.iter().map(|name| format!("`{name}`")).collect();
     let (keys, help) = match missing {
-        [only] => (
-            format!("the key `{only}` is"),
-            format!("`ackproof explain {only}` says what it is for"),
-        ),
+        [only] => (format!("key `{only}`"), format!("add it; see `ackproof explain {only}`")),
         _ => {
-            let help = "`ackproof explain KEY` says what each of them is for".to_owned();
-            (format!("the keys {} are", names.join(", ")), help)
+            let help = "add them; see `ackproof explain KEY`".to_owned();
+            (format!("keys {}", names.join(", ")), help)
         }
     };
     let (message, range) = match lacking.around.holder {
         Some(holder) => {
             let first = lacking.around.entry.map(|entry| entry.token(text));
-            (format!("{keys} missing in `{}`", holder.value), first.unwrap_or(span(holder.defined)))
+            (format!("missing {keys} in `{}`", holder.value), first.unwrap_or(span(holder.defined)))
         }
         None => {
             let range = innermost(error).location().map(|location| place(text, location));
-            (format!("{keys} missing"), word(text, range.unwrap_or_default()))
+            (format!("missing {keys}"), word(text, range.unwrap_or_default()))
         }
     };
     source.composed().problem(Rule::MissingKey, range, None, Words::new(message).help(help))
@@ -181,8 +178,8 @@ fn wrong<'a>(
         && let Some(word) = source.bare_word(at)
     {
         let own = text.get(word.clone()).unwrap_or_default();
-        let help = format!("write `{own}: {{…}}`; `ackproof explain {own}` says what it holds");
-        let words = Words::new(format!("`{own}` does not stand alone")).help(help);
+        let help = format!("write `{own}: {{…}}`; see `ackproof explain {own}`");
+        let words = Words::new(format!("`{own}` requires a mapping")).help(help);
         let around = source.around(word.start);
         return (source.composed().problem(Rule::WrongType, word, None, words), around);
     }
@@ -244,19 +241,19 @@ fn explain(error: &Error) -> (Rule, Words) {
             let help = suggest(variant, expected.iter().copied());
             let message = match variant.as_str() {
                 // What an empty value is read as.
-                "~" => "a word is wanted here".to_owned(),
-                _ => format!("unknown word `{variant}`"),
+                "~" => "expected a keyword, found an empty value".to_owned(),
+                _ => format!("unknown keyword `{variant}`"),
             };
             (Rule::UnknownWord, Words::new(message).help(help))
         }
         Error::SerdeMissingField { field, .. } => {
-            let help = format!("`ackproof explain {field}` says what it is for");
-            (Rule::MissingKey, Words::new(format!("the key `{field}` is missing")).help(help))
+            let help = format!("add it; see `ackproof explain {field}`");
+            (Rule::MissingKey, Words::new(format!("missing key `{field}`")).help(help))
         }
         Error::DuplicateMappingKey { key: Some(key), .. } => {
-            (Rule::DuplicateKey, Words::new(format!("the key `{key}` stands twice")))
+            (Rule::DuplicateKey, Words::new(format!("duplicate key `{key}`")))
         }
-        Error::DuplicateMappingKey { .. } => (Rule::DuplicateKey, Words::new("a key stands twice")),
+        Error::DuplicateMappingKey { .. } => (Rule::DuplicateKey, Words::new("duplicate key")),
         Error::SerdeInvalidType { unexpected, expected, .. }
         | Error::SerdeInvalidValue { unexpected, expected, .. } => {
             let expected = in_words(expected);
@@ -264,40 +261,41 @@ fn explain(error: &Error) -> (Rule, Words) {
         }
         // The reader asks for a scalar before it looks at the type that is wanted.
         Error::Unexpected { expected: "string scalar", .. } => {
-            let help = "a text or a number, not a list or a mapping".to_owned();
-            (Rule::WrongType, Words::new("one value is wanted here").help(help))
+            let help = "use a string or a number, not a list or a mapping".to_owned();
+            (Rule::WrongType, Words::new("expected a single value").help(help))
         }
         Error::Unexpected { expected: MAPPING | "empty mapping start", .. } => {
-            let help = "keys with their values, as `{key: value}`; `{}` if there are none";
-            (Rule::WrongType, Words::new("a mapping is wanted here").help(help.to_owned()))
+            let help = "write `{key: value}`, or `{}` for an empty mapping";
+            (Rule::WrongType, Words::new("expected a mapping").help(help.to_owned()))
         }
         Error::Unexpected { expected: "sequence start", .. } => {
-            let help = "write `[one, other]`, or `- ` before each; `[]` if there are none";
-            (Rule::WrongType, Words::new("a list is wanted here").help(help.to_owned()))
+            let help = "write `[a, b]`, one `- item` per line, or `[]` for an empty list";
+            (Rule::WrongType, Words::new("expected a list").help(help.to_owned()))
         }
         Error::ExpectedMappingEndAfterEnumVariantValue { .. } => {
-            let help = "keep one of them; each item of a list begins with `- `".to_owned();
-            (Rule::WrongType, Words::new("one key is wanted here, and this is another").help(help))
+            let help = "remove one key, or start a new list item with `- `".to_owned();
+            (Rule::WrongType, Words::new("expected one key, found a second").help(help))
         }
         Error::NullIntoString { .. } => {
-            let help = "write a text or a number".to_owned();
-            (Rule::WrongType, Words::new("there is nothing here").help(help))
+            let help = "use a string or a number".to_owned();
+            (Rule::WrongType, Words::new("missing value").help(help))
         }
         Error::InvalidScalar { ty, .. } => {
-            (Rule::WrongType, Words::new(format!("this is no {}", in_words(ty))))
+            (Rule::WrongType, Words::new(format!("expected {}", in_words(ty))))
         }
         Error::Budget { breach: BudgetBreach::Documents { .. }, .. } => {
-            (Rule::SecondDocument, Words::new("a second document: a file holds one"))
+            (Rule::SecondDocument, Words::new("the file has more than one YAML document"))
         }
         Error::Budget { .. } => {
-            let message = "more than a suite may hold: too large, or nested too deeply";
+            let message = "the YAML document is too large or nested too deeply";
             (Rule::TooLarge, Words::new(message))
         }
         Error::AliasReplayLimitExceeded { .. }
         | Error::AliasExpansionLimitExceeded { .. }
         | Error::AliasReplayStackDepthExceeded { .. } => {
-            let message = "the aliases of this file stand for more than a suite may hold";
-            let help = format!("write it out; at most {MAX_REPLAYED} nodes may come from aliases");
+            let message = "the aliases in this file expand beyond the limit";
+            let help =
+                format!("use fewer aliases: they may expand to at most {MAX_REPLAYED} nodes");
             (Rule::TooLarge, Words::new(message).help(help))
         }
         other => (Rule::BadSyntax, Words::new(plain_message(other))),
@@ -306,13 +304,13 @@ fn explain(error: &Error) -> (Rule, Words) {
 
 fn in_words(rust_type: &str) -> &str {
     match rust_type {
-        "u8" => "whole number from 0 to 255",
-        "u16" => "whole number from 0 to 65535",
-        "u32" => "whole number from 0 to 4294967295",
-        "u64" => "whole number from 0",
-        "i8" | "i16" | "i32" | "i64" => "whole number",
-        "f32" | "f64" => "number",
-        "bool" => "`true` or `false`",
+        "u8" => "an integer from 0 to 255",
+        "u16" => "an integer from 0 to 65535",
+        "u32" => "an integer from 0 to 4294967295",
+        "u64" => "a non-negative integer",
+        "i8" | "i16" | "i32" | "i64" => "an integer",
+        "f32" | "f64" => "a number",
+        "bool" | "boolean" => "`true` or `false`",
         other => other,
     }
 }

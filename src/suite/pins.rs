@@ -21,40 +21,40 @@ use crate::names::{Level, ServerKind};
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PinsFile {
-    /// Says that this file has pins.
+    /// Identifies a pins file.
     pub kind: PinsKind,
-    /// By name of the set: one version for each server.
+    /// Named pin sets, each with one version per server.
     #[serde(default)]
     #[schemars(with = "BTreeMap<Id, Keyed<ServerKind, Version>>")]
     pub sets: BTreeMap<String, BTreeMap<ServerKind, Spanned<String>>>,
-    /// By name, for `--clients`: versions of client libraries, by library. Those that a set does
-    /// not name have the versions of their workers' manifests.
+    /// Named sets of client library versions, selected with `--clients`. A library that a set omits
+    /// uses the version in its worker's manifest.
     #[serde(default)]
     #[schemars(with = "BTreeMap<Id, BTreeMap<Word, Version>>")]
     pub clients: BTreeMap<String, BTreeMap<String, Spanned<String>>>,
-    /// Ways from one version of a server to another one: the fault `swap` goes each of them,
-    /// whichever set is asked for.
+    /// Server upgrade paths. A scenario with a `swap` fault runs on each path, regardless of the
+    /// selected pin set.
     #[serde(default)]
     #[schemars(with = "Vec<PathSpec>")]
     pub paths: Vec<Spanned<PathSpec>>,
-    /// Ways from one version of a client library to another one: scenarios with workers that have
-    /// the `old` one go each of them, whichever set is asked for.
+    /// Client library upgrade paths. A scenario with a `client: old` worker runs on each path,
+    /// regardless of the selected pin set.
     #[serde(default)]
     #[schemars(with = "Vec<ClientPath>")]
     pub client_paths: Vec<Spanned<ClientPath>>,
 }
 
-/// A way from one version of a client library to another one, side by side.
+/// An upgrade path between two versions of a client library that run in parallel.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ClientPath {
-    /// The library, by the name that manifests of workers have for it.
+    /// Name of the library, as listed in worker manifests.
     #[schemars(with = "Word")]
     pub library: String,
-    /// The version before.
+    /// The version to upgrade from.
     #[schemars(with = "Version")]
     pub from: String,
-    /// The version after.
+    /// The version to upgrade to.
     #[schemars(with = "Version")]
     pub to: String,
 }
@@ -67,21 +67,21 @@ pub enum PinsKind {
     Pins,
 }
 
-/// A profile file: a named choice of scenarios.
+/// A profile file: a named selection of scenarios.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProfileFile {
-    /// Says that this file is a profile.
+    /// Identifies a profile file.
     pub kind: ProfileKind,
-    /// Name for `--profile`.
+    /// The name to pass to `--profile`.
     #[schemars(with = "Id")]
     pub name: Spanned<String>,
-    /// What it is for, in a sentence.
+    /// A one-sentence description of the profile.
     pub about: String,
-    /// Globs over `property/scenario`.
+    /// Globs over `property/scenario` ids.
     #[schemars(with = "Vec<String>")]
     pub scenarios: Vec<Spanned<String>>,
-    /// Only scenarios of these levels; all of them where it is absent.
+    /// Selects only scenarios at these levels. Defaults to all levels.
     #[schemars(with = "Option<Vec<Level>>")]
     pub levels: Option<Vec<Spanned<Level>>>,
 }
@@ -90,7 +90,7 @@ pub struct ProfileFile {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ProfileKind {
-    /// A named choice of scenarios.
+    /// A named selection of scenarios.
     Profile,
 }
 
@@ -135,7 +135,7 @@ impl Globs {
 /// The reason why it is no glob.
 pub fn glob(pattern: &str) -> Result<GlobMatcher, String> {
     if pattern.len() > MAX_GLOB {
-        return Err(format!("it has more than {MAX_GLOB} characters"));
+        return Err(format!("longer than {MAX_GLOB} characters"));
     }
     match Glob::new(pattern) {
         Ok(glob) => Ok(glob.compile_matcher()),
@@ -146,7 +146,7 @@ pub fn glob(pattern: &str) -> Result<GlobMatcher, String> {
 pub(super) fn validate_pins(source: &Source, file: &PinsFile, problems: &mut Vec<Problem>) {
     let sets = Route::default().key("sets");
     if file.sets.is_empty() && file.paths.is_empty() && file.client_paths.is_empty() {
-        problems.push(source.problem(Rule::IncompletePins, &sets, "no set of pins"));
+        problems.push(source.problem(Rule::IncompletePins, &sets, "the file has no pin sets"));
     }
     for (name, pins) in &file.sets {
         for server in [ServerKind::Kafka, ServerKind::Pulsar, ServerKind::Postgres] {
@@ -155,14 +155,14 @@ pub(super) fn validate_pins(source: &Source, file: &PinsFile, problems: &mut Vec
                 Some(pin) => problems.push(source.problem_with_help(
                     Rule::BadVersion,
                     &sets.key(name).key(&server.to_string()),
-                    format!("`{}` is no version", pin.value),
-                    Some("a pin is a version such as `4.3.1`, or a major such as `17`".into()),
+                    format!("invalid version `{}`", pin.value),
+                    Some("use a version such as `4.3.1`, or a major version such as `17`".into()),
                 )),
                 None => problems.push(source.problem_with_help(
                     Rule::IncompletePins,
                     &sets.name(name),
-                    format!("set `{name}` pins no {server}"),
-                    Some("a set names one version for each of kafka, pulsar, postgres".into()),
+                    format!("pin set `{name}` has no version for {server}"),
+                    Some("give one version each for kafka, pulsar and postgres".into()),
                 )),
             }
         }
@@ -182,7 +182,7 @@ pub(super) fn validate_pins(source: &Source, file: &PinsFile, problems: &mut Vec
         for (library, version) in versions {
             let route = clients.key(name).key(library);
             if !is_word(library) {
-                let message = format!("`{library}` is no name of a library");
+                let message = format!("invalid library name `{library}`");
                 problems.push(source.problem(
                     Rule::BadName,
                     &clients.key(name).name(library),
@@ -190,7 +190,7 @@ pub(super) fn validate_pins(source: &Source, file: &PinsFile, problems: &mut Vec
                 ));
             }
             if !is_pin(&version.value) {
-                let message = format!("`{}` is no version", version.value);
+                let message = format!("invalid version `{}`", version.value);
                 problems.push(source.problem(Rule::BadVersion, &route, message));
             }
         }
@@ -210,16 +210,16 @@ fn validate_paths<'a>(
         let route = list.item(index);
         for (key, pin) in [("from", from), ("to", to)] {
             if !is_pin(pin) {
-                let message = format!("`{pin}` is no version");
+                let message = format!("invalid version `{pin}`");
                 problems.push(source.problem(Rule::BadVersion, &route.key(key), message));
             }
         }
         if from == to {
-            let message = format!("{what} {from} is both ends of the way");
+            let message = format!("the upgrade path starts and ends at {what} {from}");
             problems.push(source.problem(Rule::DuplicateItem, &route.key("to"), message));
         }
         if !known.insert((what.clone(), from, to)) {
-            let message = format!("the way from {what} {from} to {to} stands twice");
+            let message = format!("duplicate upgrade path from {what} {from} to {to}");
             problems.push(source.problem(Rule::DuplicateItem, &route, message));
         }
     }
@@ -228,14 +228,10 @@ fn validate_paths<'a>(
 pub(super) fn validate_profile(source: &Source, file: &ProfileFile, problems: &mut Vec<Problem>) {
     let list = Route::default().key("scenarios");
     if file.scenarios.is_empty() {
-        problems.push(source.problem(
-            Rule::NoScenario,
-            &list,
-            "a profile without scenarios proves nothing",
-        ));
+        problems.push(source.problem(Rule::NoScenario, &list, "the profile has no scenarios"));
     }
     if file.scenarios.len() > MAX_PATTERNS {
-        let message = format!("{} patterns: at most {MAX_PATTERNS}", file.scenarios.len());
+        let message = format!("too many patterns: {} (limit {MAX_PATTERNS})", file.scenarios.len());
         problems.push(source.problem(Rule::OutOfBounds, &list, message));
     }
     for (index, pattern) in file.scenarios.iter().take(MAX_PATTERNS).enumerate() {
@@ -243,20 +239,20 @@ pub(super) fn validate_profile(source: &Source, file: &ProfileFile, problems: &m
             problems.push(source.problem(
                 Rule::BadGlob,
                 &list.item(index),
-                format!("this is no glob: {why}"),
+                format!("invalid glob: {why}"),
             ));
         }
     }
     let Some(levels) = &file.levels else { return };
     let list = Route::default().key("levels");
     if levels.is_empty() {
-        let help = "name levels, or leave `levels` out to take all of them".to_owned();
-        let message = "a profile without levels proves nothing";
+        let help = "add a level, or omit `levels` to select all levels".to_owned();
+        let message = "`levels` is empty, so the profile selects nothing";
         problems.push(source.problem_with_help(Rule::NoScenario, &list, message, Some(help)));
     }
     for (index, level) in levels.iter().enumerate() {
         if levels[..index].iter().any(|earlier| earlier.value == level.value) {
-            let message = format!("level {} is there already", level.value);
+            let message = format!("duplicate level `{}`", level.value);
             problems.push(source.problem(Rule::DuplicateItem, &list.item(index), message));
         }
     }

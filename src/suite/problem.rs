@@ -50,7 +50,7 @@ pub(super) const MOST_PROBLEMS: usize = 1_000;
 
 /// What stands at the place of the first problem that is left out.
 pub(super) fn others() -> String {
-    format!("more than {MOST_PROBLEMS} problems: here begin the others")
+    format!("more than {MOST_PROBLEMS} problems: the rest are omitted")
 }
 
 /// What a problem says: the message, and what stands below the source line.
@@ -304,7 +304,7 @@ pub fn suggest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
         (None, false) => {
             let rest = if known.len() > MAX_KNOWN { ", …" } else { "" };
             let known = &known[..known.len().min(MAX_KNOWN)];
-            Some(format!("known here: {}{rest}", known.join(", ")))
+            Some(format!("expected one of: {}{rest}", known.join(", ")))
         }
         (None, true) => None,
     }
@@ -318,7 +318,10 @@ mod tests {
     fn a_near_word_is_suggested_and_a_far_one_lists_all() {
         let known = ["effects", "deliveries"];
         assert_eq!(suggest("efects", known).as_deref(), Some("did you mean `effects`?"));
-        assert_eq!(suggest("zebra", known).as_deref(), Some("known here: effects, deliveries"));
+        assert_eq!(
+            suggest("zebra", known).as_deref(),
+            Some("expected one of: effects, deliveries")
+        );
         assert_eq!(suggest("zebra", []), None);
     }
 

@@ -80,7 +80,7 @@ impl<'a> Scene<'a> {
             self.report_with_help(
                 Rule::UnknownWorker,
                 route,
-                format!("there is no worker `{name}`"),
+                format!("unknown worker `{name}`"),
                 help,
             );
         }
@@ -92,7 +92,7 @@ impl<'a> Scene<'a> {
         let known = &self.scenario.topology.destinations;
         if !known.contains_key(name) {
             let help = suggest(name, known.keys().map(String::as_str));
-            let message = format!("there is no destination `{name}`");
+            let message = format!("unknown consumer group or subscription `{name}`");
             self.report_with_help(Rule::UnknownDestination, route, message, help);
         }
     }
@@ -129,7 +129,7 @@ impl<'a> Scene<'a> {
 /// Names become parts of files, topics and groups: one rule for all of them.
 pub(super) fn named(source: &Source, route: &Route, name: &str, problems: &mut Vec<Problem>) {
     if !is_id(name) {
-        let message = format!("`{name}` is no name");
+        let message = format!("invalid name `{name}`");
         problems.push(source.problem_with_help(
             Rule::BadName,
             route,

@@ -151,7 +151,7 @@ impl Source {
             }
             if let Some(character) = text.chars().find(|c| is_unprintable(*c)) {
                 let shown = character.escape_unicode();
-                let words = Words::new(format!("the character {shown} cannot be printed"));
+                let words = Words::new(format!("unprintable character {shown}"));
                 let place = token(self.composed.text(), place);
                 problems.push(self.composed.problem(Rule::Unprintable, place, None, words));
             }

@@ -56,7 +56,7 @@ impl schemars::JsonSchema for Time {
 
     fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
         schemars::json_schema!({
-            "title": "time, such as `500 ms`, `2 s`, `3 min` or `1.5 × ack_timeout`",
+            "title": "duration, such as `500 ms`, `2 s`, `3 min` or `1.5 × ack_timeout`",
             "type": "string",
             "pattern": r"^\s*[0-9]+(\.[0-9]{1,3})?\s*(ms|s|min|[×x*]\s*ack_timeout)\s*$",
         })
@@ -65,7 +65,7 @@ impl schemars::JsonSchema for Time {
 
 /// A text that is no time.
 #[derive(Debug, thiserror::Error)]
-#[error("`{0}` is no time: write it as `500 ms`, `2 s`, `3 min` or `1.5 × ack_timeout`, up to 1 h")]
+#[error("invalid duration `{0}`: use `500 ms`, `2 s`, `3 min` or `1.5 × ack_timeout` (max 1 h)")]
 pub struct BadTime(String);
 
 impl FromStr for Time {

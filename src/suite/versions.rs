@@ -14,8 +14,9 @@ const PARTS: usize = 4;
 type Numbers = [u64; PARTS];
 
 /// What a range looks like, for help texts.
-pub const RANGE_HELP: &str = "a range is `<6.10`, `>=4.1, <4.3`, `<=4.2` (with all of 4.2), or a \
-     version or line alone, such as `17`; quote it";
+pub const RANGE_HELP: &str = "use a quoted range such as `<6.10`, `>=4.1, <4.3` or `<=4.2` \
+                              (includes all 4.2.x), or a single version or release line such as \
+                              `17`";
 
 /// Versions between two bounds. A bound speaks of whole lines: `<=4.2` takes 4.2.9, and `>4.2` does
 /// not. A suffix of a version (`4.3.0-rc1`) is not compared.
@@ -39,9 +40,9 @@ pub enum Coverage {
 /// Why a text is no range.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadRange {
-    #[error("`{0}` is no bound: {RANGE_HELP}")]
+    #[error("invalid version bound `{0}`: {RANGE_HELP}")]
     NoBound(String),
-    #[error("no version is in it: its bounds exclude each other")]
+    #[error("the version range is empty: its bounds do not overlap")]
     Empty,
 }
 

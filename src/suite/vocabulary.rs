@@ -172,8 +172,8 @@ pub const RECORD_LOCK: (&str, u64) = ("share.record.lock.duration.ms", 30_000);
 const MAX_NAME: usize = 60;
 
 /// What `is_id` asks for, in words.
-pub const ID_HELP: &str = "names are lower-case letters, digits and dashes, begin with a letter, \
-     and have at most 60 characters, because they stand in paths";
+pub const ID_HELP: &str = "use at most 60 characters from a-z, 0-9 and `-`, starting with a-z: \
+                           names are used in paths";
 
 /// Whether a text can name something that comes to stand in paths, topics and groups.
 pub fn is_id(text: &str) -> bool {

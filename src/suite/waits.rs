@@ -81,13 +81,13 @@ pub(crate) fn compute(
 fn fault_wait(story: &Story, broker: BrokerKind, fault: &FaultSpec) -> Option<ComputedWait> {
     let lasts = match fault {
         FaultSpec::Cut(spec) => {
-            Some((spec.lasts, format!("cut {}: time until it is whole", spec.id)))
+            Some((spec.lasts, format!("network fault {}: time until it is healed", spec.id)))
         }
         FaultSpec::Restart(spec) => {
-            Some((spec.down_for, format!("restart {}: time until it is started again", spec.id)))
+            Some((spec.down_for, format!("restart {}: server downtime", spec.id)))
         }
         FaultSpec::Swap(spec) => {
-            Some((spec.down_for, format!("swap {}: time until the other is started", spec.id)))
+            Some((spec.down_for, format!("swap {}: downtime between versions", spec.id)))
         }
         _ => None,
     };
@@ -102,7 +102,7 @@ fn fault_wait(story: &Story, broker: BrokerKind, fault: &FaultSpec) -> Option<Co
             let (what, ms) = match until {
                 StallEnd::ReceivedElsewhere => {
                     let (option, ms) = found?;
-                    (format!("{option} until the event is received elsewhere"), ms)
+                    (format!("{option} until redelivery to another consumer"), ms)
                 }
                 StallEnd::AnotherAtWork => return None,
                 StallEnd::PercentOfAckTimeout(percent) => {
@@ -136,7 +136,7 @@ fn fault_wait(story: &Story, broker: BrokerKind, fault: &FaultSpec) -> Option<Co
                 return None;
             }
             let ms = option_ms(target, broker, "session.timeout.ms")?;
-            let what = format!("kill {}: session.timeout.ms of the dead member", spec.id);
+            let what = format!("kill {}: session.timeout.ms of the killed member", spec.id);
             Some(ComputedWait { what, ms })
         }
         _ => None,
@@ -177,7 +177,7 @@ fn refusal_wait(story: &Story, broker: BrokerKind) -> Option<ComputedWait> {
             options.iter().filter_map(|option| Some((option_ms(spec, broker, option)?, *option)))
         })
         .min()?;
-    Some(ComputedWait { what: format!("dead letter refused: {option}"), ms })
+    Some(ComputedWait { what: format!("DLQ publish rejected: {option}"), ms })
 }
 
 /// Failed handlings wait one after the other: the handler takes one event at a time.
@@ -204,7 +204,8 @@ fn backoff_wait(
         listed + last * failures.saturating_sub(list.len() as u64)
     };
     let ms = looked_at(spec, workload).map(|rule| each(failures(rule, most))).sum();
-    (ms > 0).then(|| ComputedWait { what: format!("backoff of {name} on failing events"), ms })
+    (ms > 0)
+        .then(|| ComputedWait { what: format!("retry backoff of {name} on failing events"), ms })
 }
 
 /// The rules that decide for events, of as many as a handler may have.
@@ -241,5 +242,5 @@ fn slow_wait(
     };
     let ms: u64 =
         looked_at(spec, workload).filter_map(slow).sum::<u64>() / u64::from(spec.count.max(1));
-    (ms > 0).then(|| ComputedWait { what: format!("slow handling of {name}"), ms })
+    (ms > 0).then(|| ComputedWait { what: format!("slow processing in {name}"), ms })
 }

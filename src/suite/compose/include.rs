@@ -24,17 +24,17 @@ use crate::suite::source::Source;
 /// Fragments that include fragments, one behind the other.
 const MAX_OPEN: usize = 8;
 
-/// A file of pieces, as it is read inside of the suite that includes it.
+/// A file of reusable YAML fragments that suites include.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FragmentsFile {
-    /// Says that this file has fragments.
+    /// Identifies a fragments file.
     pub kind: FragmentsKind,
-    /// Other fragments files, relative to this one.
+    /// Other fragments files to include, relative to this file.
     #[serde(default)]
     #[schemars(with = "Vec<String>")]
     pub include: Vec<IgnoredAny>,
-    /// The pieces by name; each has its name as anchor.
+    /// Fragments by name. Each needs a YAML anchor with the same name.
     #[schemars(with = "BTreeMap<String, Piece>")]
     pub fragments: BTreeMap<String, IgnoredAny>,
 }
@@ -43,7 +43,7 @@ pub struct FragmentsFile {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FragmentsKind {
-    /// Pieces that suites include.
+    /// Reusable YAML fragments that suites include.
     Fragments,
 }
 
@@ -88,7 +88,7 @@ impl Library {
     pub(in crate::suite) fn idle(&self, draft: &Draft, path: &Path) -> Option<Problem> {
         let is_idle = !self.included.contains(&canonical(path));
         let kind = draft.outline.root.get("kind").filter(|_| is_idle)?;
-        let help = "include it where its pieces are needed, or remove it".to_owned();
+        let help = "include the file in a suite that uses it, or delete it".to_owned();
         Some(draft.origin.problem(
             Rule::UnusedInclude,
             &kind.range,
@@ -108,7 +108,7 @@ impl Library {
         self.included.insert(path.clone());
         if let Some(at) = self.open.iter().position(|(open, _)| *open == path) {
             let way: Vec<&str> = self.open[at..].iter().map(|(_, name)| name.as_str()).collect();
-            let message = format!("a circle: {} -> {display}", way.join(" -> "));
+            let message = format!("include cycle: {} -> {display}", way.join(" -> "));
             sink.refuse(Rule::IncludeCircle, item, message, None);
             return None;
         }
@@ -119,8 +119,8 @@ impl Library {
             return known.clone();
         }
         if self.open.len() >= MAX_OPEN {
-            let help = format!("at most {MAX_OPEN} files in a row");
-            sink.refuse(Rule::IncludeDepth, item, "includes of includes of includes", Some(help));
+            let help = format!("nest at most {MAX_OPEN} files");
+            sink.refuse(Rule::IncludeDepth, item, "includes are nested too deeply", Some(help));
             return None;
         }
         self.open.push((path.clone(), display.clone()));
@@ -148,11 +148,11 @@ impl Library {
             return None;
         };
         if draft.kind() != Some("fragments") {
-            let help = "only files of `kind: fragments` are included".to_owned();
+            let help = "include only files with `kind: fragments`".to_owned();
             sink.refuse(
                 Rule::NoFragments,
                 item,
-                format!("{display} holds no fragments"),
+                format!("{display} is not a fragments file"),
                 Some(help),
             );
             return None;
@@ -185,7 +185,7 @@ fn examine(draft: &Draft, sink: &mut Sink<'_>) {
         let mut at = range.start;
         for line in text[range].split_inclusive('\n') {
             if !line.trim().is_empty() && !line.trim_start().starts_with('#') {
-                let message = "fragments are put into other files: no `---`, `...` or `%` lines";
+                let message = "a fragments file cannot contain `---`, `...` or `%` lines";
                 sink.refuse(Rule::BadFragments, &(at..at + line.trim_end().len()), message, None);
             }
             at += line.len();
@@ -195,8 +195,8 @@ fn examine(draft: &Draft, sink: &mut Sink<'_>) {
     let pieces = root.get("fragments");
     if pieces.is_none_or(|pieces| pieces.entries().is_empty()) {
         let place = root.entry("fragments").map_or(0..0, |(key, _)| key.range.clone());
-        let help = Some("`fragments: {name: &name …}`".to_owned());
-        sink.refuse(Rule::BadFragments, &place, "fragments without a piece", help);
+        let help = Some("add a fragment: `fragments: {name: &name …}`".to_owned());
+        sink.refuse(Rule::BadFragments, &place, "the file defines no fragments", help);
     }
     for (key, value) in pieces.map(Node::entries).unwrap_or_default() {
         let name = key.scalar().unwrap_or_default();
@@ -205,7 +205,7 @@ fn examine(draft: &Draft, sink: &mut Sink<'_>) {
             sink.refuse(
                 Rule::BadFragments,
                 &key.range,
-                format!("the piece `{name}` has another anchor, or none"),
+                format!("fragment `{name}` needs an anchor with the same name"),
                 help,
             );
         }
@@ -248,23 +248,23 @@ fn items<'d>(draft: &'d Draft, sink: &mut Sink<'_>) -> Vec<(&'d Node, &'d str)> 
     let is_block = matches!(root.content, Content::Map(StructureStyle::Block, _));
     let is_first = position("scenarios").or(position("fragments")) > position("include");
     if !is_block || !is_first {
-        let help = "a line of its own, before what uses it".to_owned();
+        let help = "put it on its own line, before `scenarios` or `fragments`".to_owned();
         sink.refuse(
             Rule::BadInclude,
             &key.range,
-            "`include` stands at the top of a file",
+            "`include` must be at the top of the file",
             Some(help),
         );
     }
     let paths = list.items().unwrap_or_default();
     if paths.is_empty() {
-        let help = "`include: [../fragments/workers.yaml]`".to_owned();
-        sink.refuse(Rule::BadInclude, &key.range, "an include is a list of files", Some(help));
+        let help = "use a list, such as `include: [../fragments/workers.yaml]`".to_owned();
+        sink.refuse(Rule::BadInclude, &key.range, "expected a list of files", Some(help));
     }
     let path = |item: &'d Node| {
         let path = item.scalar();
         if path.is_none() {
-            sink.refuse(Rule::BadInclude, &item.range, "an include is the path of a file", None);
+            sink.refuse(Rule::BadInclude, &item.range, "expected a file path", None);
         }
         Some((item, path?))
     };
@@ -280,31 +280,31 @@ fn resolve(
     sink: &mut Sink<'_>,
 ) -> Option<(Place, String)> {
     if path.is_empty() || Path::new(path).is_absolute() {
-        let help = "paths are relative to the file that includes".to_owned();
-        sink.refuse(Rule::BadInclude, &item.range, "an include is a relative path", Some(help));
+        let help = "use a path relative to the including file".to_owned();
+        sink.refuse(Rule::BadInclude, &item.range, "expected a relative path", Some(help));
         return None;
     }
     let folder = place.path.parent().unwrap_or(Path::new(""));
     let target = folder.join(path);
     let display = beside(&draft.origin.display, path);
     let Ok(found) = std::fs::canonicalize(&target) else {
-        let message = format!("there is no file {display}");
-        let help = "paths are relative to the file that includes".to_owned();
+        let message = format!("included file not found: {display}");
+        let help = "use a path relative to the including file".to_owned();
         sink.refuse(Rule::MissingInclude, &item.range, message, Some(help));
         return None;
     };
     if !found.is_file() {
-        let message = format!("{display} is no file");
-        let help = "name the files of a folder one by one".to_owned();
+        let message = format!("{display} is not a file");
+        let help = "list each file in the directory separately".to_owned();
         sink.refuse(Rule::MissingInclude, &item.range, message, Some(help));
         return None;
     }
     if !found.starts_with(&place.root) {
-        let help = "includes stay in the folder with `pins.yaml`, or in the one that was given";
+        let help = "keep includes under the directory that has `pins.yaml`, or the one you passed";
         sink.refuse(
             Rule::IncludeOutside,
             &item.range,
-            "this leaves the folder of the suites",
+            "the included file is outside the suite directory",
             Some(help.to_owned()),
         );
         return None;
@@ -344,8 +344,8 @@ fn names(draft: &Draft, all: &Included, direct: &[(&Node, Arc<Fragment>)], sink:
             let Some(other) = owners.insert(&anchor.text, &fragment.draft) else { continue };
             if !std::ptr::eq(other, &fragment.draft) {
                 let origin = &fragment.draft.origin;
-                let help = Some(format!("{} has one of this name", other.origin.display));
-                let message = format!("the anchor `{}` stands in two included files", anchor.text);
+                let help = Some(format!("rename it here or in {}", other.origin.display));
+                let message = format!("anchor `{}` is defined in two included files", anchor.text);
                 let problem = origin.problem(Rule::SameAnchor, &anchor.range, message, help);
                 sink.problems.push(problem);
                 sink.refused += 1;
@@ -354,8 +354,8 @@ fn names(draft: &Draft, all: &Included, direct: &[(&Node, Arc<Fragment>)], sink:
     }
     for anchor in &outline.anchors {
         if let Some(owner) = owners.get(anchor.text.as_str()) {
-            let message = format!("the anchor `{}` hides an included one", anchor.text);
-            let help = Some(format!("{} has one of this name", owner.origin.display));
+            let message = format!("anchor `{}` shadows an included anchor", anchor.text);
+            let help = Some(format!("rename it here or in {}", owner.origin.display));
             sink.refuse(Rule::SameAnchor, &anchor.range, message, help);
         }
     }
@@ -365,11 +365,11 @@ fn names(draft: &Draft, all: &Included, direct: &[(&Node, Arc<Fragment>)], sink:
         if !owners.contains_key(name) {
             let own = outline.anchors.iter().map(|anchor| anchor.text.as_str());
             let help = suggest(name, owners.keys().copied().chain(own));
-            let help = help.or(Some("an anchor `&name` comes before its aliases".to_owned()));
+            let help = help.or(Some("define the anchor `&name` before its aliases".to_owned()));
             sink.refuse(
                 Rule::UnknownAnchor,
                 &alias.name.range,
-                format!("there is no anchor `{name}`"),
+                format!("unknown anchor `{name}`"),
                 help,
             );
         }
@@ -379,8 +379,8 @@ fn names(draft: &Draft, all: &Included, direct: &[(&Node, Arc<Fragment>)], sink:
     for (item, fragment) in direct {
         let anchors: BTreeSet<&str> = fragment.anchors().collect();
         if !unresolved().any(|alias| anchors.contains(alias.name.text.as_str())) {
-            let help = "use one of its pieces as `*name`, or take the include away".to_owned();
-            sink.say(Rule::UnusedInclude, &item.range, "nothing of this file is used", Some(help));
+            let help = "use one of its fragments as `*name`, or remove the include".to_owned();
+            sink.say(Rule::UnusedInclude, &item.range, "unused include", Some(help));
         }
     }
 }

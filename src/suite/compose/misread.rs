@@ -18,7 +18,7 @@ impl Draft {
         for node in &self.outline.tagged {
             let range = tag(&self.origin.text, node);
             let word = self.origin.text.get(range.clone()).unwrap_or_default();
-            places.push((Rule::Tag, range, format!("`{word}` is a tag"), None));
+            places.push((Rule::Tag, range, format!("unsupported YAML tag `{word}`"), None));
         }
         collect(&self.outline.root, &mut places);
         let problem = |(rule, range, message, help): Place| {
@@ -35,15 +35,15 @@ fn collect(node: &Node, places: &mut Vec<Place>) {
         Content::Map(_, entries) => {
             let merges = entries.iter().filter(|(key, _)| is_merge(key));
             for (key, _) in merges.skip(1) {
-                let help = Some("one merge takes several: `<<: [*one, *other]`");
-                let message = "the key `<<` stands twice".to_owned();
+                let help = Some("use a single merge key: `<<: [*one, *other]`");
+                let message = "duplicate key `<<`".to_owned();
                 places.push((Rule::DuplicateKey, key.range.clone(), message, help));
             }
             entries.iter().for_each(|(_, value)| collect(value, places));
         }
         Content::List(_, items) => items.iter().for_each(|item| collect(item, places)),
         Content::Scalar(text, ScalarStyle::Plain) if is_other_notation(text) => {
-            let message = format!("`{text}` is no number that everybody reads alike");
+            let message = format!("ambiguous number `{text}`: YAML parsers read it differently");
             places.push((Rule::OtherNotation, node.range.clone(), message, None));
         }
         Content::Scalar(..) | Content::Alias => {}

@@ -185,8 +185,9 @@ fn copies(
         let before = &sink.origin.text[..item.range.start];
         let dash = before.trim_end().strip_suffix('-').map(str::len).filter(|_| is_block);
         let Some(dash) = dash else {
-            let help = "write it as an item of a list of its own lines: `- id: …`".to_owned();
-            let message = "a scenario with a matrix begins with its dash and its first key";
+            let help = "write the scenario as a block list item: `- id: …`".to_owned();
+            let message =
+                "a scenario with a matrix must start with a dash followed by its first key";
             sink.refuse(Rule::MisplacedMatrix, matrix, message, Some(help));
             return None;
         };
@@ -206,8 +207,9 @@ fn aliases_into_copies(outline: &Outline, items: &[Node], filled: &[Filled], sin
         };
         let mut all = items.iter().zip(filled).filter(|(_, filled)| filled.matrix.is_some());
         if all.any(|(item, _)| inside(item, anchor) && !inside(item, &alias.name.range)) {
-            let message = format!("`{}` is a part of a scenario with a matrix", alias.name.text);
-            let help = "it is another thing in every combination: put it into a fragment";
+            let message =
+                format!("anchor `{}` is inside a scenario with a matrix", alias.name.text);
+            let help = "move it into a fragment: its value can differ in each combination";
             sink.refuse(Rule::AliasIntoMatrix, &alias.name.range, message, Some(help.to_owned()));
         }
     }
@@ -229,11 +231,11 @@ impl Writer<'_> {
         included.write(&mut self.composed, draft);
         let include = draft.outline.root.entry("include");
         if let Some((key, _)) = include.filter(|_| self.composed.text().len() > MAX_COMPOSED) {
-            let help = Some(format!("at most {MAX_COMPOSED} bytes"));
+            let help = Some(format!("the limit is {MAX_COMPOSED} bytes"));
             self.sink.refuse(
                 Rule::TooLarge,
                 &key.range,
-                "all included files together are too large",
+                "the included files are too large in total",
                 help,
             );
         }
@@ -260,12 +262,12 @@ impl Writer<'_> {
             self.composed.verbatim(origin, cursor..end);
             if self.composed.text().len() > MAX_COMPOSED {
                 let place = filled.matrix.clone().unwrap_or_else(|| item.range.clone());
-                let message = "all combinations together are too large";
+                let message = "the expanded matrix is too large";
                 self.sink.refuse(
                     Rule::TooLarge,
                     &place,
                     message,
-                    Some(format!("at most {MAX_COMPOSED} bytes")),
+                    Some(format!("the limit is {MAX_COMPOSED} bytes")),
                 );
                 break;
             }

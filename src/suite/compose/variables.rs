@@ -65,15 +65,15 @@ fn axes(scenario: &Node, sink: &mut Sink<'_>) -> Vec<Declared> {
     for (key, name, node) in named(scenario, "matrix", sink) {
         let Some(items) = node.items() else {
             let help = format!("write `{name}: [1, 3]`; for one value use `vars`");
-            sink.refuse(Rule::BadAxis, &node.range, "an axis is a list of values", Some(help));
+            sink.refuse(Rule::BadAxis, &node.range, "a matrix axis must be a list", Some(help));
             continue;
         };
         if items.is_empty() {
-            let help = "an axis without values leaves no scenario".to_owned();
+            let help = "add at least one value: an empty axis generates no scenarios".to_owned();
             sink.refuse(
                 Rule::BadAxis,
                 &key.range,
-                format!("the axis `{name}` is empty"),
+                format!("matrix axis `{name}` is empty"),
                 Some(help),
             );
         }
@@ -83,19 +83,20 @@ fn axes(scenario: &Node, sink: &mut Sink<'_>) -> Vec<Declared> {
             let slug = slug(text);
             match slugs.get(&slug) {
                 _ if slug.is_empty() => {
-                    let message = format!("`{text}` has no letter or digit for an id");
+                    let message =
+                        format!("`{text}` has no alphanumeric characters to use in an id");
                     sink.refuse(Rule::BadAxis, place, message, None);
                 }
                 Some(same) if same == text => {
                     sink.refuse(
                         Rule::DuplicateItem,
                         place,
-                        format!("the value `{text}` stands twice"),
+                        format!("duplicate value `{text}`"),
                         None,
                     );
                 }
                 Some(other) => {
-                    let message = format!("`{text}` and `{other}` would give the same id");
+                    let message = format!("`{text}` and `{other}` generate the same id");
                     sink.refuse(Rule::DuplicateName, place, message, None);
                 }
                 None => {}
@@ -115,8 +116,8 @@ fn named<'n>(
 ) -> Vec<(&'n Node, String, &'n Node)> {
     let Some((key, node)) = holder.entry(word) else { return Vec::new() };
     if node.entries().is_empty() {
-        let help = format!("`{word}: {{name: …}}`");
-        sink.refuse(Rule::EmptyVars, &key.range, format!("`{word}` names nothing"), Some(help));
+        let help = format!("write `{word}: {{name: …}}`, or remove the key");
+        sink.refuse(Rule::EmptyVars, &key.range, format!("`{word}` has no entries"), Some(help));
     }
     let mut found = Vec::new();
     for (key, node) in node.entries() {
@@ -124,11 +125,11 @@ fn named<'n>(
         if is_variable(name) {
             found.push((key, name.to_owned(), node));
         } else {
-            let help = "letters, digits, dashes, underscores; the first one is a small letter";
+            let help = "start with a-z, then use alphanumeric characters, `-` or `_`";
             sink.refuse(
                 Rule::BadVariable,
                 &key.range,
-                format!("`{name}` names no variable"),
+                format!("invalid variable name `{name}`"),
                 Some(help.into()),
             );
         }
@@ -147,25 +148,20 @@ fn value(node: &Node, sink: &mut Sink<'_>) -> Option<Value> {
         Content::Scalar(_, ScalarStyle::Plain) => written,
         Content::Scalar(text, _) => text,
         _ => {
-            sink.refuse(
-                Rule::BadValue,
-                &node.range,
-                "a value is one text or number, written out",
-                None,
-            );
+            sink.refuse(Rule::BadValue, &node.range, "expected a literal string or number", None);
             return None;
         }
     };
     let why = if text.contains(char::is_control) {
-        "a value is on one line"
+        "a variable value must be a single line"
     } else if text.is_empty() || matches!(text, "~" | "null") {
-        "a variable without a value"
+        "the variable has no value"
     } else if text.trim() != text {
-        "a value neither begins nor ends with a blank"
+        "a variable value cannot start or end with whitespace"
     } else if text.chars().count() > MAX_VALUE {
-        "too long for a value: at most 200 characters"
+        "the variable value is longer than 200 characters"
     } else if written.contains("${") || text.contains("${") {
-        "the value of a variable is written out"
+        "a variable value cannot refer to another variable"
     } else {
         return Some(Value { text: text.to_owned(), place: node.range.clone() });
     };
@@ -199,11 +195,11 @@ pub(super) fn scenario<'d>(
         let Some(name) = &blank.name else { continue };
         if !known().any(|declared| declared.name == *name) {
             let help = suggest(name, known().map(|declared| declared.name.as_str()));
-            let help = help.or(Some("declare it under `vars`, or write `$${`".to_owned()));
+            let help = help.or(Some("declare it under `vars`, or escape it as `$${`".to_owned()));
             sink.refuse(
                 Rule::UnknownVariable,
                 &blank.range,
-                format!("there is no variable `{name}`"),
+                format!("undefined variable `{name}`"),
                 help,
             );
         }
@@ -222,7 +218,7 @@ pub(super) fn scenario<'d>(
         Some(all) => all,
         None => {
             let place = matrix.clone().unwrap_or_else(|| node.range.clone());
-            let message = format!("more than {MAX_COMBINATIONS} combinations");
+            let message = format!("the matrix has more than {MAX_COMBINATIONS} combinations");
             sink.refuse(
                 Rule::TooManyCombinations,
                 &place,
@@ -242,8 +238,8 @@ pub(super) fn scenario<'d>(
 /// Says which names are a variable and an axis.
 fn shadowed(own: &[Declared], axes: &[Declared], sink: &mut Sink<'_>) {
     for axis in axes.iter().filter(|axis| own.iter().any(|v| v.name == axis.name)) {
-        let message = format!("`{}` is a variable here too", axis.name);
-        let help = "give one of them another name".to_owned();
+        let message = format!("`{}` is both a matrix axis and a variable", axis.name);
+        let help = "rename one of them".to_owned();
         sink.refuse(Rule::ShadowedVariable, &axis.place, message, Some(help));
     }
 }
@@ -257,13 +253,8 @@ pub(super) fn unused(
 ) {
     for Declared { name, place, .. } in declared {
         if !used.contains(name.as_str()) {
-            let help = format!("write `${{{name}}}` where it belongs, or take it away");
-            sink.say(
-                Rule::UnusedVariable,
-                place,
-                format!("the {what} `{name}` is used nowhere"),
-                Some(help),
-            );
+            let help = format!("use it as `${{{name}}}`, or remove it");
+            sink.say(Rule::UnusedVariable, place, format!("unused {what} `{name}`"), Some(help));
         }
     }
 }
@@ -315,14 +306,14 @@ fn long_ids(node: &Node, combinations: &[Combination], sink: &mut Sink<'_>) {
     let longest = combinations.iter().max_by_key(|combination| combination.suffix.len());
     let Some(whole) = longest.map(|c| format!("{text}{}", c.suffix)) else { return };
     if !is_id(&whole) {
-        let message = format!("with its values this is `{whole}`: too long for a name");
+        let message = format!("the generated id `{whole}` is too long");
         sink.refuse(Rule::BadName, &id.range, message, Some(ID_HELP.to_owned()));
     }
 }
 
 fn refuse_in_key(key: &Node, sink: &mut Sink<'_>) {
     if sink.origin.text.get(key.range.clone()).is_some_and(|text| text.contains("${")) {
-        sink.refuse(Rule::MisplacedVariable, &key.range, "a variable cannot stand in a key", None);
+        sink.refuse(Rule::MisplacedVariable, &key.range, "keys cannot contain variables", None);
     }
 }
 
@@ -346,8 +337,8 @@ pub(super) fn refuse_all(node: &Node, sink: &mut Sink<'_>) {
     let mut blanks = Vec::new();
     collect(node, &mut blanks, sink);
     for blank in blanks {
-        let help = "write the value out, or put this key into the scenario".to_owned();
-        let message = "variables are filled in inside of scenarios only";
+        let help = "use a literal value, or move this key into the scenario".to_owned();
+        let message = "variables are substituted only inside scenarios";
         sink.refuse(Rule::MisplacedVariable, &blank.range, message, Some(help));
     }
 }
@@ -369,13 +360,13 @@ fn scan(node: &Node, style: ScalarStyle, blanks: &mut Vec<Blank>, sink: &mut Sin
                 let name = Some(name.to_owned());
                 blanks.push(Blank { range: begin..end + 1, name, style });
             } else {
-                let help = "a variable is `${name}`; for the characters themselves write `$${`";
+                let help = "write `${name}` for a variable, or `$${` for a literal `${`";
                 let line = inside.split(['\n', ',', '{']).next().unwrap_or_default();
                 let end = line.find('}').map_or(end, |close| begin + 3 + close);
                 sink.refuse(
                     Rule::BadVariable,
                     &(begin..end),
-                    "this is no variable",
+                    "invalid variable reference",
                     Some(help.to_owned()),
                 );
             }
@@ -405,8 +396,8 @@ impl Blank {
     pub(super) fn refuse(&self, combination: &Combination, sink: &mut Sink<'_>) {
         let value = self.name.as_ref().and_then(|name| combination.values.get(name));
         let value = value.map_or("${", String::as_str);
-        let help = "put the whole text around it into double quotes".to_owned();
-        let message = format!("`{value}` would not be a text or number here without quotes");
+        let help = "enclose the whole string in double quotes".to_owned();
+        let message = format!("`{value}` is not a valid unquoted string or number here");
         sink.refuse(Rule::UnquotedValue, &self.range, message, Some(help));
     }
 }

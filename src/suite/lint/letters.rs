@@ -25,8 +25,8 @@ fn partitions(scene: &mut Scene) {
     let (source, letters) = (topology.partitions, topology.dead_letter_partitions());
     if letters < source && !says_so && scene.brokers().contains(&BrokerKind::Kafka) {
         let message = format!(
-            "{letters} partitions for dead letters, and {source} at the source: whoever forwards \
-             the number of a partition loses its letters"
+            "the DLQ has fewer partitions ({letters}) than the source ({source}): a consumer that \
+             reuses the source partition number loses DLQ messages"
         );
         let route = scene.at("topology").key("dead_letter").key("partitions");
         scene.say(Rule::FewerPartitions, &route, Words::new(message).note(contract("DLT-3")));
@@ -60,8 +60,8 @@ fn policies(scene: &mut Scene) {
     }
     for (name, destination, kind) in ineffective {
         let message = format!(
-            "`{wants}` wants dead letters, and the client's policy writes none: `{destination}` is \
-             {kind}"
+            "`{wants}` expects DLQ messages, but the client's DLQ policy has no effect on the \
+             {kind} subscription `{destination}`"
         );
         let route = scene.at("workers").key(name).key("dead_letter").key("mode");
         let words = Words::new(message).note(contract("DLQ-2"));
@@ -96,7 +96,8 @@ fn absent_pieces_are_proven(scene: &mut Scene) {
         |fault: &FaultSpec| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == piece);
     if !scene.scenario.faults.iter().any(|fault| proves(&fault.value)) {
         let route = scene.at("topology").key("dead_letter").key(key);
-        let words = Words::new("nothing proves that this piece is absent").note(contract(clause));
+        let words =
+            Words::new("no fault verifies that this resource is absent").note(contract(clause));
         scene.say(Rule::AbsenceWithoutProof, &route, words);
     }
 }

@@ -43,8 +43,8 @@ pub(super) fn lint(scene: &mut Scene) {
 pub(super) fn contract(clause: &str) -> String {
     let proof = PROOFS.iter().find(|(known, _)| *known == clause).and_then(|(_, proof)| *proof);
     match proof {
-        Some(scenario) => format!("clause {clause} of the contract; `{scenario}` proves it"),
-        None => format!("clause {clause} of the contract"),
+        Some(scenario) => format!("see contract clause {clause}, tested by `{scenario}`"),
+        None => format!("see contract clause {clause}"),
     }
 }
 

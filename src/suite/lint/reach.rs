@@ -23,7 +23,7 @@ pub(super) fn lint(scene: &mut Scene) {
         let is_resolved = fault.trigger().is_none_or(|when| scene.worker(&when.worker).is_some());
         let is_read = scenario.checks.iter().any(|check| reads(scene, &check.value, fault));
         if is_resolved && !is_read && !scenario.checks.is_empty() {
-            let message = format!("no check reads what fault `{}` changes", fault.id());
+            let message = format!("no check observes the impact of fault `{}`", fault.id());
             let words = Words::new(message).note(contract(clause(scene, fault)));
             let route = faults.item(index).key(kind(fault));
             scene.say(Rule::FaultUnobserved, &route, words);
@@ -35,9 +35,9 @@ pub(super) fn lint(scene: &mut Scene) {
         let is_named = scenario.controls.iter().any(|control| control.value.caught_by == name);
         let is_reached = scenario.faults.iter().any(|fault| reads(scene, check, &fault.value));
         if !is_named && !is_reached && !input_reaches(scene, check) {
-            let message = format!("nothing in this scenario could break `{name}`");
-            let note = "the contract's controls: what no defect and no fault could break, shows \
-                        nothing";
+            let message = format!("nothing in this scenario can make `{name}` fail");
+            let note = "the contract requires that a negative control or a fault can fail each \
+                        check";
             let route = checks.item(index).key(name);
             scene.say(Rule::CheckUntested, &route, Words::new(message).note(note));
         }

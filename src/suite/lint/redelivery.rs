@@ -44,8 +44,8 @@ fn windows(scene: &mut Scene) {
             }
             let timer = ack_timeout_option(broker);
             let message = format!(
-                "worker `{name}` forgets after {keep} ms what it handled, and {timer} can bring it \
-                 again after {horizon} ms"
+                "worker `{name}` expires inbox rows after {keep} ms, but {timer} can cause a \
+                 redelivery after {horizon} ms"
             );
             let route = workers.key(name).key("options").name(&broker.to_string()).key(INBOX_KEEP);
             let words = Words::new(message).note(contract("INB-1"));
@@ -72,7 +72,7 @@ fn handlers(scene: &mut Scene) {
                 continue;
             }
             let message = format!(
-                "worker `{name}` outlasts the ack timeout, and no check sees the redelivery"
+                "worker `{name}` exceeds the ack timeout, but no check covers the redelivery"
             );
             let route = workers.key(name).key("handler").item(index).key("does");
             let words = Words::new(message).note(contract("LIFE-2"));
@@ -120,7 +120,7 @@ fn stalls(scene: &mut Scene) {
         }
         if !looks(scene, |set| can_hold(scene, when, set)) {
             let message =
-                format!("fault `{id}` outlasts the ack timeout, and no check sees the redelivery");
+                format!("fault `{id}` exceeds the ack timeout, but no check covers the redelivery");
             let route = faults.item(index).key(kind(&fault.value)).key("until");
             let words = Words::new(message).note(contract("LIFE-2"));
             scene.say(Rule::RedeliveryUnchecked, &route, words);

@@ -76,8 +76,9 @@ fn deadline(scene: &mut Scene) {
         let Some(ComputedWait { what, ms }) = least else { continue };
         if ms >= u64::from(limits.deadline_s) * 1000 {
             let seconds = ms.div_ceil(1000);
-            let message = format!("on {broker} the story takes {seconds} s at least: {what}");
-            let help = "allow more, or set the timer under `options` of the worker".to_owned();
+            let message = format!("the scenario needs at least {seconds} s on {broker}: {what}");
+            let help =
+                "increase `deadline_s`, or shorten the timer in the worker's `options`".to_owned();
             let route = scene.at("limits").key("deadline_s");
             scene.report_with_help(Rule::DeadlineTooShort, &route, message, help);
         }
@@ -138,10 +139,10 @@ impl<'a> Moment<'_, 'a> {
             |name: &&str| workers.get(*name).is_none_or(|spec| spec.value.role.has_workload());
         let has_producers = workers.values().any(|spec| spec.value.role.has_workload());
         if has_producers && !self.started.iter().any(is_producer) {
-            return Some("no producer was started by then".to_owned());
+            return Some("no producer has started yet".to_owned());
         }
         if let Some(event) = self.unpublished() {
-            return Some(format!("the producer of event {event} was not started by then"));
+            return Some(format!("the producer of event {event} has not started yet"));
         }
         self.not_handled()
     }
@@ -153,15 +154,15 @@ impl<'a> Moment<'_, 'a> {
             let is_served = self.scene.consumers().any(|(_, spec)| serves(spec));
             let there = || self.consumers().filter(|(_, spec)| serves(spec)).map(|(name, _)| name);
             if is_served && there().next().is_none() {
-                return Some(format!("no consumer of `{name}` was started by then"));
+                return Some(format!("no consumer of `{name}` has started yet"));
             }
             if let Some(event) = self.stuck_event(there(), Letters::Taken) {
-                return Some(format!("no consumer of `{name}` is done with event {event}"));
+                return Some(format!("no consumer of `{name}` finishes processing event {event}"));
             }
             if let Some(event) = self.stuck_event(there(), Letters::Refused)
                 && self.topic_is_missing()
             {
-                let message = "the dead letter topic is still withheld from event";
+                let message = "the DLQ topic is still withheld, which blocks event";
                 return Some(format!("{message} {event}"));
             }
         }
@@ -195,22 +196,22 @@ impl<'a> Moment<'_, 'a> {
 
     fn no_letters(&self) -> Why {
         if !self.has_poison() {
-            return Some("no event of the workload is poison".to_owned());
+            return Some("`workload.poison` is empty".to_owned());
         }
         let writes = |spec: &WorkerSpec| spec.dead_letter.is_some();
         if !self.scene.consumers().any(|(_, spec)| writes(spec)) {
-            return Some("no consumer writes dead letters".to_owned());
+            return Some("no consumer publishes to the DLQ".to_owned());
         }
         (!self.consumers().any(|(_, spec)| makes_letters(spec)))
-            .then(|| "no consumer that makes dead letters was started by then".to_owned())
+            .then(|| "no consumer that publishes to the DLQ has started yet".to_owned())
     }
 
     fn no_refusal(&self) -> Why {
         if !self.withholds().any(|_| true) {
-            return Some("no fault withholds the dead letter topic".to_owned());
+            return Some("no fault withholds the DLQ topic".to_owned());
         }
         if !self.topic_is_missing() {
-            return Some("the dead letter topic is there by then".to_owned());
+            return Some("the DLQ topic already exists in this phase".to_owned());
         }
         self.no_letters()
     }
@@ -218,25 +219,24 @@ impl<'a> Moment<'_, 'a> {
     fn no_redriver(&self) -> Why {
         let is_redriver =
             |name: &&str| self.scene.worker(name).is_some_and(|spec| spec.role == Role::Redriver);
-        (!self.started.iter().any(is_redriver))
-            .then(|| "no redriver was started by then".to_owned())
+        (!self.started.iter().any(is_redriver)).then(|| "no redriver has started yet".to_owned())
     }
 
     /// Somebody has to write the outbox, and somebody to publish it.
     fn not_relayed(&self, name: &str) -> Why {
         let applications = || applications(self.scene.workers());
         if !applications().any(|known| known == name) {
-            return Some(format!("there is no application `{name}`"));
+            return Some(format!("unknown application `{name}`"));
         }
         if !self.started.contains(name) {
-            return Some(format!("`{name}` was not started by then"));
+            return Some(format!("`{name}` has not started yet"));
         }
         let of = |name, spec| outbox_of(name, spec, applications());
         let own = self.scene.worker(name).and_then(|spec| of(name, spec));
         let relays = self.scene.workers().filter(|(_, spec)| spec.role == Role::Relay);
         let mut relays = relays.filter(|(relay, _)| self.started.contains(relay.as_str()));
         (!relays.any(|(relay, spec)| of(relay, spec) == own))
-            .then(|| format!("no relay of `{name}` was started by then"))
+            .then(|| format!("no relay for `{name}` has started yet"))
     }
 
     /// Producers end when all is published; others by a signal, or by a handler that crashes.
@@ -252,14 +252,14 @@ impl<'a> Moment<'_, 'a> {
         let mut checks = self.scene.scenario.checks.iter();
         let gives_up = checks.any(|check| check.value.needs() == Some(Need::End(name)));
         let ends = is_done || gives_up || (dies || spec.may_crash()) && spec.count == 1;
-        (!ends).then(|| format!("a {} goes on until it is stopped", spec.role))
+        (!ends).then(|| format!("a {} runs until it is stopped", spec.role))
     }
 
     /// Kafka gives a partition to one process of a group.
     fn without_partitions(&self, name: &str) -> Why {
         let spec = self.scene.worker(name)?;
         if spec.role != Role::Consumer {
-            return Some(format!("a {} is given no partitions", spec.role));
+            return Some(format!("role `{}` is not assigned partitions", spec.role));
         }
         let topology = &self.scene.scenario.topology;
         if topology.is_shared_out(spec) {
@@ -269,7 +269,7 @@ impl<'a> Moment<'_, 'a> {
         let of_group = self.consumers().filter(|(_, other)| other.destination == spec.destination);
         let processes = of_group.map(|(_, other)| other.count).fold(0, u32::saturating_add);
         let many = self.scene.brokers().contains(&BrokerKind::Kafka) && processes > partitions;
-        many.then(|| format!("{processes} processes share the {partitions} partition(s) on kafka"))
+        many.then(|| format!("{processes} processes share only {partitions} Kafka partition(s)"))
     }
 
     /// Only Kafka forgets, and nobody who is there.
@@ -277,17 +277,16 @@ impl<'a> Moment<'_, 'a> {
         const RETENTION: &str = "offsets.retention.minutes";
         let Scenario { phases, topology, .. } = self.scene.scenario;
         if self.scene.brokers().contains(&BrokerKind::Pulsar) {
-            return Some(String::from("a subscription on pulsar stays until somebody removes it"));
+            return Some(String::from("a Pulsar subscription persists until it is deleted"));
         }
         if !topology.server.get(&BrokerKind::Kafka).is_some_and(|own| own.contains_key(RETENTION)) {
-            return Some(format!("the server keeps offsets for days, without `{RETENTION}`"));
+            return Some(format!("Kafka retains offsets for days unless `{RETENTION}` is set"));
         }
         let earlier = || phases.iter().take(self.index).map(|phase| &phase.value);
         let of_group = |spec: &WorkerSpec| spec.destination.as_deref() == Some(name);
         let mut started = earlier().flat_map(|phase| &phase.start);
         if !started.any(|worker| self.scene.worker(worker).is_some_and(of_group)) {
-            let why =
-                format!("nobody was in the group of `{name}` before, so nothing is forgotten");
+            let why = format!("group `{name}` has had no members, so it has no offsets to expire");
             return Some(why);
         }
         let is_stopped = |worker: &String| earlier().any(|phase| phase.stop.contains(worker));
@@ -300,15 +299,15 @@ impl<'a> Moment<'_, 'a> {
         match awaited {
             // A fault that is not there is a problem of its own.
             None => None,
-            Some(None) => Some(format!("no point triggers fault `{id}`")),
+            Some(None) => Some(format!("fault `{id}` has no failpoint trigger")),
             Some(Some(worker)) => (!self.started.contains(worker))
-                .then(|| format!("worker `{worker}` was not started by then")),
+                .then(|| format!("worker `{worker}` has not started yet")),
         }
     }
 
     fn no_trigger(&self) -> Why {
         let is_triggered = self.faults().any(|fault| fault.awaited().is_some());
-        (!is_triggered).then(|| "no fault is triggered by a point".to_owned())
+        (!is_triggered).then(|| "no fault has a failpoint trigger".to_owned())
     }
 
     /// The phases, by position, in which a withheld dead letter topic is made; none if never.

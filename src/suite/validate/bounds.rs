@@ -16,14 +16,14 @@ use crate::suite::source::Route;
 /// Events of a workload at most; each is evidence that is kept and judged in memory.
 pub(super) const EVENTS: u64 = MOST_EVENTS as u64;
 /// Why processes and partitions have a greatest number.
-pub(super) const MACHINE: &str = "all of them run on one machine";
+pub(super) const MACHINE: &str = "use fewer: they all run on one machine";
 /// Why events and what is counted like them have a greatest number.
-pub(super) const STORY: &str = "a scenario is a story, no benchmark";
+pub(super) const STORY: &str = "use a smaller value: scenarios test correctness, not load";
 
 /// Bytes of a payload at most: room is left for the envelope and for the properties beside it.
 const PAYLOAD: u64 = 900_000;
 /// Why payloads have a greatest size.
-const LIMIT: &str = "a broker's default message limit is 1 MiB";
+const LIMIT: &str = "use a smaller payload: a broker's default message limit is 1 MiB";
 
 /// What a number may be, both ends included.
 pub(super) struct Bound {
@@ -40,7 +40,8 @@ pub(super) fn keep(scene: &mut Scene, route: &Route, number: u64, bound: &Bound)
     if (bound.least..=bound.most).contains(&number) {
         return;
     }
-    let message = format!("{number} {}: {} to {} are allowed", bound.of, bound.least, bound.most);
+    let message =
+        format!("{}: {number} is out of range ({} to {})", bound.of, bound.least, bound.most);
     // Why there is a greatest number is no answer to a missing one.
     let help = (number > bound.most).then(|| bound.why.to_owned());
     scene.report_with_help(Rule::OutOfBounds, route, message, help);
@@ -100,7 +101,7 @@ pub(super) fn validate(scene: &mut Scene) {
     let nodes = Bound { of: "nodes", most: 5, ..bound };
     keep(scene, &route.key("nodes"), topology.nodes.into(), &nodes);
     if topology.destinations.is_empty() {
-        let message = "without a destination nobody has to have an effect";
+        let message = "the topology has no consumer group or subscription";
         scene.report(Rule::NoDestination, &route.key("destinations"), message);
     }
     let bound = Bound { of: "partitions", ..bound };
@@ -122,7 +123,8 @@ pub(super) fn settings(
 ) {
     for broker in settings.keys() {
         if !scene.brokers().contains(broker) {
-            let message = format!("for {broker}, on which this scenario is not run");
+            let message =
+                format!("settings for {broker}, which is not in the scenario's `brokers`");
             scene.report(Rule::OtherBroker, &route.name(&broker.to_string()), message);
         }
     }
@@ -134,10 +136,10 @@ fn workload(scene: &mut Scene) {
     let bound = Bound { of: "events", least: 1, most: EVENTS, why: STORY };
     keep(scene, &route.key("events"), workload.events.into(), &bound);
     let most = u64::from(workload.events).clamp(1, EVENTS);
-    let why = "every key has an event at least";
+    let why = "use fewer keys or more events: each key needs at least one event";
     let bound = Bound { of: "keys", least: 1, most, why };
     keep(scene, &route.key("keys"), workload.keys.into(), &bound);
-    let bound = Bound { of: "bytes of a payload", least: 0, most: PAYLOAD, why: LIMIT };
+    let bound = Bound { of: "payload bytes", least: 0, most: PAYLOAD, why: LIMIT };
     keep(scene, &route.key("payload_bytes"), workload.payload_bytes.into(), &bound);
     let bound = Bound { of: "amounts", least: 0, most: LIST, why: STORY };
     keep(scene, &route.key("amounts"), workload.amounts.len() as u64, &bound);
@@ -154,16 +156,15 @@ fn ordinals(scene: &mut Scene, route: &Route, ordinals: &[u32]) {
     for (index, ordinal) in ordinals.iter().enumerate() {
         let route = route.item(index);
         if *ordinal == 0 || *ordinal > workload.events {
-            let message =
-                format!("there is no event {ordinal}: the workload has {}", workload.events);
+            let message = format!("unknown event {ordinal}: the workload has {}", workload.events);
             scene.report_with_help(
                 Rule::UnknownEvent,
                 &route,
                 message,
-                "ordinals count from 1".to_owned(),
+                "use an ordinal from 1 to `workload.events`".to_owned(),
             );
         } else if !seen.insert(ordinal) {
-            scene.report(Rule::DuplicateItem, &route, format!("event {ordinal} stands twice"));
+            scene.report(Rule::DuplicateItem, &route, format!("duplicate event {ordinal}"));
         }
     }
 }
@@ -176,20 +177,20 @@ fn bytes(scene: &mut Scene, route: &Route) {
         let route = route.key("bytes").item(index);
         if raw.event == 0 || raw.event > workload.events {
             let (event, events) = (raw.event, workload.events);
-            let message = format!("there is no event {event}: the workload has {events}");
-            let help = "ordinals count from 1".to_owned();
+            let message = format!("unknown event {event}: the workload has {events}");
+            let help = "use an ordinal from 1 to `workload.events`".to_owned();
             scene.report_with_help(Rule::UnknownEvent, &route.key("event"), message, help);
         } else if !seen.insert(raw.event) {
-            let message = format!("event {} stands twice", raw.event);
+            let message = format!("duplicate event {}", raw.event);
             scene.report(Rule::DuplicateItem, &route.key("event"), message);
         }
         let route = route.key("base64");
         match STANDARD.decode(&raw.base64) {
             Ok(payload) => {
-                let bound = Bound { of: "bytes of a payload", least: 0, most: PAYLOAD, why: LIMIT };
+                let bound = Bound { of: "payload bytes", least: 0, most: PAYLOAD, why: LIMIT };
                 keep(scene, &route, payload.len() as u64, &bound);
             }
-            Err(error) => scene.report(Rule::BadBase64, &route, format!("no Base64: {error}")),
+            Err(error) => scene.report(Rule::BadBase64, &route, format!("invalid Base64: {error}")),
         }
     }
     let bound = Bound { of: "payloads", least: 0, most: EVENTS, why: STORY };
@@ -202,30 +203,30 @@ fn again(scene: &mut Scene, route: &Route) {
     for (index, again) in workload.again.iter().enumerate() {
         if again.event == 0 || again.event > workload.events {
             let message =
-                format!("there is no event {}: the workload has {}", again.event, workload.events);
+                format!("unknown event {}: the workload has {}", again.event, workload.events);
             let route = route.key("again").item(index).key("event");
             scene.report_with_help(
                 Rule::UnknownEvent,
                 &route,
                 message,
-                "ordinals count from 1".to_owned(),
+                "use an ordinal from 1 to `workload.events`".to_owned(),
             );
         }
     }
     let most = u64::from(workload.keys).clamp(1, EVENTS);
-    let bound = Bound { of: "as a key", least: 1, most, why: "the workload has no more keys" };
+    let bound = Bound { of: "key ordinal", least: 1, most, why: "use at most `workload.keys`" };
     for (index, key) in workload.again.iter().enumerate().filter_map(|(n, a)| Some((n, a.key?))) {
         keep(scene, &route.key("again").item(index).key("key"), key.into(), &bound);
     }
     let most = EVENTS;
-    let bound = Bound { of: "second publications", least: 0, most, why: STORY };
+    let bound = Bound { of: "repeat publishes", least: 0, most, why: STORY };
     keep(scene, &route.key("again"), workload.again.len() as u64, &bound);
 }
 
 fn limits(scene: &mut Scene) {
     let limits = &scene.scenario.limits;
     let route = scene.at("limits");
-    let why = "one scenario must not hold up all the others";
+    let why = "use a shorter deadline, so that one scenario cannot block the others";
     let bound = Bound { of: "seconds", least: 1, most: 3600, why };
     keep(scene, &route.key("deadline_s"), limits.deadline_s.into(), &bound);
     let bound = Bound { of: "deliveries", least: 1, most: 10_000_000, why: STORY };
@@ -235,7 +236,7 @@ fn limits(scene: &mut Scene) {
     let messages = u64::from(workload.events).saturating_add(workload.again.len() as u64);
     let least = messages.saturating_mul(destinations);
     if limits.deliveries > 0 && limits.deliveries < least {
-        let message = format!("the story needs {least} deliveries at least");
+        let message = format!("delivery limit is too low: the scenario needs at least {least}");
         scene.report(Rule::OutOfBounds, &route.key("deliveries"), message);
     }
 }
@@ -243,14 +244,14 @@ fn limits(scene: &mut Scene) {
 fn repeat(scene: &mut Scene) {
     let Some(repeat) = scene.scenario.repeat else { return };
     let route = scene.at("repeat");
-    let why = "each run takes its share of an hour";
+    let why = "use fewer runs: each one adds to the total run time";
     let bound = Bound { of: "runs", least: 2, most: 1000, why };
     keep(scene, &route.key("runs"), repeat.runs.into(), &bound);
-    let (runs, why) = (u64::from(repeat.runs).max(1), "what mostly fails is no guarantee");
-    let bound =
-        Bound { of: "runs in which all checks hold", least: runs.div_ceil(2), most: runs, why };
+    let (runs, why) =
+        (u64::from(repeat.runs).max(1), "require at least half of `runs` and at most all");
+    let bound = Bound { of: "required passes", least: runs.div_ceil(2), most: runs, why };
     keep(scene, &route.key("at_least"), repeat.at_least.into(), &bound);
-    let why = "readers of the reports may hold numbers in floating point";
-    let bound = Bound { of: "as a seed", least: 0, most: (1 << 53) - 1, why };
+    let why = "use a smaller seed: JSON parsers may store it as a 64-bit float";
+    let bound = Bound { of: "seed", least: 0, most: (1 << 53) - 1, why };
     keep(scene, &route.key("seed"), repeat.seed.unwrap_or_default(), &bound);
 }

@@ -24,7 +24,7 @@ use crate::suite::vocabulary::{ack_timeout_option, check_events};
 pub(super) fn validate(scene: &mut Scene) {
     let checks = scene.at("checks");
     if scene.scenario.checks.is_empty() {
-        let message = "a scenario without a check passes whatever happens";
+        let message = "the scenario has no checks, so it cannot fail";
         scene.report(Rule::NoCheck, &checks, message);
     }
     for (index, check) in scene.scenario.checks.iter().enumerate() {
@@ -35,16 +35,16 @@ pub(super) fn validate(scene: &mut Scene) {
     exclusions::validate(scene, &checks, &all);
     let shows_loss = scene.scenario.checks.iter().any(|check| is_loss(&check.value));
     if scene.scenario.hazard && !shows_loss {
-        let message = "a hazard scenario has to show its loss";
+        let message = "`hazard: true` requires a check for the expected loss";
         scene.report_with_help(
             Rule::HazardMismatch,
             &scene.at("hazard"),
             message,
-            "add `unretained` or `lost`".to_owned(),
+            "add an `unretained` or `lost` check".to_owned(),
         );
     }
     if shows_loss && !scene.scenario.hazard {
-        let message = "an expected loss, and the scenario is no hazard";
+        let message = "a check expects data loss, but `hazard` is not set";
         scene.report_with_help(
             Rule::HazardMismatch,
             &checks,
@@ -115,15 +115,16 @@ pub(super) fn event_set(scene: &mut Scene, route: &Route, set: EventSet) {
     let workload = &scene.scenario.workload;
     let is_there = |own: Selection| own.takes_any(workload);
     let why = match set {
-        EventSet::Struck if !is_struck => "no fault strikes an event",
+        EventSet::Struck if !is_struck => "no fault targets an event",
         _ if workload.events == 0 || Selection::of(set).is_none_or(is_there) => return,
-        EventSet::Healthy => "every event is poison",
-        EventSet::Marked => "no event is marked",
-        EventSet::Unmarked => "every event is marked",
-        _ => "no event is poison",
+        EventSet::Healthy => "every event is in `workload.poison`",
+        EventSet::Marked => "`workload.marked` lists no events",
+        EventSet::Unmarked => "every event is in `workload.marked`",
+        _ => "`workload.poison` lists no events",
     };
-    let message = format!("`{set}` is empty: {why}");
-    let others = "name others (a check by `of`, a control by `strikes`), or tell a story with them";
+    let message = format!("event set `{set}` is empty: {why}");
+    let others =
+        "select other events (`of` in a check, `strikes` in a control), or add such events";
     scene.report_with_help(Rule::NothingToExamine, route, message, others.to_owned());
 }
 
@@ -136,42 +137,42 @@ fn nobody_interrupted(scene: &Scene) -> Option<&'static str> {
     let role = |name: &str| scene.worker(name).map(|spec| spec.role);
     let mut struck = scene.scenario.faults.iter().filter_map(|fault| fault.value.awaited());
     (!struck.any(|name| role(name) == Some(Role::Redriver)))
-        .then_some("no fault interrupts the redriver, as a `kill` would")
+        .then_some("no fault, such as `kill`, interrupts the redriver")
 }
 
 fn lacking(scene: &Scene, check: &CheckSpec) -> Option<&'static str> {
     match check {
         CheckSpec::DeadLetters(_) | CheckSpec::Unretained(_) => {
             if scene.scenario.topology.dead_letter.is_none() {
-                return Some("the topology has no dead letter topic");
+                return Some("the topology has no DLQ topic");
             }
             let writes = scene.consumers().any(|(_, spec)| spec.dead_letter.is_some());
-            (!writes).then_some("no consumer writes dead letters")
+            (!writes).then_some("no consumer publishes to the DLQ")
         }
         CheckSpec::Messages(spec) if spec.topic == TopicRole::DeadLetter => {
             let absent = scene.scenario.topology.dead_letter.is_none();
-            absent.then_some("the topology has no dead letter topic")
+            absent.then_some("the topology has no DLQ topic")
         }
         CheckSpec::Messages(spec) if spec.topic == TopicRole::Retry => {
-            (!scene.puts_off()).then_some("no handler puts an event off to the retry topic")
+            (!scene.puts_off()).then_some("no handler sends events to the retry topic")
         }
         CheckSpec::NotRedelivered(spec) if spec.since == Since::Visible => {
             let mut faults = scene.scenario.faults.iter().map(|fault| &fault.value);
             let looks = |fault: &FaultSpec| !matches!(fault, FaultSpec::Admin(_));
-            (!faults.any(looks)).then_some("no fault makes the runner look at the broker meanwhile")
+            (!faults.any(looks)).then_some("no fault triggers a broker snapshot during the run")
         }
-        CheckSpec::Numbers(spec) if spec.bounds().is_empty() => Some("no number is named"),
+        CheckSpec::Numbers(spec) if spec.bounds().is_empty() => Some("no metric is specified"),
         CheckSpec::Balance(_) => {
             let amounts = &scene.scenario.workload.amounts;
             (!amounts.iter().any(|amount| *amount < 0))
-                .then_some("no amount of the workload is negative")
+                .then_some("`workload.amounts` has no negative amount")
         }
         CheckSpec::Order(_) => {
             let workload = &scene.scenario.workload;
-            (workload.keys >= workload.events).then_some("every key has one event only")
+            (workload.keys >= workload.events).then_some("each key has only one event")
         }
         CheckSpec::Announced(_) | CheckSpec::OutboxStatus(_) => {
-            (applications(scene.workers()).next().is_none()).then_some("there is no application")
+            (applications(scene.workers()).next().is_none()).then_some("no application is defined")
         }
         CheckSpec::Charges(_) => {
             let absent = scene.scenario.topology.provider.is_none();
@@ -180,24 +181,24 @@ fn lacking(scene: &Scene, check: &CheckSpec) -> Option<&'static str> {
         CheckSpec::Issued(spec) => {
             let Workload { events, keys, .. } = scene.scenario.workload;
             let asked = u64::from(events.div_ceil(keys.max(1)));
-            (spec.stock >= asked).then_some("no key is asked for more often than its stock")
+            (spec.stock >= asked).then_some("no key has more requests than its `stock`")
         }
         CheckSpec::RedriveKnown(_) => nobody_interrupted(scene),
         CheckSpec::Overlap(_) => {
             let destinations = scene.scenario.topology.destinations.keys();
             let most = destinations.map(|name| scene.processes_of(Some(name))).max();
             (most.unwrap_or_default() < 2)
-                .then_some("fewer than two consumers serve the same destination")
+                .then_some("no consumer group or subscription has two or more consumers")
         }
         CheckSpec::TakesOver(_) => {
             let mut faults = scene.scenario.faults.iter();
             (!faults.any(|fault| matches!(fault.value, FaultSpec::Swap(_))))
-                .then_some("no fault exchanges a server")
+                .then_some("the scenario has no `swap` fault")
         }
         CheckSpec::Drained(_) => {
             let last = scene.scenario.phases.last().map(|phase| &phase.value.until);
             (!matches!(last, Some(Until::Drained | Until::Redriven)))
-                .then_some("the last phase waits neither for `drained` nor for `redriven`")
+                .then_some("the last phase does not wait for `drained` or `redriven`")
         }
         _ => None,
     }
@@ -211,7 +212,7 @@ fn during(scene: &mut Scene, route: &Route, id: &str) {
             scene.report_with_help(
                 Rule::UnknownFault,
                 route,
-                format!("there is no fault `{id}`"),
+                format!("unknown fault `{id}`"),
                 help,
             );
         }
@@ -219,7 +220,7 @@ fn during(scene: &mut Scene, route: &Route, id: &str) {
             scene.report(
                 Rule::NothingToExamine,
                 route,
-                format!("fault `{id}` is over at once: nothing lasts during it"),
+                format!("fault `{id}` is instantaneous, so nothing can happen during it"),
             );
         }
         Some(_) => {}
@@ -230,8 +231,8 @@ fn within_limit(scene: &mut Scene, route: &Route) {
     for broker in scene.brokers() {
         let option = ack_timeout_option(*broker);
         if !scene.consumers().any(|(_, spec)| scene.has_ack_timeout(spec, *broker)) {
-            let message = format!("on {broker} no consumer has an ack timeout");
-            let help = format!("set the option `{option}` of a consumer for {broker}");
+            let message = format!("no consumer has an ack timeout on {broker}");
+            let help = format!("set `{option}` in a consumer's {broker} options");
             scene.report_with_help(Rule::NoAckTimeout, route, message, help);
         }
     }
@@ -242,12 +243,12 @@ fn bound(scene: &mut Scene, route: &Route, bound: Bound) {
     let most = scene.scenario.limits.deliveries;
     match bound {
         Bound::AtLeast(0) => {
-            scene.report(Rule::VacuousCheck, route, "`at_least: 0` holds whatever happens");
+            scene.report(Rule::VacuousCheck, route, "`at_least: 0` always passes");
         }
         Bound::AtMost(number) if number >= most => {
-            let message = format!("`at_most: {number}` holds whatever happens");
+            let message = format!("`at_most: {number}` always passes");
             let help =
-                format!("the story is stopped at {most} deliveries (`limits`): expect fewer");
+                format!("use a value below `limits.deliveries` ({most}), which ends the run");
             scene.report_with_help(Rule::VacuousCheck, route, message, help);
         }
         _ => {}
@@ -260,12 +261,12 @@ fn redelivery_counts(scene: &mut Scene, route: &Route, spec: &RedeliveryCountsSp
         scene.report_with_help(
             Rule::VacuousCheck,
             route,
-            "nothing is expected of the counts",
+            "the check sets no expectation for redelivery counts",
             help,
         );
     }
     if spec.sequence.as_ref().is_some_and(Vec::is_empty) {
-        let message = "an empty sequence: an event that is handed over has a count";
+        let message = "`sequence` is empty, but every delivery has a redelivery count";
         scene.report(Rule::VacuousCheck, &route.key("sequence"), message);
     }
     if let Some(resets) = spec.resets {
@@ -278,7 +279,7 @@ fn redelivery_counts(scene: &mut Scene, route: &Route, spec: &RedeliveryCountsSp
         return;
     }
     if !needs.iter().any(|capability| capability.value == "redelivery_count") {
-        let message = "the client has to hand a count to the application";
+        let message = "this check requires a client that exposes the redelivery count";
         let help = "add `redelivery_count` to `needs`".to_owned();
         scene.report_with_help(Rule::UndeclaredNeed, route, message, help);
     }
@@ -287,10 +288,10 @@ fn redelivery_counts(scene: &mut Scene, route: &Route, spec: &RedeliveryCountsSp
 fn gaps(scene: &mut Scene, route: &Route, spec: &GapsSpec) {
     if spec.at_least_ms.is_none() && spec.at_most_ms.is_none() {
         let help = "add `at_least_ms`, `at_most_ms` or both".to_owned();
-        scene.report_with_help(Rule::VacuousCheck, route, "nothing is expected of the gaps", help);
+        scene.report_with_help(Rule::VacuousCheck, route, "the check sets no bounds", help);
     }
-    let why = "no scenario takes longer than an hour";
-    let allowed = bounds::Bound { of: "ms between two", least: 1, most: 3_600_000, why };
+    let why = "use a smaller gap: a scenario is limited to one hour";
+    let allowed = bounds::Bound { of: "gap in ms", least: 1, most: 3_600_000, why };
     for (key, ms) in [("at_least_ms", spec.at_least_ms), ("at_most_ms", spec.at_most_ms)] {
         if let Some(ms) = ms {
             keep(scene, &route.key(key), ms, &allowed);
@@ -299,7 +300,7 @@ fn gaps(scene: &mut Scene, route: &Route, spec: &GapsSpec) {
     if let (Some(least), Some(most)) = (spec.at_least_ms, spec.at_most_ms)
         && most < least
     {
-        let message = format!("no gap is {least} ms at least and {most} ms at most");
+        let message = format!("`at_most_ms` ({most}) is less than `at_least_ms` ({least})");
         scene.report(Rule::OutOfBounds, &route.key("at_most_ms"), message);
     }
 }
@@ -307,9 +308,9 @@ fn gaps(scene: &mut Scene, route: &Route, spec: &GapsSpec) {
 fn carries(scene: &mut Scene, route: &Route, spec: &DeadLettersSpec) {
     let none = spec.copies.admits(0) && !spec.copies.admits(1);
     if none && !spec.carries.is_empty() {
-        scene.report(Rule::VacuousCheck, route, "no letter is expected that could carry it");
+        scene.report(Rule::VacuousCheck, route, "`carries` is set, but no DLQ message is expected");
     }
     if spec.carries.keys().any(String::is_empty) {
-        scene.report(Rule::EmptyText, route, "a property without a name");
+        scene.report(Rule::EmptyText, route, "empty property name");
     }
 }

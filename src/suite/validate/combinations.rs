@@ -49,9 +49,8 @@ pub(super) fn merged(scene: &mut Scene) {
     let axes = [("matrix", scenario.matrix.keys().find(|name| !is_filled(name)))];
     for (key, name) in names.into_iter().chain(axes) {
         let Some(name) = name else { continue };
-        let help = format!("write `{key}` into the scenario itself");
-        let message =
-            format!("`{name}` comes through an alias or a merge key, and fills in nothing");
+        let help = format!("define `{key}` directly in the scenario");
+        let message = format!("`{name}` is not substituted: it comes from an alias or merge key");
         scene.report_with_help(Rule::MisplacedVariable, &scene.at(key).name(name), message, help);
     }
 }

@@ -27,15 +27,15 @@ pub(super) fn validate(scene: &mut Scene) {
             scene.report(
                 Rule::DuplicateName,
                 &route.key("id"),
-                format!("control `{}` stands twice", control.id),
+                format!("duplicate negative control `{}`", control.id),
             );
         }
         one(scene, &route, control);
     }
     for broker in scene.brokers() {
         if !scene.scenario.controls.iter().any(|control| control.value.concerns(*broker)) {
-            let message = format!("no control on {broker}: a pass would prove nothing");
-            let help = "add a control: a deliberate defect that one of the checks must catch";
+            let message = format!("no negative control for {broker}: a pass would prove nothing");
+            let help = "add a deliberate defect under `controls` that one of the checks must catch";
             scene.report_with_help(Rule::NoControl, &controls, message, help.to_owned());
         }
     }
@@ -44,7 +44,7 @@ pub(super) fn validate(scene: &mut Scene) {
 fn one(scene: &mut Scene, route: &Route, control: &ControlSpec) {
     for (index, broker) in control.brokers.iter().enumerate() {
         if !scene.brokers().contains(broker) {
-            let message = format!("the scenario is not run on {broker}");
+            let message = format!("the scenario does not run on {broker}");
             scene.report(Rule::OtherBroker, &route.key("brokers").item(index), message);
         }
     }
@@ -68,12 +68,12 @@ fn one(scene: &mut Scene, route: &Route, control: &ControlSpec) {
     let after = before.clone().with(&control.change);
     // A change that names nothing that exists is reported as such already.
     if before == after && scene.problems.len() == before_references {
-        let message = format!("control `{}` changes nothing", control.id);
+        let message = format!("negative control `{}` changes nothing", control.id);
         scene.report_with_help(
             Rule::ControlChangesNothing,
             &change,
             message,
-            "name a defect under `change`, one that the scenario itself does not have".to_owned(),
+            "add a defect under `change` that the scenario does not already have".to_owned(),
         );
     }
     let expects_only = before.workers == after.workers
@@ -82,12 +82,12 @@ fn one(scene: &mut Scene, route: &Route, control: &ControlSpec) {
     let is_expectation = control.defect == Defect::WrongExpectation;
     if before != after && expects_only != is_expectation {
         let message = match control.defect {
-            Defect::WrongExpectation => "a wrong expectation changes checks and nothing else",
-            _ => "only expectations are changed here",
+            Defect::WrongExpectation => "`wrong_expectation` may change only checks",
+            _ => "a change to checks alone requires `defect: wrong_expectation`",
         };
         scene.report(Rule::ControlKind, &route.key("defect"), message);
     } else if control.change.lies.is_empty() == (control.defect == Defect::WrongServer) {
-        let message = "a server that breaks its word is what `lies` says, and the other way round";
+        let message = "`defect: wrong_server` and `lies` must be used together";
         scene.report(Rule::ControlKind, &route.key("defect"), message);
     }
     caught_by(scene, &route.key("caught_by"), control, &before, &after);
@@ -106,7 +106,7 @@ fn caught_by(
         return scene.report_with_help(
             Rule::UnknownCheck,
             route,
-            format!("there is no check `{name}`"),
+            format!("unknown check `{name}`"),
             help,
         );
     }
@@ -122,7 +122,7 @@ fn caught_by(
             Rule::CheckNotRun,
             route,
             message,
-            format!("it runs: {}", runs.join(", ")),
+            format!("use one of its checks: {}", runs.join(", ")),
         );
     }
 }
@@ -157,7 +157,7 @@ fn changed_workers(scene: &mut Scene, route: &Route, change: &Change) {
             ("on_dead_letter_failure", changed.on_dead_letter_failure.is_some()),
         ] {
             if is_changed && spec.dead_letter.is_none() {
-                let message = format!("worker `{name}` writes no dead letters");
+                let message = format!("worker `{name}` has no `dead_letter` policy");
                 scene.report(Rule::ChangeDoesNotFit, &route.key(name).key(key), message);
             }
         }
@@ -185,7 +185,7 @@ fn lies(scene: &mut Scene, route: &Route, control: &ControlSpec) {
         let own = scene.scenario.faults.iter().map(|fault| fault.value.id());
         let earlier = lies[..index].iter().map(|lie| lie.id.as_str());
         if own.chain(earlier).any(|id| id == lie.id) {
-            let message = format!("fault `{}` stands twice", lie.id);
+            let message = format!("duplicate fault `{}`", lie.id);
             scene.report(Rule::DuplicateName, &route.key("id"), message);
         }
         faults::frame(scene, &route, lie, brokers);
@@ -200,7 +200,7 @@ fn changed_faults(scene: &mut Scene, route: &Route, change: &Change) {
             scene.report_with_help(
                 Rule::UnknownFault,
                 &route.name(id),
-                format!("there is no fault `{id}`"),
+                format!("unknown fault `{id}`"),
                 help,
             );
             continue;
@@ -215,7 +215,7 @@ fn changed_faults(scene: &mut Scene, route: &Route, change: &Change) {
                 scene.report(
                     Rule::ChangeDoesNotFit,
                     &route.key("at"),
-                    format!("no point triggers fault `{id}`"),
+                    format!("fault `{id}` has no failpoint trigger"),
                 );
             }
             _ => {}
@@ -226,7 +226,7 @@ fn changed_faults(scene: &mut Scene, route: &Route, change: &Change) {
                 scene.report(
                     Rule::ChangeDoesNotFit,
                     &route.key("event"),
-                    format!("no event triggers fault `{id}`"),
+                    format!("fault `{id}` has no event trigger"),
                 );
             }
             (None, _) => {}
@@ -240,7 +240,7 @@ fn changed_faults(scene: &mut Scene, route: &Route, change: &Change) {
                 scene.report(
                     Rule::ChangeDoesNotFit,
                     &route.key("until"),
-                    format!("fault `{id}` is no stall"),
+                    format!("fault `{id}` is not a stall"),
                 );
             }
             (None, _) => {}
@@ -260,7 +260,7 @@ fn on_links(scene: &mut Scene, route: &Route, fault: &FaultSpec, changed: &Fault
         ("action", changed.action.is_some(), is_frame),
     ] {
         if is_changed && !fits {
-            let message = format!("fault `{}` has no `{key}`", fault.id());
+            let message = format!("fault `{}` does not support `{key}`", fault.id());
             scene.report(Rule::ChangeDoesNotFit, &route.key(key), message);
         }
     }

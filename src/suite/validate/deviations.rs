@@ -72,14 +72,14 @@ pub(super) fn of_scenario(scene: &mut Scene) {
             let problem = spot.key("check").with_help(
                 Rule::CheckNotRun,
                 format!("this scenario does not run the check `{}`", known.check),
-                format!("it runs: {}", checks_of(scenario).join(", ")),
+                format!("use one of its checks: {}", checks_of(scenario).join(", ")),
             );
             scene.problems.push(problem);
         }
         if let Some(server) = known.versions_of.server
             && !runs_on(scenario, server)
         {
-            let message = format!("the scenario is not run on {server}");
+            let message = format!("the scenario does not run on {server}");
             scene.problems.push(spot.key("for").key("server").problem(Rule::OtherBroker, message));
         }
     }
@@ -90,7 +90,8 @@ pub(super) fn of_files(loaded: &Loaded, problems: &mut Vec<Problem>) {
     for read in &loaded.deviations {
         let (list, length) = (Route::default().key("deviations"), read.file.deviations.len());
         if length > MOST_DEVIATIONS {
-            let message = format!("{length} deviations: at most {MOST_DEVIATIONS} in one file");
+            let message =
+                format!("too many deviations: {length} (limit {MOST_DEVIATIONS} per file)");
             problems.push(read.source.problem(Rule::OutOfBounds, &list, message));
         }
         for (index, deviation) in read.file.deviations.iter().take(MOST_DEVIATIONS).enumerate() {
@@ -105,11 +106,11 @@ pub(super) fn of_files(loaded: &Loaded, problems: &mut Vec<Problem>) {
 fn scenarios(spot: &Spot, deviation: &DeviationSpec, loaded: &Loaded, problems: &mut Vec<Problem>) {
     let globs = spot.key("scenarios");
     if deviation.scenarios.is_empty() {
-        problems.push(globs.problem(Rule::NoScenario, "a deviation of no scenario"));
+        problems.push(globs.problem(Rule::NoScenario, "the deviation lists no scenarios"));
     }
     if deviation.scenarios.len() > MOST_PATTERNS {
         let length = deviation.scenarios.len();
-        let message = format!("{length} patterns: at most {MOST_PATTERNS} in one deviation");
+        let message = format!("too many patterns: {length} (limit {MOST_PATTERNS} per deviation)");
         return problems.push(globs.problem(Rule::OutOfBounds, message));
     }
     let ids: Vec<String> =
@@ -117,9 +118,7 @@ fn scenarios(spot: &Spot, deviation: &DeviationSpec, loaded: &Loaded, problems: 
     for (index, pattern) in deviation.scenarios.iter().enumerate() {
         let here = Spot { source: spot.source, route: globs.route.item(index) };
         match glob(pattern) {
-            Err(why) => {
-                problems.push(here.problem(Rule::BadGlob, format!("this is no glob: {why}")))
-            }
+            Err(why) => problems.push(here.problem(Rule::BadGlob, format!("invalid glob: {why}"))),
             // A file that is examined alone has nothing to match.
             Ok(glob) if !ids.is_empty() && !ids.iter().any(|id| glob.is_match(id)) => {
                 let help = suggest(pattern, ids.iter().map(String::as_str));
@@ -143,13 +142,13 @@ fn scenarios(spot: &Spot, deviation: &DeviationSpec, loaded: &Loaded, problems: 
     }
     let check = &deviation.check;
     if names_a_rule(check) && !named.iter().any(|scenario| runs(scenario, check)) {
-        let message = format!("no scenario that is named here runs the check `{check}`");
+        let message = format!("none of the listed scenarios runs the check `{check}`");
         problems.push(spot.key("check").problem(Rule::CheckNotRun, message));
     }
     if let Some(server) = deviation.versions_of.server
         && !named.iter().any(|scenario| runs_on(scenario, server))
     {
-        let message = format!("no scenario that is named here is run on {server}");
+        let message = format!("none of the listed scenarios runs on {server}");
         problems.push(spot.key("for").key("server").problem(Rule::OtherBroker, message));
     }
 }
@@ -158,31 +157,30 @@ fn scenarios(spot: &Spot, deviation: &DeviationSpec, loaded: &Loaded, problems: 
 fn entry(spot: &Spot, known: &KnownSpec, problems: &mut Vec<Problem>) {
     let check = spot.key("check");
     if known.check == EVIDENCE_RULE {
-        let message = format!("`{EVIDENCE_RULE}` is about evidence, not about a guarantee");
-        let help = "a worker that goes past its link makes a run inconclusive, known or not";
+        let message =
+            format!("`{EVIDENCE_RULE}` validates evidence and cannot be a known deviation");
+        let help = "remove the deviation: bypassing the proxy always makes a run inconclusive";
         problems.push(check.with_help(Rule::KnownEvidence, message, help.to_owned()));
     } else if !names_a_rule(&known.check) {
         let help = suggest(&known.check, check_names());
         problems.push(check.with_help(
             Rule::UnknownCheck,
-            format!("there is no check `{}`", known.check),
+            format!("unknown check `{}`", known.check),
             help,
         ));
     }
     let of = &known.versions_of;
     versions(&spot.key("for"), of.subject(), &of.versions, problems);
     if known.reason.trim().is_empty() {
-        problems.push(
-            spot.key("reason").problem(Rule::EmptyText, "nobody could read what is wrong there"),
-        );
+        problems.push(spot.key("reason").problem(Rule::EmptyText, "`reason` is empty"));
     }
     if !is_url(&known.url) {
-        let help = "say where a reader can see it: http:// or https://".to_owned();
-        problems.push(spot.key("url").with_help(Rule::BadUrl, "this is no URL", help));
+        let help = "give the http:// or https:// URL of the upstream bug report".to_owned();
+        problems.push(spot.key("url").with_help(Rule::BadUrl, "invalid URL", help));
     }
     if day(&known.expires).is_none() {
-        let help = "the last day on which it is accepted, for example `2027-06-30`".to_owned();
-        let message = format!("`{}` is no day", known.expires);
+        let help = "set an expiry date such as `2027-06-30`".to_owned();
+        let message = format!("invalid date `{}`: expected YYYY-MM-DD", known.expires);
         problems.push(spot.key("expires").with_help(Rule::BadDate, message, help));
     }
 }
@@ -195,17 +193,17 @@ pub(super) fn versions(
     problems: &mut Vec<Problem>,
 ) {
     if subject.is_none() {
-        let help = "give `client: LIBRARY` or `server: kafka|pulsar|postgres`, and only one";
+        let help = "set either `client: LIBRARY` or `server: kafka|pulsar|postgres`";
         problems.push(spot.with_help(
             Rule::NoSubject,
-            "whose versions are these?",
+            "expected exactly one of `client` and `server`",
             help.to_owned(),
         ));
     }
     let why = match versions.parse::<VersionRange>() {
         Ok(_) => return,
-        Err(BadRange::NoBound(bound)) => format!("`{bound}` is no bound of versions"),
-        Err(BadRange::Empty) => "no version is in this range".to_owned(),
+        Err(BadRange::NoBound(bound)) => format!("invalid version bound `{bound}`"),
+        Err(BadRange::Empty) => "the version range is empty".to_owned(),
     };
     problems.push(spot.key("versions").with_help(Rule::BadRange, why, RANGE_HELP.to_owned()));
 }
@@ -217,7 +215,8 @@ pub fn endless(loaded: &Loaded, today: Date) -> Vec<Problem> {
     let mut problems = Vec::new();
     let mut look = |spot: Spot, expires: &str| {
         if day(expires).is_some_and(|day| day > last) {
-            let message = format!("`{expires}` is more than {LONGEST_YEARS} years away");
+            let message =
+                format!("expiry date `{expires}` is more than {LONGEST_YEARS} years away");
             problems.push(spot.key("expires").problem(Rule::NeverExpires, message));
         }
     };
@@ -250,8 +249,8 @@ pub(super) fn pinned(loaded: &Loaded, problems: &mut Vec<Problem>) {
         if !pins.is_empty() && pins.iter().all(|pin| range.covers(pin) == Coverage::Nothing) {
             pins.sort_unstable();
             pins.dedup();
-            let message = format!("no set of pins has a {server} in `{range}`");
-            let help = format!("the sets have {}; remove the entry, or add a set", pins.join(", "));
+            let message = format!("no pinned {server} version matches `{range}`");
+            let help = format!("remove the entry, or add a pin set (pinned: {})", pins.join(", "));
             problems.push(spot.key("versions").with_help(Rule::RangeNotPinned, message, help));
         }
     }
@@ -309,8 +308,8 @@ pub(super) fn duplicates(loaded: &Loaded, problems: &mut Vec<Problem>) {
         for (at, (spot, known)) in seen.iter().enumerate() {
             let twin = seen[..at].iter().find(|(_, earlier)| is_twin(earlier, known));
             if let Some((first, _)) = twin {
-                let message = format!("`{}` is known twice for `{id}`", known.check);
-                let help = format!("the first one is at {}; keep one of them", first.place());
+                let message = format!("duplicate known deviation of `{}` for `{id}`", known.check);
+                let help = format!("first defined at {}; remove one of them", first.place());
                 problems.push(spot.key("check").with_help(Rule::DuplicateItem, message, help));
             }
         }

@@ -31,7 +31,7 @@ pub(super) fn validate(scene: &mut Scene, list: &Route, checks: &[&CheckSpec]) {
         if let Some(earlier) = checks[..index].iter().position(|other| excludes(other)) {
             let name = check.name();
             let first = scene.source.place(&list.item(earlier).key(name));
-            let message = format!("no run can pass this `{name}` and the one at {first}");
+            let message = format!("this `{name}` check contradicts the one at {first}");
             let route = list.item(index).key(name).key(own.key);
             scene.report(Rule::ChecksExclude, &route, message);
         }

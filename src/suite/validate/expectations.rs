@@ -23,14 +23,14 @@ pub(super) fn validate(scene: &mut Scene) {
             scene.report(
                 Rule::OtherBroker,
                 &route.key("server"),
-                format!("the scenario is not run on {server}"),
+                format!("the scenario does not run on {server}"),
             );
         }
         for (n, check) in expect.checks.iter().enumerate() {
             let route = route.key("checks").item(n).key(check.name());
             checks::one(scene, &route, check);
             if checks::is_loss(check) && !scene.scenario.hazard {
-                let message = "an expected loss, and the scenario is no hazard";
+                let message = "a check expects data loss, but `hazard` is not set";
                 scene.report_with_help(
                     Rule::HazardMismatch,
                     &route,
@@ -50,7 +50,7 @@ pub(super) fn validate(scene: &mut Scene) {
 fn changes_something(scene: &mut Scene, index: usize, expect: &ExpectFor) {
     let route = scene.at("expect_for").item(index).key("checks");
     if expect.checks.is_empty() {
-        return scene.report(Rule::ChangesNothing, &route, "nothing is expected here");
+        return scene.report(Rule::ChangesNothing, &route, "`checks` is empty");
     }
     let before = Story::of(scene.scenario);
     let after = before.clone().expecting(&expect.checks);
@@ -58,16 +58,22 @@ fn changes_something(scene: &mut Scene, index: usize, expect: &ExpectFor) {
         a.checks.len() == b.checks.len() && a.checks.iter().all(|check| b.checks.contains(check))
     };
     if same(&before, &after) {
-        return scene.report(Rule::ChangesNothing, &route, "this is expected of every version");
+        return scene.report(
+            Rule::ChangesNothing,
+            &route,
+            "these checks already apply to all versions",
+        );
     }
     for control in &scene.scenario.controls {
         let change = &control.value.change;
         let here = after.clone().with(change);
         let (rest, checks) = ((&here.workers, &here.faults, &here.topology), same(&after, &here));
         if checks && rest == (&after.workers, &after.faults, &after.topology) {
-            let message =
-                format!("control `{}` changes nothing where this is expected", control.value.id);
-            let help = "its wrong expectation is the right one there: expect something else in it";
+            let message = format!(
+                "negative control `{}` changes nothing for these versions",
+                control.value.id
+            );
+            let help = "change its expectation to one that is also incorrect for these versions";
             scene.report_with_help(Rule::ControlChangesNothing, &route, message, help.to_owned());
         }
     }
@@ -88,13 +94,13 @@ fn once(scene: &mut Scene, index: usize, expect: &ExpectFor) {
             let name = check.name();
             if other.checks.iter().any(|check| check.name() == name) {
                 let route = entries.item(index).key("checks").item(n).key(name);
-                let message = format!("`{name}` is expected twice for some versions");
-                let help = format!("the other range is at {}: make them exclude", first.place());
+                let message = format!("`{name}` is set for overlapping version ranges");
+                let help = format!("the other range is at {}", first.place());
                 scene.report_with_help(
                     Rule::DuplicateItem,
                     &route,
                     message,
-                    format!("{help} each other"),
+                    format!("{help}; remove the overlap"),
                 );
             }
         }

@@ -34,7 +34,7 @@ pub(super) fn validate(scene: &mut Scene) {
             scene.report(
                 Rule::DuplicateName,
                 &route.key("id"),
-                format!("fault `{}` stands twice", fault.id()),
+                format!("duplicate fault `{}`", fault.id()),
             );
         }
         match fault {
@@ -69,10 +69,10 @@ fn kill(scene: &mut Scene, route: &Route, spec: &KillSpec) {
     if spec.then == AfterKill::StayDead
         && target.is_some_and(|spec| scene.processes_of(spec.destination.as_deref()) <= deaths)
     {
-        let help = "use `then: restart`, or a second consumer";
+        let help = "use `then: restart`, or add a second consumer";
         let message = match deaths {
-            1 => "nobody is left to go on after this death".to_owned(),
-            deaths => format!("nobody is left to go on after {deaths} deaths"),
+            1 => "no consumer is left after this crash".to_owned(),
+            deaths => format!("no consumer is left after {deaths} crashes"),
         };
         scene.report_with_help(Rule::NobodyLeft, &route.key("then"), message, help.to_owned());
     }
@@ -85,11 +85,12 @@ fn barrier(scene: &mut Scene, route: &Route, spec: &BarrierSpec) {
     for (index, name) in spec.with.iter().enumerate() {
         let route = route.key("with").item(index);
         if spec.when.worker == *name || spec.with[..index].contains(name) {
-            scene.report(Rule::DuplicateItem, &route, format!("`{name}` stands twice"));
+            scene.report(Rule::DuplicateItem, &route, format!("duplicate worker `{name}`"));
         }
         let Some(other) = scene.known_worker(&route, name) else { return };
         if !scene.is_started(name) {
-            let message = format!("worker `{name}` is never started, so that it never comes");
+            let message =
+                format!("worker `{name}` is never started, so it cannot reach the barrier");
             scene.report(Rule::NeverStarted, &route, message);
         }
         passes(scene, &route, other.role, spec.when.point);
@@ -97,23 +98,23 @@ fn barrier(scene: &mut Scene, route: &Route, spec: &BarrierSpec) {
     }
     let known = scene.worker(&spec.when.worker).is_some();
     if known && processes < 2 {
-        let message = "one process alone meets nobody".to_owned();
-        let help = "add workers under `with`, or processes (`count`)".to_owned();
+        let message = "a barrier needs at least two processes".to_owned();
+        let help = "add workers under `with`, or increase `count`".to_owned();
         scene.report_with_help(Rule::BarrierNeverMeets, route, message, help);
     }
     if matches!(spec.when.event, EventRef::Arrival(_)) {
-        let message = "the n-th arrivals are not one event".to_owned();
-        let help = "name the event by its `ordinal`".to_owned();
+        let message = "`arrival` can select a different event in each process".to_owned();
+        let help = "select the event by `ordinal`".to_owned();
         scene.report_with_help(Rule::BarrierNeverMeets, &when.key("event"), message, help);
     }
     if spec.when.times.is_some() {
-        let message = "a barrier brings its handlers together once".to_owned();
-        let help = "write one for each event".to_owned();
+        let message = "a barrier does not support `times`".to_owned();
+        let help = "add a separate barrier for each event".to_owned();
         scene.report_with_help(Rule::BarrierNeverMeets, &when.key("times"), message, help);
     }
     if spec.when.point == Point::AckVisible {
-        let message = "the second one never comes there: what is acknowledged is done".to_owned();
-        let help = "let them meet at a point before the ACK".to_owned();
+        let message = "only one process can reach `ack_visible` for an event".to_owned();
+        let help = "use a failpoint before the ACK".to_owned();
         scene.report_with_help(Rule::BarrierNeverMeets, &when.key("point"), message, help);
     }
 }
@@ -125,12 +126,12 @@ fn cut(scene: &mut Scene, route: &Route, spec: &CutSpec) {
         Begin::InPhase(name) => phase(scene, &begins.key("in_phase"), name),
     }
     if spec.lasts == Time::Ms(0) {
-        scene.report(Rule::OutOfBounds, &route.key("lasts"), "a cut lasts for a while");
+        scene.report(Rule::OutOfBounds, &route.key("lasts"), "`lasts` must be greater than zero");
     }
     if let HowCut::Slow(Pace { bytes_per_s, piece_bytes }) = spec.how
         && (bytes_per_s == 0 || piece_bytes == 0)
     {
-        let message = "nothing passes at this pace: say `silent`";
+        let message = "`bytes_per_s` and `piece_bytes` must be positive; use `silent` to block all";
         scene.report(Rule::OutOfBounds, &route.key("how"), message);
     }
 }
@@ -140,19 +141,20 @@ fn restart(scene: &mut Scene, route: &Route, spec: &RestartSpec) {
     if let Some(at) = &spec.at {
         over_frame(scene, route, spec.target, &at.severed(&spec.id));
         if spec.alone_for.is_some() {
-            let message = "the frame says already when it goes down";
-            let help = "leave `at` or `alone_for` out".to_owned();
+            let message = "`at` and `alone_for` both set when the server goes down";
+            let help = "remove `at` or `alone_for`".to_owned();
             scene.report_with_help(Rule::OutOfBounds, &route.key("alone_for"), message, help);
         }
     }
     if spec.down_for == Time::Ms(0) {
-        let message = "nobody can see a server down for no time";
+        let message = "`down_for` must be greater than zero";
         scene.report(Rule::OutOfBounds, &route.key("down_for"), message);
     }
     let is_alone = spec.target.is(ServerKind::Postgres) || scene.scenario.topology.nodes == 1;
     if spec.alone_for.is_some() && is_alone {
-        let help = "add `nodes: 3` to the topology, or leave `alone_for` out".to_owned();
-        let message = format!("no other {} stands beside it", wire_name(&spec.target));
+        let help = "add `nodes: 3` to the topology, or remove `alone_for`".to_owned();
+        let message =
+            format!("`alone_for` requires more than one {} node", wire_name(&spec.target));
         scene.report_with_help(Rule::NobodyLeft, &route.key("alone_for"), message, help);
     }
 }
@@ -163,23 +165,26 @@ fn swap(scene: &mut Scene, route: &Route, spec: &SwapSpec) {
     if let Some(at) = &spec.at {
         over_frame(scene, route, spec.target, &at.severed(&spec.id));
         if is_database {
-            let message = "no worker is connected to a database whose rows are being moved";
-            let help = "name a phase alone, or take `restart`".to_owned();
+            let message =
+                "a database `swap` does not support `at`: no worker is connected during it";
+            let help = "remove `at`, or use a `restart` fault".to_owned();
             scene.report_with_help(Rule::OutOfBounds, &route.key("at"), message, help);
         }
     }
     if is_database && spec.to == End::Old {
-        let message = "an earlier database does not read what a later one has written down";
-        let help = "write `to: new`".to_owned();
+        let message =
+            "`to: old` is not supported for the database: PostgreSQL can only be upgraded";
+        let help = "use `to: new`".to_owned();
         scene.report_with_help(Rule::OutOfBounds, &route.key("to"), message, help);
     }
     if spec.down_for == Time::Ms(0) {
-        let message = "nobody can see a server down for no time";
+        let message = "`down_for` must be greater than zero";
         scene.report(Rule::OutOfBounds, &route.key("down_for"), message);
     }
     if spec.how == HowDown::Paused {
-        let help = "write `stopped` or `killed`".to_owned();
-        let message = "a server that is frozen still has its data";
+        let help = "use `stopped` or `killed`".to_owned();
+        let message = "`swap` does not support `how: paused`: the old server must exit before the \
+                       new version can open its data";
         scene.report_with_help(Rule::OutOfBounds, &route.key("how"), message, help);
     }
 }
@@ -189,11 +194,11 @@ fn over_frame(scene: &mut Scene, route: &Route, target: Server, over: &FrameSpec
     let at = route.key("at");
     frame(scene, &at, over, scene.brokers());
     for server in over.frame.keys().filter(|server| !target.is(**server)) {
-        let message = format!("it is not {server} that goes down");
+        let message = format!("{server} is not the target of this fault");
         scene.report(Rule::UnknownFrame, &at.key("frame").key(&server.to_string()), message);
     }
     if over.which == Which::Every {
-        let (message, help) = ("it goes down over one frame", "say which: `event` or `nth`");
+        let (message, help) = ("`at` must select a single frame", "use `event` or `nth`");
         scene.report_with_help(Rule::OutOfBounds, &at.key("which"), message, help.to_owned());
     }
 }
@@ -204,7 +209,7 @@ pub(super) fn frame(scene: &mut Scene, route: &Route, spec: &FrameSpec, brokers:
     for (server, name) in &spec.frame {
         let kinds = crate::wire::kinds(*server);
         if !kinds.contains(name) {
-            let message = format!("{server} has no frame `{name}`");
+            let message = format!("unknown {server} frame `{name}`");
             let help = suggest(name, kinds.iter().map(String::as_str));
             scene.report_with_help(
                 Rule::UnknownFrame,
@@ -215,30 +220,32 @@ pub(super) fn frame(scene: &mut Scene, route: &Route, spec: &FrameSpec, brokers:
         } else if spec.action == FrameAction::Forget
             && !crate::wire::answered(*server).contains(name)
         {
-            let message = format!("nobody can answer `{name}` in the place of {server}");
+            let message = format!("the proxy cannot simulate a {server} response to `{name}`");
             scene.report(Rule::UnknownFrame, &names.key(&server.to_string()), message);
         }
     }
     for broker in brokers {
         let has = |server: ServerKind| spec.frame.contains_key(&server);
         if !has((*broker).into()) && !has(ServerKind::Postgres) {
-            let message = format!("no frame is named for {broker}");
+            let message = format!("no frame is specified for {broker}");
             scene.report(Rule::UnknownFrame, &names, message);
         }
     }
     let nothing = match (spec.which, spec.action) {
         (Which::Nth(0) | Which::Since(Since { nth: 0, .. }), _) => {
-            Some(("which", "frames count from 1"))
+            Some(("which", "`nth` must be at least 1"))
         }
-        (_, FrameAction::Delay(Time::Ms(0))) => Some(("action", "no time is no delay")),
+        (_, FrameAction::Delay(Time::Ms(0))) => {
+            Some(("action", "`delay` must be greater than zero"))
+        }
         (_, action) if action.holds() && spec.then.is_none() => {
-            Some(("action", "it waits for the end of its worker: say `then: restart`"))
+            Some(("action", "this action lasts until the worker exits: add `then: restart`"))
         }
         (_, action) if !action.holds() && spec.held_for.is_some() => {
-            Some(("held_for", "this frame is not held: say `action: hold` or `swallow`"))
+            Some(("held_for", "`held_for` requires `action: hold` or `action: swallow`"))
         }
         (_, action) if action.parts() && spec.then.is_none() => {
-            Some(("action", "only servers take the worker for dead: say `then: restart`"))
+            Some(("action", "this action only disconnects the worker: add `then: restart`"))
         }
         _ => None,
     };
@@ -250,7 +257,8 @@ pub(super) fn frame(scene: &mut Scene, route: &Route, spec: &FrameSpec, brokers:
     }
     let Some(worker) = scene.known_worker(&route.key("worker"), &spec.worker) else { return };
     if !scene.is_started(&spec.worker) {
-        let message = format!("worker `{}` is never started: it has no links", spec.worker);
+        let message =
+            format!("worker `{}` is never started, so it has no connections", spec.worker);
         scene.report(Rule::NeverStarted, &route.key("worker"), message);
     }
     if spec.then == Some(AfterFrame::Restart) && !spec.action.parts() {
@@ -264,26 +272,26 @@ fn admin(scene: &mut Scene, route: &Route, spec: &AdminSpec) {
     let cannot = match spec.action {
         AdminAction::UnloadAndTrim => Some((
             BrokerKind::Kafka,
-            "Kafka cannot unload a topic: its retention ignores who reads",
+            "Kafka cannot unload a topic, and its retention does not depend on consumers",
         )),
         AdminAction::RaiseFeatures => {
-            Some((BrokerKind::Pulsar, "Pulsar has no feature levels that could be raised"))
+            Some((BrokerKind::Pulsar, "Pulsar has no feature levels to raise"))
         }
         AdminAction::Compact if !scene.scenario.topology.is_compacted() => Some((
             BrokerKind::Kafka,
-            "Kafka compacts a topic whose `cleanup.policy` is `compact`, and this one's is not",
+            "Kafka compaction requires the topic setting `cleanup.policy: compact`",
         )),
         AdminAction::Compact => None,
     };
     if let Some((broker, message)) = cannot.filter(|(broker, _)| scene.brokers().contains(broker)) {
-        let help = format!("leave {broker} out of `brokers`");
+        let help = format!("remove {broker} from `brokers`");
         scene.report_with_help(Rule::BrokerCannot, &route.key("action"), message, help);
     }
     if spec.topic == TopicRole::DeadLetter && scene.scenario.topology.dead_letter.is_none() {
-        scene.report(Rule::NoDeadLetterTopic, &route.key("topic"), "there is no dead letter topic");
+        scene.report(Rule::NoDeadLetterTopic, &route.key("topic"), "the topology has no DLQ topic");
     }
     if spec.topic == TopicRole::Retry && !scene.puts_off() {
-        let message = "no handler puts an event off to the retry topic";
+        let message = "no handler sends events to the retry topic";
         scene.report(Rule::NothingToExamine, &route.key("topic"), message);
     }
 }
@@ -312,14 +320,13 @@ fn trigger<'a>(
 ) -> Option<&'a WorkerSpec> {
     event(scene, &route.key("event"), when.event);
     if let Some(times) = when.times {
-        let why = "each strike has a receipt of its own";
+        let why = "use fewer injections: each one needs its own receipt";
         let bound = Bound { of: "times", least: 2, most: 64, why };
         bounds::keep(scene, &route.key("times"), times.into(), &bound);
     }
     let spec = scene.known_worker(&route.key("worker"), &when.worker)?;
     if !scene.is_started(&when.worker) {
-        let message =
-            format!("worker `{}` is never started, so that it cannot be struck", when.worker);
+        let message = format!("the fault targets worker `{}`, which is never started", when.worker);
         scene.report(Rule::NeverStarted, &route.key("worker"), message);
     }
     passes(scene, &route.key("point"), spec.role, when.point);
@@ -332,14 +339,14 @@ pub(super) fn event(scene: &mut Scene, route: &Route, event: EventRef) {
     let deliveries = scene.scenario.limits.deliveries;
     let (key, message) = match event {
         EventRef::Ordinal(n) if n == 0 || n > events => {
-            ("ordinal", format!("there is no event {n}: the workload has {events}"))
+            ("ordinal", format!("unknown event {n}: the workload has {events}"))
         }
         EventRef::Arrival(n) if n == 0 || u64::from(n) > deliveries => {
-            ("arrival", format!("there is no arrival {n}: at most {deliveries} are let happen"))
+            ("arrival", format!("arrival {n} is out of range: the delivery limit is {deliveries}"))
         }
         EventRef::Ordinal(_) | EventRef::Arrival(_) => return,
     };
-    let help = format!("{key}s count from 1");
+    let help = format!("use an `{key}` in that range, counting from 1");
     scene.report_with_help(Rule::UnknownEvent, &route.key(key), message, help);
 }
 
@@ -357,7 +364,7 @@ pub(super) fn passes(scene: &mut Scene, route: &Route, role: Role, point: Point)
         }
     };
     if !passes {
-        scene.report(Rule::PointNotPassed, route, format!("a {role} never passes `{point}`"));
+        scene.report(Rule::PointNotPassed, route, format!("role `{role}` never reaches `{point}`"));
     }
 }
 
@@ -370,7 +377,7 @@ fn withhold(scene: &mut Scene, route: &Route, spec: &WithholdSpec) {
         return scene.report(
             Rule::NoDeadLetterTopic,
             &piece,
-            "there is no dead letter topic to withhold anything of",
+            "`withhold` requires a DLQ topic in the topology",
         );
     };
     let (presence, key, refused, why) = match spec.piece {
@@ -378,22 +385,22 @@ fn withhold(scene: &mut Scene, route: &Route, spec: &WithholdSpec) {
             topology.subscription,
             "subscription",
             BrokerKind::Kafka,
-            "Kafka keeps messages whether a group exists or not: nothing can be withheld",
+            "cannot withhold a Kafka group: messages are retained whether or not it exists",
         ),
         Piece::DeadLetterTopic => (
             topology.topic,
             "topic",
             BrokerKind::Pulsar,
-            "Pulsar makes the topic for its first producer: it cannot be withheld",
+            "cannot withhold a Pulsar topic: it is auto-created for its first producer",
         ),
     };
     if presence == Presence::Created {
-        let message = "the topology creates the piece that this fault withholds";
-        let help = format!("write `{key}: absent` under `topology.dead_letter`");
+        let message = "the topology creates the resource that this fault withholds";
+        let help = format!("set `{key}: absent` under `topology.dead_letter`");
         scene.report_with_help(Rule::WithheldButCreated, &piece, message, help);
     }
     if scene.brokers().contains(&refused) {
-        let help = format!("leave {refused} out of `brokers`");
+        let help = format!("remove {refused} from `brokers`");
         scene.report_with_help(Rule::BrokerCannot, &piece, why, help);
     }
 }
@@ -403,12 +410,7 @@ pub(super) fn phase(scene: &mut Scene, route: &Route, name: &str) {
     let names = || scene.scenario.phases.iter().map(|phase| phase.value.name.as_str());
     if !names().any(|known| known == name) {
         let help = suggest(name, names());
-        scene.report_with_help(
-            Rule::UnknownPhase,
-            route,
-            format!("there is no phase `{name}`"),
-            help,
-        );
+        scene.report_with_help(Rule::UnknownPhase, route, format!("unknown phase `{name}`"), help);
     }
 }
 
@@ -419,8 +421,9 @@ fn one_input(scene: &mut Scene, route: &Route) {
         faults.filter(|f| !matches!(f, FaultSpec::Admin(_))).map(kind).collect();
     if kinds.len() > 1 {
         let kinds: Vec<&str> = kinds.into_iter().collect();
-        let message = format!("two inputs in one scenario: {}", kinds.join(" and "));
-        let help = "write a scenario for each, so that a failure has one cause";
+        let message =
+            format!("the scenario has more than one kind of fault: {}", kinds.join(" and "));
+        let help = "use a separate scenario for each, so that a failure has a single cause";
         scene.report_with_help(Rule::TwoInputs, route, message, help.to_owned());
     }
 }

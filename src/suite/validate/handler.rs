@@ -20,11 +20,11 @@ pub(super) fn validate(scene: &mut Scene, worker: &Route, spec: &WorkerSpec) {
 pub(super) fn rules(scene: &mut Scene, worker: &Route, spec: &WorkerSpec, rules: &[HandlerRule]) {
     let route = worker.key("handler");
     if !matches!(spec.role, Role::Consumer | Role::Application | Role::Relay) && !rules.is_empty() {
-        scene.report(Rule::WrongForRole, &route, format!("a {} handles no events", spec.role));
+        scene.report(Rule::WrongForRole, &route, format!("role `{}` has no handler", spec.role));
         return;
     }
     let bound =
-        Bound { of: "rules of a handler", least: 0, most: MOST_RULES as u64, why: bounds::STORY };
+        Bound { of: "handler rules", least: 0, most: MOST_RULES as u64, why: bounds::STORY };
     bounds::keep(scene, &route, rules.len() as u64, &bound);
     // Events that an earlier rule, which is never used up, decides for.
     let mut decided = vec![false; taken(&Selection::All, &scene.scenario.workload).len()];
@@ -38,13 +38,13 @@ pub(super) fn rules(scene: &mut Scene, worker: &Route, spec: &WorkerSpec, rules:
         time(scene, &route.key("does"), spec, rule.does);
         let fails_at_most = matches!(rule.does, Behaviour::Ok | Behaviour::Fail);
         if spec.role != Role::Consumer && !fails_at_most {
-            let message = format!("a {} can fail with an event, and nothing else", spec.role);
+            let message = format!("role `{}` supports only the actions `ok` and `fail`", spec.role);
             scene.report(Rule::WrongForRole, &route.key("does"), message);
         }
         let cannot = match rule.does {
-            Behaviour::ReconsumeLater(_) => Some("Kafka clients have no retry topic of their own"),
+            Behaviour::ReconsumeLater(_) => Some("Kafka clients have no built-in retry topic"),
             Behaviour::AckCumulative => {
-                Some("on Kafka each ACK is a position, and confirms everything before it")
+                Some("`ack_cumulative` is Pulsar-only: a Kafka offset commit is always cumulative")
             }
             _ => None,
         };
@@ -54,15 +54,14 @@ pub(super) fn rules(scene: &mut Scene, worker: &Route, spec: &WorkerSpec, rules:
         let delays = matches!(rule.does, Behaviour::ReconsumeLater(_));
         let mut others = scene.consumers().filter(|(_, other)| other.puts_off());
         if delays && others.any(|(_, other)| other.destination < spec.destination) {
-            let message = "consumers of another destination put events off as well";
-            let help = "one retry topic is watched: tell their stories in two scenarios";
+            let message = "consumers of another subscription also use `reconsume_later`";
+            let help = "use a separate scenario for each: the runner observes only one retry topic";
             scene.report_with_help(Rule::TwoInputs, &route.key("does"), message, help.to_owned());
         }
         let own = taken(&rule.of, &scene.scenario.workload);
         let is_open = |(own, decided): (&bool, &bool)| *own && !*decided;
         if own.contains(&true) && !own.iter().zip(&decided).any(is_open) {
-            let message =
-                "no event reaches this rule: the ones before it decide for all of its events";
+            let message = "unreachable rule: earlier rules match all of its events";
             scene.report(Rule::UnreachedRule, &route, message);
         }
         if rule.times.is_none() {
@@ -74,26 +73,25 @@ pub(super) fn rules(scene: &mut Scene, worker: &Route, spec: &WorkerSpec, rules:
 /// A selection has to take an event, and none that there is not.
 pub(super) fn selection(scene: &mut Scene, route: &Route, of: &Selection) {
     if let Selection::Every(step) = of {
-        let bound = Bound { of: "as a step", least: 1, most: u32::MAX.into(), why: bounds::STORY };
+        let bound = Bound { of: "step", least: 1, most: u32::MAX.into(), why: bounds::STORY };
         bounds::keep(scene, &route.key("every"), (*step).into(), &bound);
     }
     let workload = &scene.scenario.workload;
     if let Selection::Events(ordinals) = of {
         let beyond = ordinals.iter().find(|n| **n == 0 || **n > workload.events);
         if let Some(ordinal) = beyond {
-            let message =
-                format!("there is no event {ordinal}: the workload has {}", workload.events);
+            let message = format!("unknown event {ordinal}: the workload has {}", workload.events);
             return scene.report_with_help(
                 Rule::UnknownEvent,
                 route,
                 message,
-                "ordinals count from 1".to_owned(),
+                "use an ordinal from 1 to `workload.events`".to_owned(),
             );
         }
     }
     // What lies outside of its bound is reported there.
     if workload.events > 0 && !of.takes_any(workload) {
-        scene.report(Rule::NoEvent, route, "this concerns no event of the workload");
+        scene.report(Rule::NoEvent, route, "the selection matches no events in the workload");
     }
 }
 
@@ -105,8 +103,8 @@ fn time(scene: &mut Scene, route: &Route, spec: &WorkerSpec, does: Behaviour) {
     for broker in scene.brokers() {
         let option = ack_timeout_option(*broker);
         if !scene.has_ack_timeout(spec, *broker) {
-            let message = format!("on {broker} this worker has no ack timeout");
-            let help = format!("set its option `{option}` for {broker}, or write an absolute time");
+            let message = format!("this worker has no ack timeout on {broker}");
+            let help = format!("set `{option}` in its {broker} options, or use a fixed duration");
             scene.report_with_help(Rule::NoAckTimeout, route, message, help);
         }
     }

@@ -21,7 +21,7 @@ pub(super) fn validate(loaded: &Loaded, problems: &mut Vec<Problem>) {
         let Some(library) = known.get(&path.library) else { continue };
         for (key, version) in [("from", &path.from), ("to", &path.to)] {
             if !library.versions.contains(version) {
-                let message = format!("no worker is built with {} {version}", path.library);
+                let message = format!("no worker can be built with {} {version}", path.library);
                 let help = suggest(version, library.versions.iter().map(String::as_str));
                 let spot = Spot { source: spot.source, route: spot.route.key(key) };
                 problems.push(spot.with_help(Rule::UnknownLibrary, message, help));
@@ -30,7 +30,7 @@ pub(super) fn validate(loaded: &Loaded, problems: &mut Vec<Problem>) {
     }
     for (spot, library) in named(loaded).into_iter().chain(misspelt) {
         if known.get(library).is_none() {
-            let message = format!("no worker has the client library `{library}`");
+            let message = format!("no worker provides the client library `{library}`");
             let help = suggest(library, known.names());
             problems.push(spot.with_help(Rule::UnknownLibrary, message, help));
         }

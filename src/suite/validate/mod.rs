@@ -85,7 +85,7 @@ fn suite(read: &Read<SuiteFile>, libraries: &Libraries, problems: &mut Vec<Probl
         problems.push(read.source.problem(
             Rule::NoScenario,
             &root.key("scenarios"),
-            "a suite without scenarios",
+            "the suite has no scenarios",
         ));
     }
     let mut found = Vec::new();
@@ -129,32 +129,37 @@ fn header(scene: &mut Scene) {
             scene.report(
                 Rule::EmptyText,
                 &scene.at(key),
-                "nobody could read what this scenario shows",
+                "a scenario's `title` and `about` cannot be empty",
             );
         }
         if key == "title" && text.contains('\n') {
-            scene.report(Rule::TitleLines, &scene.at(key), "a title is one line");
+            scene.report(Rule::TitleLines, &scene.at(key), "`title` must be a single line");
         }
     }
     if scenario.brokers.is_empty() {
-        scene.report(Rule::NoBroker, &scene.at("brokers"), "a scenario on no broker is never run");
+        scene.report(Rule::NoBroker, &scene.at("brokers"), "the scenario has no brokers");
     }
     for (index, broker) in scenario.brokers.iter().enumerate() {
         if scenario.brokers[..index].contains(broker) {
             scene.report(
                 Rule::DuplicateItem,
                 &scene.at("brokers").item(index),
-                format!("{broker} stands twice"),
+                format!("duplicate broker `{broker}`"),
             );
         }
     }
     if scenario.clauses.is_empty() {
-        let help = "every scenario shows at least one clause of the delivery contract";
-        scene.report_with_help(Rule::NoClause, &scene.at("clauses"), "no clause", help.to_owned());
+        let help = "add at least one clause from `ackproof list --contract`";
+        scene.report_with_help(
+            Rule::NoClause,
+            &scene.at("clauses"),
+            "`clauses` is empty",
+            help.to_owned(),
+        );
     }
     for (index, clause) in scenario.clauses.iter().enumerate() {
         if !CLAUSES.contains(&clause.value.as_str()) {
-            let message = format!("the contract has no clause `{}`", clause.value);
+            let message = format!("unknown contract clause `{}`", clause.value);
             let help = suggest(&clause.value, CLAUSES.iter().copied());
             scene.report_with_help(
                 Rule::UnknownClause,
@@ -166,7 +171,7 @@ fn header(scene: &mut Scene) {
     }
     for (index, need) in scenario.needs.iter().enumerate() {
         if !CAPABILITIES.iter().any(|(name, _)| *name == need.value) {
-            let message = format!("there is no capability `{}`", need.value);
+            let message = format!("unknown capability `{}`", need.value);
             let help = suggest(&need.value, CAPABILITIES.iter().map(|(name, _)| *name));
             scene.report_with_help(
                 Rule::UnknownCapability,
@@ -190,14 +195,14 @@ fn duplicates(loaded: &Loaded, problems: &mut Vec<Problem>) {
     for read in &loaded.pins {
         for name in read.file.sets.keys() {
             let route = Route::default().key("sets").name(name);
-            once(&mut seen, &read.source, &route, "set of pins", name, problems);
+            once(&mut seen, &read.source, &route, "pin set", name, problems);
         }
     }
     let mut seen = BTreeMap::new();
     for read in &loaded.pins {
         for name in read.file.clients.keys() {
             let route = Route::default().key("clients").name(name);
-            once(&mut seen, &read.source, &route, "set of clients", name, problems);
+            once(&mut seen, &read.source, &route, "client version set", name, problems);
         }
     }
     let mut seen = BTreeMap::new();
@@ -222,8 +227,8 @@ fn once(
 ) {
     match seen.get(id) {
         Some(first) => {
-            let help = Some(format!("the first one is at {first}"));
-            let message = format!("{what} `{id}` stands twice");
+            let help = Some(format!("first defined at {first}; rename one of them"));
+            let message = format!("duplicate {what} `{id}`");
             problems.push(source.problem_with_help(Rule::DuplicateName, route, message, help));
         }
         None => {

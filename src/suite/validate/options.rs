@@ -27,12 +27,12 @@ pub(super) fn validate(scene: &mut Scene, worker: &Route, given: &Given) {
     for (broker, own) in given.by_broker {
         let route = worker.key("options");
         if !scene.brokers().contains(broker) {
-            let message = format!("options for {broker}, on which this scenario is not run");
+            let message = format!("options for {broker}, which is not in the scenario's `brokers`");
             scene.report(Rule::OtherBroker, &route.name(&broker.to_string()), message);
         }
         let clients = scene.libraries.options(*broker);
         let told =
-            Told { broker: *broker, role: given.role, clients, who: format!("{broker} client") };
+            Told { broker: *broker, role: given.role, clients, who: format!("{broker} clients") };
         for (name, value) in own {
             told.one(scene, &route.key(&broker.to_string()), name, Some(value));
         }
@@ -68,7 +68,7 @@ struct Told<'a> {
 impl Told<'_> {
     fn one(&self, scene: &mut Scene, route: &Route, name: &str, value: Option<&String>) {
         if OWNED.contains(&name.trim_start_matches("producer.")) {
-            let message = format!("`{name}` is decided by the runner");
+            let message = format!("option `{name}` is set by the runner");
             return scene.report(Rule::OwnedOption, &route.name(name), message);
         }
         let own = options::own(name);
@@ -89,8 +89,8 @@ impl Told<'_> {
         if !known.iter().any(|values| values.admit(value)) {
             let known: BTreeSet<String> = known.iter().map(|values| values.in_words()).collect();
             let known: Vec<String> = known.into_iter().collect();
-            let message = format!("`{name}` cannot be `{value}`");
-            let help = format!("it can be: {}", known.join("; with another client: "));
+            let message = format!("invalid value `{value}` for option `{name}`");
+            let help = format!("allowed values: {}", known.join("; with another client: "));
             scene.report_with_help(Rule::OptionValue, &route.key(name), message, help);
         }
     }
@@ -104,8 +104,8 @@ impl Told<'_> {
             is_own || clients().any(|all| all.of(*broker, **role, name).is_some())
         };
         if let Some(other) = roles.iter().find(has) {
-            let message = format!("a {role} has no use for the option `{name}`");
-            let help = format!("a {other} has one");
+            let message = format!("option `{name}` does not apply to role `{role}`");
+            let help = format!("move it to a {other}, or remove it");
             return scene.report_with_help(Rule::WrongForRole, route, message, help);
         }
         let own = OWN.iter().filter(|(.., roles)| roles.contains(role));
@@ -114,7 +114,7 @@ impl Told<'_> {
             own.chain(clients().flat_map(|all| all.names(*broker, *role))).collect();
         let near = near(name, all.iter().map(String::as_str));
         let help = near.map(|near| format!("did you mean `{near}`?"));
-        let message = format!("no {who} has the option `{name}`");
+        let message = format!("unknown option `{name}` for {who}");
         scene.report_with_help(Rule::UnknownOption, route, message, help);
     }
 }

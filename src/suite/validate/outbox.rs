@@ -18,14 +18,14 @@ pub(super) fn validate(scene: &mut Scene, worker: &Route, spec: &WorkerSpec) {
         (Role::Relay, None) => {
             let number = applications(scene.workers()).count();
             if number != 1 {
-                let message = format!("a relay, and {number} applications");
-                let help = "name the application whose rows it publishes under `outbox`".to_owned();
+                let message = format!("cannot infer the relay's outbox from {number} applications");
+                let help = "set `outbox` to the application whose rows it publishes".to_owned();
                 let route = worker.key("role");
                 scene.report_with_help(Rule::MissingForRole, &route, message, help);
             }
         }
         (role, Some(_)) => {
-            let message = format!("a {role} has no outbox");
+            let message = format!("role `{role}` does not support `outbox`");
             scene.report(Rule::WrongForRole, &worker.key("outbox"), message);
         }
         (_, None) => {}
@@ -36,7 +36,7 @@ pub(super) fn validate(scene: &mut Scene, worker: &Route, spec: &WorkerSpec) {
 pub(super) fn of_application(scene: &mut Scene, route: &Route, name: &str) {
     let known: Vec<&str> = applications(scene.workers()).collect();
     if !known.contains(&name) {
-        let message = format!("there is no application `{name}`");
+        let message = format!("unknown application `{name}`");
         scene.report_with_help(Rule::UnknownWorker, route, message, suggest(name, known));
     }
 }

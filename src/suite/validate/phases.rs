@@ -13,7 +13,7 @@ use crate::suite::source::Route;
 pub(super) fn validate(scene: &mut Scene) {
     let phases = scene.at("phases");
     if scene.scenario.phases.is_empty() {
-        scene.report(Rule::NoPhase, &phases, "a story without a phase");
+        scene.report(Rule::NoPhase, &phases, "the scenario has no phases");
     }
     let mut names = BTreeSet::new();
     let mut running: BTreeSet<&str> = BTreeSet::new();
@@ -25,7 +25,7 @@ pub(super) fn validate(scene: &mut Scene) {
             scene.report(
                 Rule::DuplicateName,
                 &route.key("name"),
-                format!("phase `{}` stands twice", phase.name),
+                format!("duplicate phase `{}`", phase.name),
             );
         }
         for (n, name) in phase.start.iter().enumerate() {
@@ -34,7 +34,7 @@ pub(super) fn validate(scene: &mut Scene) {
                 scene.report(
                     Rule::StartOrder,
                     &route,
-                    format!("worker `{name}` is running already"),
+                    format!("worker `{name}` is already running"),
                 );
             }
             started.insert(name);
@@ -67,7 +67,7 @@ fn until(scene: &mut Scene, route: &Route, phase: &Phase, started: &BTreeSet<&st
     };
     let known = scene.known_worker(&route, name).is_some();
     if known && !started.contains(name.as_str()) {
-        scene.report(Rule::StartOrder, &route, format!("worker `{name}` was not started by then"));
+        scene.report(Rule::StartOrder, &route, format!("worker `{name}` has not started yet"));
     }
 }
 
@@ -75,7 +75,7 @@ fn of_fault(scene: &mut Scene, route: &Route, id: &str) {
     let ids = || scene.scenario.faults.iter().map(|fault| fault.value.id());
     if !ids().any(|known| known == id) {
         let help = suggest(id, ids());
-        let message = format!("there is no fault `{id}`");
+        let message = format!("unknown fault `{id}`");
         scene.report_with_help(Rule::UnknownFault, route, message, help);
     }
 }

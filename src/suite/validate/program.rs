@@ -12,7 +12,7 @@ use crate::suite::source::Route;
 pub(super) fn validate(scene: &mut Scene, worker: &Route, spec: &WorkerSpec, own: &ProgramSpec) {
     let route = worker.key("program");
     if spec.role != Role::Consumer {
-        let message = format!("a {} is a worker of this project: programs consume", spec.role);
+        let message = format!("`program` requires role `consumer`, found `{}`", spec.role);
         scene.report(Rule::WrongForRole, &route, message);
     }
     for (key, is_given) in [
@@ -24,19 +24,19 @@ pub(super) fn validate(scene: &mut Scene, worker: &Route, spec: &WorkerSpec, own
         ("dead_letter", spec.dead_letter.is_some()),
     ] {
         if is_given {
-            let message = format!("a program is told nothing of `{key}`");
-            let help = "write it into its own settings: `command` or `env`".to_owned();
+            let message = format!("`{key}` cannot be used with `program`");
+            let help = "configure the program through its `command` or `env`".to_owned();
             scene.report_with_help(Rule::WrongForRole, &worker.key(key), message, help);
         }
     }
     if own.command.first().is_none_or(|program| program.trim().is_empty()) {
-        scene.report(Rule::EmptyCommand, &route.key("command"), "an empty command");
+        scene.report(Rule::EmptyCommand, &route.key("command"), "the command is empty");
     }
     if own.schema.trim().is_empty() {
-        scene.report(Rule::EmptyText, &route.key("schema"), "no file with its tables");
+        scene.report(Rule::EmptyText, &route.key("schema"), "`schema` must name an SQL file");
     }
     if own.effects.is_empty() {
-        let message = "no table in which it leaves an effect";
+        let message = "`effects` lists no tables";
         scene.report(Rule::NothingToExamine, &route.key("effects"), message);
     }
 }

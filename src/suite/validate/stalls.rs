@@ -31,7 +31,7 @@ pub(super) fn stall(
     match end {
         StallEnd::ReceivedElsewhere | StallEnd::AnotherAtWork => {
             if !comes_in_time(scene, target) {
-                let message = "there is no other consumer by then that could receive the event";
+                let message = "no other consumer starts in time to receive the event";
                 let words = Words::new(message).note(contract("LIFE-2"));
                 scene.say(Rule::StallNeverEnds, route, words);
             }
@@ -41,13 +41,13 @@ pub(super) fn stall(
         }
         StallEnd::PercentOfAckTimeout(percent) => {
             if *percent == 0 || *percent > MOST_PERCENT {
-                let message = format!("a share from 1 to {MOST_PERCENT} percent");
+                let message = format!("invalid percentage {percent}: expected 1 to {MOST_PERCENT}");
                 scene.report(Rule::OutOfBounds, &route.key("percent_of_ack_timeout"), message);
             }
         }
         StallEnd::AfterMs(ms) => {
             if *ms == 0 || *ms > MOST_MS {
-                let message = format!("a time from 1 to {MOST_MS} ms");
+                let message = format!("invalid duration {ms} ms: expected 1 to {MOST_MS} ms");
                 scene.report(Rule::OutOfBounds, &route.key("after_ms"), message);
             }
             return;
@@ -60,8 +60,8 @@ pub(super) fn stall(
     for broker in scene.brokers() {
         let option = ack_timeout_option(*broker);
         if !scene.has_ack_timeout(target, *broker) {
-            let message = format!("on {broker} the stalled worker has no limit to stall against");
-            let help = format!("set its option `{option}` for {broker}");
+            let message = format!("the stalled worker has no ack timeout on {broker}");
+            let help = format!("set `{option}` in its {broker} options");
             scene.report_with_help(Rule::NoAckTimeout, route, message, help);
         }
     }
@@ -86,15 +86,15 @@ fn later(scene: &mut Scene, route: &Route, name: &str, target: &WorkerSpec) {
     let started = phases().position(|phase| phase.start.iter().any(is_target));
     let ends = phases().position(|phase| phase.name == name);
     if ends.is_some() && ends <= started {
-        let message = format!("phase `{name}` has begun by then: nothing is held");
+        let message = format!("phase `{name}` starts before the stall, so it cannot end the stall");
         scene.report(Rule::StallNeverEnds, route, message);
         return;
     }
     let (from, to) = (started.unwrap_or_default(), ends.unwrap_or_default());
     if let Some(before) = phases().take(to).skip(from).find(|phase| phase.until.awaits_faults()) {
         let name = &before.name;
-        let message = format!("phase `{name}`, before it, waits until every fault is over");
-        let help = "end that phase with something else, as `triggered` of another fault";
+        let message = format!("the earlier phase `{name}` waits for all faults to end");
+        let help = "change that phase's `until`, for example to `triggered` of another fault";
         scene.report_with_help(Rule::StallNeverEnds, route, message, help.to_owned());
     }
 }

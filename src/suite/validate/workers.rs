@@ -18,15 +18,15 @@ use crate::suite::vocabulary::patterns;
 fn old_client(scene: &mut Scene, route: &Route, name: &str, spec: &WorkerSpec) {
     let route = route.key("client");
     if spec.role != Role::Consumer {
-        let message = format!("a {} has the same client as all others", spec.role);
+        let message = format!("`client: old` requires role `consumer`, found `{}`", spec.role);
         scene.report(Rule::WrongForRole, &route, message);
     }
     let has_new = |(_, other): (&String, &WorkerSpec)| {
         other.role == Role::Consumer && other.client.is_new() && other.program.is_none()
     };
     if !scene.workers().any(has_new) {
-        let message = "no consumer has the client that comes after it";
-        let help = "leave `client` out of one consumer: that one gets the new client".to_owned();
+        let message = "no consumer uses the new client version";
+        let help = "omit `client` from one consumer, so that it uses the new version".to_owned();
         scene.report_with_help(Rule::NobodyLeft, &route, message, help);
     }
     let is_numbered = |other: &str| {
@@ -34,7 +34,8 @@ fn old_client(scene: &mut Scene, route: &Route, name: &str, spec: &WorkerSpec) {
         ordinal.is_some_and(|ordinal| ordinal.parse::<u32>().is_ok())
     };
     if let Some((other, _)) = scene.workers().find(|(other, _)| is_numbered(other)) {
-        let message = format!("`{other}` could be a process of `{name}`, with another client");
+        let message =
+            format!("`{other}` clashes with the process names of old-client worker `{name}`");
         scene.report(Rule::DuplicateName, &scene.at("workers").name(other), message);
     }
 }
@@ -63,7 +64,7 @@ pub(super) fn validate(scene: &mut Scene) {
     }
     // An application leaves that to a relay, unless it is wrong.
     if !scene.workers().any(|(_, spec)| matches!(spec.role, Role::Producer | Role::Relay)) {
-        let message = "nobody publishes the workload";
+        let message = "no worker publishes the workload";
         let help = "add a worker with `role: producer`: the runner itself never publishes";
         scene.report_with_help(Rule::NoProducer, &scene.at("workers"), message, help.to_owned());
     }
@@ -82,7 +83,7 @@ pub(super) fn validate(scene: &mut Scene) {
         scene.is_named(&route, destination);
         subscription(scene, destination, spec);
         if scene.processes_of(Some(destination)) == 0 {
-            let message = format!("no consumer serves destination `{destination}`");
+            let message = format!("consumer group or subscription `{destination}` has no consumer");
             scene.report(Rule::Unserved, &route, message);
         }
     }
@@ -91,7 +92,7 @@ pub(super) fn validate(scene: &mut Scene) {
 /// Only Kafka's brokers are several here.
 fn nodes(scene: &mut Scene) {
     if scene.scenario.topology.nodes > 1 && scene.brokers().contains(&BrokerKind::Pulsar) {
-        let message = "Pulsar runs as one standalone server here";
+        let message = "`nodes` must be 1 for Pulsar, which runs standalone";
         scene.report(Rule::BrokerCannot, &scene.at("topology").key("nodes"), message);
     }
 }
@@ -104,21 +105,21 @@ fn subscription(scene: &mut Scene, name: &str, spec: &Destination) {
     match spec.subscription {
         SubscriptionType::ShareGroup if on_pulsar => {
             let help =
-                "write `subscription: shared`: each message has its own ACK there".to_owned();
-            let message = "Pulsar has no share groups";
+                "use `subscription: shared`, which has per-message ACKs on Pulsar".to_owned();
+            let message = "Pulsar does not support share groups";
             scene.report_with_help(Rule::BrokerCannot, &subscription, message, help);
         }
         SubscriptionType::Shared | SubscriptionType::ShareGroup => {}
         _ if scene.brokers() == [BrokerKind::Kafka] => {
-            let message = "Kafka has consumer groups, and no types of subscriptions";
-            let help = "write `subscription: shared` (the group shares the partitions) or \
-                        `share_group` (it shares the records)";
+            let message = "Kafka does not support this subscription type";
+            let help = "use `subscription: shared` (a consumer group, which shares partitions) or \
+                        `share_group` (which shares records)";
             scene.report_with_help(Rule::BrokerCannot, &subscription, message, help.to_owned());
         }
         _ => {}
     }
     if !spec.group.is_empty() && !scene.brokers().contains(&BrokerKind::Kafka) {
-        let message = "settings of a Kafka group, and the scenario is not run on kafka";
+        let message = "`group` settings are Kafka-only, but the scenario does not run on Kafka";
         scene.report(Rule::OtherBroker, &route.key("group"), message);
     }
 }
@@ -132,13 +133,13 @@ fn all_of_the_workload(scene: &mut Scene) {
     }
     let workload = &scene.scenario.workload;
     let message = if let Some(event) = left_out(shares(), workload) {
-        format!("nobody publishes event {event} for the first time")
+        format!("no worker makes the initial publish of event {event}")
     } else if !workload.again.is_empty() && !shares().any(has_copies) {
-        "nobody publishes the second publications of the workload".to_owned()
+        "no worker publishes the events in `workload.again`".to_owned()
     } else {
         return;
     };
-    let help = "add a producer with the rest, or leave `publishes` out".to_owned();
+    let help = "add a producer for the remaining events, or remove `publishes`".to_owned();
     scene.report_with_help(Rule::NoProducer, &scene.at("workers"), message, help);
 }
 
@@ -150,22 +151,22 @@ fn role(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
     match &spec.destination {
         Some(name) if needs_destination => scene.is_destination(&route.key("destination"), name),
         Some(_) => {
-            let message = format!("a {} serves no destination", spec.role);
+            let message = format!("role `{}` does not support `destination`", spec.role);
             scene.report(Rule::WrongForRole, &route.key("destination"), message);
         }
         None if needs_destination => {
-            let message = format!("a {} needs a destination", spec.role);
+            let message = format!("role `{}` requires `destination`", spec.role);
             scene.report(Rule::MissingForRole, &route.key("role"), message);
         }
         None => {}
     }
     if spec.publishes.is_some() && !spec.role.has_workload() {
-        let message = format!("a {} publishes no part of the workload", spec.role);
+        let message = format!("role `{}` does not support `publishes`", spec.role);
         scene.report(Rule::WrongForRole, &route.key("publishes"), message);
     }
     match spec.publishes.as_ref().map(Share::firsts) {
         Some(None) if scene.scenario.workload.again.is_empty() => {
-            let message = "the workload has no second publications";
+            let message = "`workload.again` is empty";
             scene.report(Rule::NoEvent, &route.key("publishes"), message);
         }
         Some(Some(own)) => handler::selection(scene, &route.key("publishes"), &own),
@@ -176,22 +177,24 @@ fn role(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
 
 fn redrive(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
     match (&spec.redrive, spec.role == Role::Redriver) {
-        (None, true) => {
-            scene.report(Rule::MissingForRole, &route.key("role"), "a redriver needs `redrive`")
-        }
+        (None, true) => scene.report(
+            Rule::MissingForRole,
+            &route.key("role"),
+            "role `redriver` requires `redrive`",
+        ),
         (Some(_), false) => {
             scene.report(
                 Rule::WrongForRole,
                 &route.key("redrive"),
-                format!("a {} redrives nothing", spec.role),
+                format!("role `{}` does not support `redrive`", spec.role),
             );
         }
         (Some(redrive), true) => {
             let route = route.key("redrive");
             let most = bounds::EVENTS;
-            let bound = Bound { of: "letters of the pilot", least: 1, most, why: bounds::STORY };
+            let bound = Bound { of: "canary batch size", least: 1, most, why: bounds::STORY };
             bounds::keep(scene, &route.key("pilot"), redrive.pilot.into(), &bound);
-            let bound = Bound { of: "letters a second", ..bound };
+            let bound = Bound { of: "messages per second", ..bound };
             bounds::keep(scene, &route.key("rate_per_s"), redrive.rate_per_s.into(), &bound);
         }
         _ => {}
@@ -200,7 +203,7 @@ fn redrive(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
         scene.report(
             Rule::NoDeadLetterTopic,
             &route.key("role"),
-            "a redriver without a dead letter topic",
+            "a redriver requires a DLQ topic",
         );
     }
 }
@@ -210,7 +213,7 @@ pub(super) fn pattern(scene: &mut Scene, route: &Route, role: Role, pattern: Opt
     let of_role = || patterns().filter(move |(_, r)| *r == role).map(|(name, _)| name);
     match pattern {
         Some(name) if !of_role().any(|known| known == name) => {
-            let message = format!("a {role} has no pattern `{name}`");
+            let message = format!("unknown pattern `{name}` for role `{role}`");
             scene.report_with_help(Rule::UnknownPattern, route, message, suggest(name, of_role()));
         }
         None if role != Role::Producer => {
@@ -218,7 +221,7 @@ pub(super) fn pattern(scene: &mut Scene, route: &Route, role: Role, pattern: Opt
             scene.report_with_help(
                 Rule::MissingForRole,
                 route,
-                format!("a {role} needs a pattern"),
+                format!("role `{role}` requires `pattern`"),
                 help,
             );
         }
@@ -228,7 +231,7 @@ pub(super) fn pattern(scene: &mut Scene, route: &Route, role: Role, pattern: Opt
 
 /// How many processes of one worker there are.
 pub(super) fn count(scene: &mut Scene, route: &Route, count: u32) {
-    let bound = Bound { of: "processes of a worker", least: 1, most: 64, why: bounds::MACHINE };
+    let bound = Bound { of: "worker processes", least: 1, most: 64, why: bounds::MACHINE };
     bounds::keep(scene, route, count.into(), &bound);
 }
 
@@ -236,24 +239,24 @@ fn dead_letter(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
     let Some(letter) = &spec.dead_letter else { return };
     let route = route.key("dead_letter");
     if spec.role != Role::Consumer {
-        scene.report(Rule::WrongForRole, &route, format!("a {} writes no dead letters", spec.role));
+        scene.report(Rule::WrongForRole, &route, format!("role `{}` cannot use a DLQ", spec.role));
     }
-    let of = "deliveries before a letter is dead";
+    let of = "deliveries before the DLQ";
     let bound = Bound { of, least: 1, most: 1000, why: bounds::STORY };
     bounds::keep(scene, &route.key("max_deliveries"), letter.max_deliveries.into(), &bound);
     if scene.scenario.topology.dead_letter.is_none() {
-        let message = "dead letters, and no dead letter topic in the topology";
+        let message = "the worker has a DLQ policy, but the topology has no DLQ topic";
         let help = "add `dead_letter: {topic: …, subscription: …}` to the topology";
         scene.report_with_help(Rule::NoDeadLetterTopic, &route, message, help.to_owned());
     }
     let needed = match letter.mode {
-        DeadLetterMode::Client => Some(("dead_letter_policy", "the client's own policy is used")),
-        DeadLetterMode::Transaction => Some(("transactions", "a transaction is used")),
+        DeadLetterMode::Client => Some(("dead_letter_policy", "`mode: client`")),
+        DeadLetterMode::Transaction => Some(("transactions", "`mode: transaction`")),
         DeadLetterMode::Application => None,
     };
     let is_declared = |need: &str| scene.scenario.needs.iter().any(|known| known.value == need);
     if let Some((need, used)) = needed.filter(|(need, _)| !is_declared(need)) {
-        let message = format!("{used}, and `needs` does not ask for it");
+        let message = format!("{used} requires a capability that is not in `needs`");
         let help = format!("add `{need}` to `needs`, or use `mode: application`");
         scene.report_with_help(Rule::UndeclaredNeed, &route.key("mode"), message, help);
     }
@@ -261,7 +264,7 @@ fn dead_letter(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
         && scene.brokers().contains(&BrokerKind::Pulsar)
         && !scene.scenario.topology.coordinates_transactions()
     {
-        let message = "Pulsar has no transactions unless its coordinator is asked for";
+        let message = "Pulsar transactions require the transaction coordinator";
         let help = "add `server: {pulsar: {transactionCoordinatorEnabled: true}}` to the topology";
         let route = route.key("mode");
         scene.report_with_help(Rule::BrokerCannot, &route, message, help.to_owned());
@@ -270,7 +273,7 @@ fn dead_letter(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
         scene.report(
             Rule::BrokerCannot,
             &route.key("mode"),
-            "Kafka consumers have no dead letters of their own",
+            "Kafka consumers have no built-in DLQ policy",
         );
     }
 }
