@@ -123,18 +123,18 @@ fn a_word_with_several_meanings_shows_all_of_them() {
     let text = explained("count");
     assert!(text.matches("count  (keys)").count() >= 2, "{text}");
     for part in [
-        "How many of them each event may have.",
+        "Number of processes to run in parallel",
         "suite: scenarios[].checks[].effects.count",
         "suite: scenarios[].controls[].change.checks[].deliveries.count",
-        "whole number, 1 to 64",
-        "may be left out: then it is `1`",
+        "integer, 1 to 64",
+        "optional, default `1`",
         "suite: scenarios[].workers.NAME.count",
         "ack-timeout/past-limit",
     ] {
         assert!(text.contains(part), "{part}\n{text}");
     }
     let text = explained("drained");
-    assert!(text.contains("drained  (checks)") && text.contains("drained  (ends of a phase)"));
+    assert!(text.contains("drained  (checks)") && text.contains("drained  (phase end conditions)"));
     assert!(text.contains("scenarios[].controls[].caught_by: drained"), "{text}");
 }
 
@@ -149,7 +149,7 @@ fn examples_are_cut_from_the_suites_with_their_place() {
     let text = explained("before_ack");
     assert!(text.contains("example (suites/"), "{text}");
     let elsewhere = Explanations::open(Path::new("/nonexistent")).of("before_ack").unwrap();
-    assert!(elsewhere.contains("example (an example):"), "{elsewhere}");
+    assert!(elsewhere.contains("example (built-in):"), "{elsewhere}");
     assert!(!elsewhere.contains("used by"), "{elsewhere}");
 }
 
@@ -158,11 +158,11 @@ fn an_unknown_word_names_the_nearest_ones() {
     let wrong = program(&["explain", "delivereis"]);
     assert_eq!(wrong.status.code(), Some(2));
     let message = String::from_utf8(wrong.stderr).unwrap();
-    assert!(message.contains("there is no word `delivereis`"), "{message}");
+    assert!(message.contains("unknown keyword `delivereis`"), "{message}");
     assert!(message.contains("`deliveries`"), "{message}");
     let far = program(&["explain", "xylophone"]);
     assert_eq!(far.status.code(), Some(2));
-    assert!(String::from_utf8(far.stderr).unwrap().contains("`ackproof explain` lists all words"));
+    assert!(String::from_utf8(far.stderr).unwrap().contains("to list all keywords"));
 }
 
 #[test]
@@ -172,7 +172,9 @@ fn the_program_explains_lists_and_prints_schemas() {
     assert_eq!(String::from_utf8(listed.stdout).unwrap(), list());
     let word = program(&["explain", "hot_loop"]);
     assert_eq!(word.status.code(), Some(0));
-    assert!(String::from_utf8(word.stdout).unwrap().contains("delivery cap was not reached"));
+    let meaning = vocabulary().meanings("hot_loop")[0].meaning.clone();
+    let start = format!("hot_loop  (always-on checks)\n  {meaning}\n");
+    assert!(String::from_utf8(word.stdout).unwrap().contains(&start), "{start}");
     for kind in FileKind::ALL {
         let schema = program(&["schema", kind.name()]);
         assert_eq!(schema.status.code(), Some(0));

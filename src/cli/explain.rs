@@ -35,19 +35,19 @@ pub fn vocabulary() -> Words {
     let mut words = of_files().clone();
     words.add("report.json", &schema_of::<ReportWords>());
     words.add("worker protocol", &schema_of::<ProtocolWords>());
-    words.add("texts", &schema_of::<Texts>());
+    words.add("glossary", &schema_of::<Texts>());
     words
 }
 
 /// All words in their groups.
 pub fn list() -> String {
-    let mut text = String::from("`ackproof explain WORD` says what a word means.\n");
+    let mut text = String::from("Run `ackproof explain NAME` to look up any of these.\n");
     for (group, words) in vocabulary().groups() {
         let names: Vec<&str> = words.iter().map(|word| word.word.as_str()).collect();
         let _ = writeln!(text, "\n{group} ({})", names.len());
         text.push_str(&wrapped(&names));
     }
-    text.push_str("\nIt also knows rules (`ackproof validate --rules`), verbs and options.\n");
+    text.push_str("\nAlso: rules (`ackproof validate --rules`), subcommands and flags.\n");
     text
 }
 
@@ -79,11 +79,11 @@ impl Explanations {
         let mut text = format!("{}  ({})\n", word.word, word.group);
         let _ = writeln!(text, "  {}", word.meaning);
         if let Some(holds) = &word.holds {
-            let _ = writeln!(text, "  holds: {}", holds.kind);
+            let _ = writeln!(text, "  type: {}", holds.kind);
             let _ = writeln!(text, "  {}", presence(holds));
             text.push_str(&each(&self.words.behind(word)));
         }
-        text.push_str("  stands at:\n");
+        text.push_str("  used at:\n");
         for place in &word.places {
             let _ = writeln!(text, "    {}: {}", place.file, place.text());
         }
@@ -106,10 +106,10 @@ impl Explanations {
         let near = self.words.near(word);
         let near: Vec<String> = near.iter().map(|near| format!("`{near}`")).collect();
         let help = match near.is_empty() {
-            true => "`ackproof explain` lists all words".to_owned(),
+            true => "run `ackproof explain` to list all keywords".to_owned(),
             false => format!("did you mean {}?", near.join(" or ")),
         };
-        let words = problem::Words::new(format!("there is no word `{word}`")).help(help);
+        let words = problem::Words::new(format!("unknown keyword `{word}`")).help(help);
         Problem::of_request(Rule::UnknownWord, words)
     }
 }
@@ -128,7 +128,7 @@ fn of_command_line(word: &str) -> Vec<String> {
     for verb in command::definition().get_subcommands() {
         let name = verb.get_name();
         if let Some(about) = verb.get_about().filter(|_| name == word) {
-            texts.push(format!("{word}  (verb)\n  {about}\n"));
+            texts.push(format!("{word}  (subcommand)\n  {about}\n"));
         }
         let own = verb.get_arguments().filter(|option| option.get_long() == Some(word));
         for help in own.filter_map(|option| option.get_help()) {
@@ -147,15 +147,15 @@ fn each(words: &[&Word]) -> String {
     let width = words.iter().map(|word| word.word.chars().count()).max().unwrap_or_default();
     let line = |word: &&Word| format!("    {:<width$}  {}\n", word.word, word.meaning);
     let lines: String = words.iter().map(line).collect();
-    if lines.is_empty() { lines } else { format!("  its words:\n{lines}") }
+    if lines.is_empty() { lines } else { format!("  values:\n{lines}") }
 }
 
 fn presence(holds: &Holds) -> String {
     match (holds.presence, holds.default.as_deref()) {
-        (Presence::Required, _) => "has to be there".to_owned(),
-        (Presence::OneOf, _) => "one of several words, exactly one of which stands here".to_owned(),
-        (Presence::Optional, Some(value)) => format!("may be left out: then it is `{value}`"),
-        (Presence::Optional, None) => "may be left out".to_owned(),
+        (Presence::Required, _) => "required".to_owned(),
+        (Presence::OneOf, _) => "one of several alternatives; set exactly one".to_owned(),
+        (Presence::Optional, Some(value)) => format!("optional, default `{value}`"),
+        (Presence::Optional, None) => "optional".to_owned(),
     }
 }
 
@@ -199,7 +199,7 @@ impl Library {
     fn open(suites: &Path) -> Self {
         let loaded = if suites.exists() { suite::load(&[suites]) } else { Loaded::default() };
         let source = |(kind, text): (&'static str, &str)| {
-            let source = Source::new("an example".into(), String::new(), text.to_owned());
+            let source = Source::new("built-in".into(), String::new(), text.to_owned());
             Some((kind, source.ok()?))
         };
         let pieces = loaded.fragments.iter().map(|file| (FileKind::Fragments.name(), &*file.text));

@@ -97,32 +97,32 @@ const GROUPS: &[(&str, &str)] = &[
     ("RuleName", "checks"),
     ("AlwaysOn", ALWAYS_ON),
     ("FaultSpec", "faults"),
-    ("Point", "points"),
+    ("Point", "failpoints"),
     ("EventSet", "event sets"),
-    ("Selection", "events that a rule of a handler concerns"),
-    ("Until", "ends of a phase"),
-    ("Behaviour", "behaviours of a handler"),
+    ("Selection", "event selectors"),
+    ("Until", "phase end conditions"),
+    ("Behaviour", "handler actions"),
     ("PatternName", "patterns"),
     ("CapabilityName", "capabilities"),
     ("Outcome", "outcomes"),
     ("Cause", "causes"),
-    ("Carried", "what a letter carries"),
-    ("Grade", "grades"),
-    ("FindingResult", "answers of a check"),
+    ("Carried", "DLQ message properties"),
+    ("Grade", "evidence sources"),
+    ("FindingResult", "check results"),
     ("Role", "roles"),
     ("BrokerKind", "brokers"),
     ("SubscriptionType", "subscription types"),
     ("Level", "levels"),
     ("Defect", "defects"),
-    ("Operation", "calls of a worker"),
-    ("CallOutcome", "ends of a call"),
+    ("Operation", "worker operations"),
+    ("CallOutcome", "operation results"),
     ("ClauseId", "clauses"),
-    ("Term", "words of README and reports"),
+    ("Term", "glossary"),
 ];
-const ALWAYS_ON: &str = "rules that always apply";
+const ALWAYS_ON: &str = "always-on checks";
 /// Keys of files.
 pub const KEYS: &str = "keys";
-const OTHER_WORDS: &str = "other words";
+const OTHER_WORDS: &str = "other values";
 
 /// The words of several schemas, in the order in which they are met.
 #[derive(Debug, Clone, Default)]
@@ -345,14 +345,14 @@ impl Walk<'_> {
             one => one.as_str().into_iter().collect::<Vec<_>>(),
         };
         match types.as_slice() {
-            ["integer"] => format!("whole number{}", range(node)),
+            ["integer"] => format!("integer{}", range(node)),
             ["boolean"] => "`true` or `false`".to_owned(),
             ["array"] => format!("list of: {}", self.kind(&node["items"])),
             ["object"] => self.mapping(node),
             ["string"] if node["pattern"] == crate::names::ID_PATTERN => {
-                "name: lower-case letters, digits, dashes".to_owned()
+                "name (a-z, 0-9 and dashes)".to_owned()
             }
-            _ => "text".to_owned(),
+            _ => "string".to_owned(),
         }
     }
 
@@ -369,7 +369,7 @@ impl Walk<'_> {
         let mut named = patterns.chain([&node["additionalProperties"]]).filter(|v| v.is_object());
         match named.next() {
             Some(value) => format!("mapping of names to: {}", self.kind(value)),
-            None => "mapping without keys: `{}`".to_owned(),
+            None => "empty mapping: `{}`".to_owned(),
         }
     }
 }
