@@ -11,11 +11,11 @@ use std::sync::LazyLock;
 
 use ackproof::checks::{AlwaysOn, CHECKS, CheckSpec, FindingResult, check_names};
 use ackproof::cli::explain::{Explanations, list, vocabulary};
+use ackproof::cli::validate::validate;
 use ackproof::faults::FaultSpec;
 use ackproof::names;
 use ackproof::suite::schema::{FileKind, schema_of};
 use ackproof::suite::vocabulary::{CAPABILITIES, CLAUSES, patterns};
-use ackproof::suite::words::Word;
 use schemars::JsonSchema;
 
 fn explained(word: &str) -> String {
@@ -73,7 +73,7 @@ fn every_closed_vocabulary_is_explained() {
     words.extend(words_of::<names::Cause>());
     words.extend(words_of::<names::Level>());
     words.extend(words_of::<CheckSpec>());
-    words.extend(words_of::<FaultSpec>());
+    words.extend(words_of::<FaultSpec>().into_iter().filter(|word| word != "skew"));
     words.extend(words_of::<AlwaysOn>());
     words.extend(words_of::<FindingResult>());
     let listed = CLAUSES.iter().chain(CHECKS).copied().chain(check_names());
@@ -93,19 +93,15 @@ fn every_closed_vocabulary_is_explained() {
 #[test]
 fn every_key_of_yaml_has_an_example() {
     let words = vocabulary();
-    let is_unbuilt = |word: &&Word| word.group == "faults" && word.meaning.contains("Not built");
-    let unbuilt: Vec<&str> =
-        words.all().iter().filter(is_unbuilt).map(|word| word.word.as_str()).collect();
     let fixtures = Explanations::open(Path::new("fixtures/suites/valid"));
     let mut without = Vec::new();
     for word in words.all() {
         let place = word.places[0].text();
         let is_yaml = FileKind::ALL.iter().any(|kind| word.places[0].file == kind.name());
-        let is_late = place.split('.').any(|step| unbuilt.contains(&step));
         // A file of pieces that uses pieces of another one is no YAML by itself.
         let is_elsewhere =
             (word.places[0].file.as_str(), place.as_str()) == ("fragments", "include");
-        if word.holds.is_none() || !is_yaml || is_late || is_elsewhere {
+        if word.holds.is_none() || !is_yaml || is_elsewhere {
             continue;
         }
         let shown = fixtures.of(&word.word).unwrap() + "\n" + &explained(&word.word);
@@ -182,4 +178,25 @@ fn the_program_explains_lists_and_prints_schemas() {
         let is_published = schema.stdout == std::fs::read(&published).unwrap();
         assert!(is_published, "{published} is not what the program prints");
     }
+}
+
+#[test]
+fn skew_parses_but_is_not_listed_or_suggested() {
+    let near = String::from_utf8(program(&["explain", "skwe"]).stderr).unwrap();
+    for text in [list(), explained("faults"), explained("worker"), near] {
+        assert!(!text.is_empty() && !text.contains("skew") && !text.contains("by_s"), "{text}");
+    }
+    assert!(explained("skew").starts_with("skew  (not implemented)"));
+
+    let suite = std::fs::read_to_string("fixtures/suites/valid/smallest.yaml").unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("a.yaml");
+    let with_fault = |name: &str| {
+        let fault = format!("    faults:\n      - {name}: {{id: a, worker: consumer, by_s: 1}}\n");
+        std::fs::write(&path, suite.replace("    faults:\n", &fault)).unwrap();
+        validate(&[&path])
+    };
+    assert_eq!(with_fault("skew").scenarios, 1);
+    let text = with_fault("skwe").text();
+    assert!(text.contains("unknown keyword `skwe`") && !text.contains("skew"), "{text}");
 }

@@ -12,7 +12,7 @@ use super::report_words::{ProtocolWords, ReportWords, Texts};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{FileKind, schema_of};
 use crate::suite::source::{At, Source};
-use crate::suite::words::{Holds, Place, Presence, Word, Words, of_files};
+use crate::suite::words::{Holds, Place, Presence, UNIMPLEMENTED, Word, Words, of_files};
 use crate::suite::{self, Loaded, Problem, problem};
 
 /// Used where the suites at hand have no example.
@@ -69,6 +69,10 @@ impl Explanations {
     /// # Errors
     /// A problem that names the nearest known words.
     pub fn of(&self, word: &str) -> Result<String, Problem> {
+        if UNIMPLEMENTED.contains(&word) {
+            let note = "A scenario with this fault is reported as unsupported.";
+            return Ok(format!("{word}  (not implemented)\n  {note}\n"));
+        }
         let meanings = self.words.meanings(word);
         let texts = meanings.into_iter().map(|word| self.one(word));
         let texts: Vec<String> = texts.chain(rule(word)).chain(of_command_line(word)).collect();

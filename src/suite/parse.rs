@@ -238,7 +238,8 @@ fn explain(error: &Error) -> (Rule, Words) {
             (Rule::UnknownKey, Words::new(format!("unknown key `{field}`")).help(help))
         }
         Error::SerdeUnknownVariant { variant, expected, .. } => {
-            let help = suggest(variant, expected.iter().copied());
+            let known = expected.iter().copied();
+            let help = suggest(variant, known.filter(|name| !words::UNIMPLEMENTED.contains(name)));
             let message = match variant.as_str() {
                 // What an empty value is read as.
                 "~" => "expected a keyword, found an empty value".to_owned(),

@@ -124,6 +124,9 @@ const ALWAYS_ON: &str = "always-on checks";
 pub const KEYS: &str = "keys";
 const OTHER_WORDS: &str = "other values";
 
+/// Faults that parse but have no implementation. They are never listed or suggested.
+pub(crate) const UNIMPLEMENTED: &[&str] = &["skew"];
+
 /// The words of several schemas, in the order in which they are met.
 #[derive(Debug, Clone, Default)]
 pub struct Words(Vec<Word>);
@@ -285,6 +288,9 @@ impl Walk<'_> {
         words: &mut Vec<Word>,
     ) {
         for (key, value) in node["properties"].as_object().into_iter().flatten() {
+            if UNIMPLEMENTED.contains(&key.as_str()) {
+                continue;
+            }
             let is_required = has(&node["required"], key);
             let holds = Holds {
                 kind: self.kind(value),
@@ -381,7 +387,10 @@ fn is_always_on(word: &str) -> bool {
 /// The word of a variant: a constant, or its only key.
 fn word_of(variant: &Value) -> Option<String> {
     let constant = variant["const"].as_str().map(str::to_owned);
-    let key = || variant["properties"].as_object()?.keys().next().map(|key| format!("{key}: …"));
+    let key = || {
+        let key = variant["properties"].as_object()?.keys().next()?;
+        (!UNIMPLEMENTED.contains(&key.as_str())).then(|| format!("{key}: …"))
+    };
     constant.or_else(key)
 }
 
