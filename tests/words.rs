@@ -14,6 +14,7 @@ use ackproof::cli::explain::{Explanations, list, vocabulary};
 use ackproof::cli::validate::validate;
 use ackproof::faults::FaultSpec;
 use ackproof::names;
+use ackproof::suite::options::OWN;
 use ackproof::suite::schema::{FileKind, schema_of};
 use ackproof::suite::vocabulary::{CAPABILITIES, CLAUSES, patterns};
 use schemars::JsonSchema;
@@ -199,4 +200,51 @@ fn skew_parses_but_is_not_listed_or_suggested() {
     assert_eq!(with_fault("skew").scenarios, 1);
     let text = with_fault("skwe").text();
     assert!(text.contains("unknown keyword `skwe`") && !text.contains("skew"), "{text}");
+}
+
+#[test]
+fn common_terms_lead_to_keywords_that_exist() {
+    for (term, keyword) in [
+        ("dlq", "dead_letters"),
+        ("offset", "auto.offset.reset"),
+        ("commit", "before_ack"),
+        ("rebalance", "assigned"),
+        ("sigterm", "stop"),
+    ] {
+        let text = explained(term);
+        assert!(text.starts_with(&format!("{term}  (concepts)\n")), "{text}");
+        assert_eq!(explained(&term.to_uppercase()), text);
+        let concept = text.split("\n\n").next().unwrap();
+        let (_, related) = concept.split_once("see also:").unwrap();
+        assert!(related.contains(keyword), "{text}");
+        for name in related.split(',').map(str::trim) {
+            assert!(explained(name).starts_with(&format!("{name}  (")), "{name}");
+        }
+    }
+}
+
+#[test]
+fn client_options_show_their_libraries_and_values() {
+    for (option, line) in [
+        ("session.timeout.ms", "rdkafka (kafka consumer): an integer from 1 to 3600000"),
+        ("acks", "rdkafka (kafka producer): all, an integer from -1 to 1000"),
+        ("producer.acks", "rdkafka (kafka consumer): all,"),
+        ("ack_timeout_ms", "(pulsar consumer): "),
+    ] {
+        let text = explained(option);
+        assert!(text.contains(line), "{text}");
+    }
+    assert!(!explained("acks").contains("rdkafka (kafka consumer)"));
+    let without_suites = Explanations::open(Path::new("/nonexistent"));
+    let problem = without_suites.of("sesion.timeout.ms").unwrap_err();
+    assert!(problem.help.contains("`session.timeout.ms`"), "{problem}");
+}
+
+#[test]
+fn every_worker_option_is_explained() {
+    for (name, ..) in OWN {
+        assert!(explained(name).contains(&format!("{name}  (worker option)\n")), "{name}");
+    }
+    let text = explained("outbox_batch");
+    assert!(text.contains("values: an integer of at least 1\n  roles: relay\n"), "{text}");
 }

@@ -1,14 +1,17 @@
 //! `ackproof explain`: what a word means, where it may stand, an example, and who uses it.
 //! A word comes in; text for people comes out, or the known words that are most like it.
-//! It must never have a meaning of its own: all of them come from the types through the schemas.
+//! It must never describe a keyword itself: those texts come from the types through the schemas.
+
+mod concepts;
+mod options;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::ops::Range;
 use std::path::Path;
 
-use super::command;
 use super::report_words::{ProtocolWords, ReportWords, Texts};
+use super::{command, select};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{FileKind, schema_of};
 use crate::suite::source::{At, Source};
@@ -47,7 +50,10 @@ pub fn list() -> String {
         let _ = writeln!(text, "\n{group} ({})", names.len());
         text.push_str(&wrapped(&names));
     }
-    text.push_str("\nAlso: rules (`ackproof validate --rules`), subcommands and flags.\n");
+    let concepts = concepts::names();
+    let _ = writeln!(text, "\nconcepts ({})\n{}", concepts.len(), wrapped(&concepts));
+    text.push_str("You can also look up client options (such as `session.timeout.ms`),\n");
+    text.push_str("validation rules (see `ackproof validate --rules`), subcommands and flags.\n");
     text
 }
 
@@ -75,6 +81,8 @@ impl Explanations {
         }
         let meanings = self.words.meanings(word);
         let texts = meanings.into_iter().map(|word| self.one(word));
+        let option = options::explain(word, &self.library.loaded.libraries);
+        let texts = concepts::explain(word).into_iter().chain(texts).chain(option);
         let texts: Vec<String> = texts.chain(rule(word)).chain(of_command_line(word)).collect();
         if texts.is_empty() { Err(self.unknown(word)) } else { Ok(texts.join("\n")) }
     }
@@ -107,7 +115,11 @@ impl Explanations {
     }
 
     fn unknown(&self, word: &str) -> Problem {
-        let near = self.words.near(word);
+        let mut near = self.words.near(word);
+        let mut others = options::names(&self.library.loaded.libraries);
+        others.extend(concepts::names());
+        let other = problem::near(word, others).filter(|other| !near.contains(other));
+        near.extend(other);
         let near: Vec<String> = near.iter().map(|near| format!("`{near}`")).collect();
         let help = match near.is_empty() {
             true => "run `ackproof explain` to list all keywords".to_owned(),
@@ -201,7 +213,8 @@ struct Example {
 impl Library {
     /// Suites that cannot be read are left out: `validate` tells of them.
     fn open(suites: &Path) -> Self {
-        let loaded = if suites.exists() { suite::load(&[suites]) } else { Loaded::default() };
+        let path = suites.exists().then_some(suites);
+        let loaded = select::load(path.as_slice(), &select::usual_workers());
         let source = |(kind, text): (&'static str, &str)| {
             let source = Source::new("built-in".into(), String::new(), text.to_owned());
             Some((kind, source.ok()?))
