@@ -238,8 +238,7 @@ fn explain(error: &Error) -> (Rule, Words) {
             (Rule::UnknownKey, Words::new(format!("unknown key `{field}`")).help(help))
         }
         Error::SerdeUnknownVariant { variant, expected, .. } => {
-            let known = expected.iter().copied();
-            let help = suggest(variant, known.filter(|name| !words::UNIMPLEMENTED.contains(name)));
+            let help = suggest_implemented(variant, expected);
             let message = match variant.as_str() {
                 // What an empty value is read as.
                 "~" => "expected a keyword, found an empty value".to_owned(),
@@ -288,8 +287,7 @@ fn explain(error: &Error) -> (Rule, Words) {
             (Rule::SecondDocument, Words::new("the file has more than one YAML document"))
         }
         Error::Budget { .. } => {
-            let message = "the YAML document is too large or nested too deeply";
-            (Rule::TooLarge, Words::new(message))
+            (Rule::TooLarge, Words::new("the YAML document is too large or nested too deeply"))
         }
         Error::AliasReplayLimitExceeded { .. }
         | Error::AliasExpansionLimitExceeded { .. }
@@ -301,6 +299,10 @@ fn explain(error: &Error) -> (Rule, Words) {
         }
         other => (Rule::BadSyntax, Words::new(plain_message(other))),
     }
+}
+
+fn suggest_implemented(word: &str, known: &[&str]) -> Option<String> {
+    suggest(word, known.iter().copied().filter(|name| !words::UNIMPLEMENTED.contains(name)))
 }
 
 fn in_words(rust_type: &str) -> &str {
