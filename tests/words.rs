@@ -146,7 +146,7 @@ fn examples_are_cut_from_the_suites_with_their_place() {
     let text = explained("before_ack");
     assert!(text.contains("example (suites/"), "{text}");
     let elsewhere = Explanations::open(Path::new("/nonexistent")).of("before_ack").unwrap();
-    assert!(elsewhere.contains("example (built-in):"), "{elsewhere}");
+    assert!(elsewhere.contains("example (sample):"), "{elsewhere}");
     assert!(!elsewhere.contains("used by"), "{elsewhere}");
 }
 

@@ -82,7 +82,7 @@ impl Explanations {
         let meanings = self.words.meanings(word);
         let texts = meanings.into_iter().map(|word| self.one(word));
         let option = options::explain(word, &self.library.loaded.libraries);
-        let texts = concepts::explain(word).into_iter().chain(texts).chain(option);
+        let texts = concepts::explain(word).into_iter().chain(option).chain(texts);
         let texts: Vec<String> = texts.chain(rule(word)).chain(of_command_line(word)).collect();
         if texts.is_empty() { Err(self.unknown(word)) } else { Ok(texts.join("\n")) }
     }
@@ -216,7 +216,7 @@ impl Library {
         let path = suites.exists().then_some(suites);
         let loaded = select::load(path.as_slice(), &select::usual_workers());
         let source = |(kind, text): (&'static str, &str)| {
-            let source = Source::new("built-in".into(), String::new(), text.to_owned());
+            let source = Source::new("sample".into(), String::new(), text.to_owned());
             Some((kind, source.ok()?))
         };
         let pieces = loaded.fragments.iter().map(|file| (FileKind::Fragments.name(), &*file.text));
