@@ -435,7 +435,7 @@ pub enum Until {
     /// Every event has a producer acknowledgment and is acknowledged by every consumer group or
     /// subscription. If applications handle the workload, only their committed events count.
     Drained,
-    /// The broker reports at least as many DLQ messages as there are poison events.
+    /// The DLQ has at least as many messages as there are poison events, and the source is drained.
     DeadLettered,
     /// A worker has reported that a DLQ publish was rejected.
     DeadLetterRefused,
