@@ -228,7 +228,7 @@ fn a_folder_of_suites_without_pins_is_told_what_a_run_would_lack() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::copy(format!("{VALID}/smallest.yaml"), folder.path().join("a.yaml")).unwrap();
     let text = validate(&[folder.path()]).text();
-    assert!(text.contains("there is no set of pins with these suites"), "{text}");
+    assert!(text.contains("no version pins found for these suites"), "{text}");
     assert!(text.contains("`kind: pins`") && text.ends_with("1 error\n"), "{text}");
     let pins = PathBuf::from(format!("{VALID}/pins.yaml"));
     assert_eq!(validate(&[folder.path(), &pins]).problems, []);
