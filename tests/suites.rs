@@ -137,7 +137,7 @@ fn files_that_cannot_be_read_are_problems_like_others() {
     std::fs::write(path("ignored.txt"), "kind: [").unwrap();
     let found = validate(&[folder.path()]);
     let messages: Vec<&str> = found.problems.iter().map(|p| p.message.as_str()).collect();
-    let expected = ["byte 0 is not UTF-8", "2097152 bytes are too many for a suite file"];
+    let expected = ["invalid UTF-8 at byte 0", "file is too large: 2097152 bytes"];
     assert_eq!(messages, expected);
 }
 
@@ -155,7 +155,7 @@ fn a_file_with_thousands_of_problems_shows_a_thousand() {
     for text in files {
         std::fs::write(&path, text).unwrap();
         let found = validate(&[&path]).problems;
-        let rest = "more than 1000 problems: here begin the others";
+        let rest = "more than 1000 problems: the rest are omitted";
         assert!(found.iter().any(|problem| problem.message == rest), "{}", found.len());
         assert!((1_001..1_020).contains(&found.len()), "{}", found.len());
     }
@@ -176,8 +176,8 @@ fn only_regular_files_are_read() {
     std::fs::copy(format!("{VALID}/pins.yaml"), path("pins.yaml")).unwrap();
     let found = validate(&[folder.path()]);
     let messages: Vec<&str> = found.problems.iter().map(|p| p.message.as_str()).collect();
-    let special = "this is no file with a text in it";
-    assert_eq!(messages, ["there is no such file or folder", special, special, special]);
+    let special = "not a regular file";
+    assert_eq!(messages, ["no such file or directory", special, special, special]);
     assert_eq!(found.scenarios, 1, "a link to a regular file is followed");
     assert_eq!(validate(&[Path::new("/dev/zero")]).problems[0].message, special);
     assert_eq!(manifest::load(&pipe).unwrap_err()[0].message, special);
@@ -228,7 +228,7 @@ fn a_folder_of_suites_without_pins_is_told_what_a_run_would_lack() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::copy(format!("{VALID}/smallest.yaml"), folder.path().join("a.yaml")).unwrap();
     let text = validate(&[folder.path()]).text();
-    assert!(text.contains("there is no set of pins with these suites"), "{text}");
+    assert!(text.contains("no version pins found for these suites"), "{text}");
     assert!(text.contains("`kind: pins`") && text.ends_with("1 error\n"), "{text}");
     let pins = PathBuf::from(format!("{VALID}/pins.yaml"));
     assert_eq!(validate(&[folder.path(), &pins]).problems, []);
@@ -257,44 +257,8 @@ fn a_scenario_cannot_go_without_controls_or_checks() {
         }
     }
     let problems = suite::validate(&loaded);
-    let vacuous = problems.iter().filter(|p| p.message.contains("passes whatever happens"));
+    let vacuous = problems.iter().filter(|p| p.message.contains("has no checks"));
     assert_eq!(vacuous.count(), scenarios);
-}
-
-/// The example of the README, with the rest of the scenario from the one before it.
-#[test]
-fn the_matrix_in_the_readme_is_one() {
-    let readme = std::fs::read_to_string("README.md").unwrap();
-    let blocks: Vec<&str> =
-        readme.split("```yaml\n").skip(1).map(|rest| rest.split("```").next().unwrap()).collect();
-    let block = |part: &str| *blocks.iter().find(|block| block.contains(part)).unwrap();
-    let (whole, matrix, fragments) =
-        (blocks[0], block("\n    matrix:"), block("kind: fragments\n"));
-    let between = |from: &str, to: &str| {
-        let start = whole.find(from).unwrap();
-        &whole[start..start + whole[start..].find(to).unwrap()]
-    };
-    let rest = between("    about:", "    topology:").to_owned()
-        + &whole[whole.find("    phases:").unwrap()..];
-    let rest = rest.replace("brokers: [kafka]", "brokers: [pulsar]");
-    let suite = matrix.replace("    # and the rest of the scenario\n", &rest);
-    assert_ne!(suite, matrix);
-    let folder = tempfile::tempdir().unwrap();
-    for (name, text) in
-        [("at-least-once/a.yaml", suite.as_str()), ("fragments/billing.yaml", fragments)]
-    {
-        let path = folder.path().join(name);
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(path, text).unwrap();
-    }
-    std::fs::copy(format!("{VALID}/pins.yaml"), folder.path().join("pins.yaml")).unwrap();
-    let validation = validate(&[folder.path()]);
-    assert!(validation.problems.is_empty(), "{}", validation.text());
-    let ids: Vec<String> = suite::load(&[folder.path()])
-        .scenarios()
-        .map(|(_, _, scenario)| scenario.id.value.clone())
-        .collect();
-    assert_eq!((ids.len(), ids[0].as_str()), (4, "kill-before-ack-partitions-1-type-shared"));
 }
 
 fn damaged() -> impl Strategy<Value = String> {

@@ -11,11 +11,12 @@ use std::sync::LazyLock;
 
 use ackproof::checks::{AlwaysOn, CHECKS, CheckSpec, FindingResult, check_names};
 use ackproof::cli::explain::{Explanations, list, vocabulary};
+use ackproof::cli::validate::validate;
 use ackproof::faults::FaultSpec;
 use ackproof::names;
+use ackproof::suite::options::OWN;
 use ackproof::suite::schema::{FileKind, schema_of};
 use ackproof::suite::vocabulary::{CAPABILITIES, CLAUSES, patterns};
-use ackproof::suite::words::Word;
 use schemars::JsonSchema;
 
 fn explained(word: &str) -> String {
@@ -73,7 +74,7 @@ fn every_closed_vocabulary_is_explained() {
     words.extend(words_of::<names::Cause>());
     words.extend(words_of::<names::Level>());
     words.extend(words_of::<CheckSpec>());
-    words.extend(words_of::<FaultSpec>());
+    words.extend(words_of::<FaultSpec>().into_iter().filter(|word| word != "skew"));
     words.extend(words_of::<AlwaysOn>());
     words.extend(words_of::<FindingResult>());
     let listed = CLAUSES.iter().chain(CHECKS).copied().chain(check_names());
@@ -93,19 +94,15 @@ fn every_closed_vocabulary_is_explained() {
 #[test]
 fn every_key_of_yaml_has_an_example() {
     let words = vocabulary();
-    let is_unbuilt = |word: &&Word| word.group == "faults" && word.meaning.contains("Not built");
-    let unbuilt: Vec<&str> =
-        words.all().iter().filter(is_unbuilt).map(|word| word.word.as_str()).collect();
     let fixtures = Explanations::open(Path::new("fixtures/suites/valid"));
     let mut without = Vec::new();
     for word in words.all() {
         let place = word.places[0].text();
         let is_yaml = FileKind::ALL.iter().any(|kind| word.places[0].file == kind.name());
-        let is_late = place.split('.').any(|step| unbuilt.contains(&step));
         // A file of pieces that uses pieces of another one is no YAML by itself.
         let is_elsewhere =
             (word.places[0].file.as_str(), place.as_str()) == ("fragments", "include");
-        if word.holds.is_none() || !is_yaml || is_late || is_elsewhere {
+        if word.holds.is_none() || !is_yaml || is_elsewhere {
             continue;
         }
         let shown = fixtures.of(&word.word).unwrap() + "\n" + &explained(&word.word);
@@ -123,18 +120,18 @@ fn a_word_with_several_meanings_shows_all_of_them() {
     let text = explained("count");
     assert!(text.matches("count  (keys)").count() >= 2, "{text}");
     for part in [
-        "How many of them each event may have.",
+        "Number of processes to run in parallel",
         "suite: scenarios[].checks[].effects.count",
         "suite: scenarios[].controls[].change.checks[].deliveries.count",
-        "whole number, 1 to 64",
-        "may be left out: then it is `1`",
+        "integer, 1 to 64",
+        "optional, default `1`",
         "suite: scenarios[].workers.NAME.count",
         "ack-timeout/past-limit",
     ] {
         assert!(text.contains(part), "{part}\n{text}");
     }
     let text = explained("drained");
-    assert!(text.contains("drained  (checks)") && text.contains("drained  (ends of a phase)"));
+    assert!(text.contains("drained  (checks)") && text.contains("drained  (phase end conditions)"));
     assert!(text.contains("scenarios[].controls[].caught_by: drained"), "{text}");
 }
 
@@ -149,7 +146,7 @@ fn examples_are_cut_from_the_suites_with_their_place() {
     let text = explained("before_ack");
     assert!(text.contains("example (suites/"), "{text}");
     let elsewhere = Explanations::open(Path::new("/nonexistent")).of("before_ack").unwrap();
-    assert!(elsewhere.contains("example (an example):"), "{elsewhere}");
+    assert!(elsewhere.contains("example (sample):"), "{elsewhere}");
     assert!(!elsewhere.contains("used by"), "{elsewhere}");
 }
 
@@ -158,11 +155,11 @@ fn an_unknown_word_names_the_nearest_ones() {
     let wrong = program(&["explain", "delivereis"]);
     assert_eq!(wrong.status.code(), Some(2));
     let message = String::from_utf8(wrong.stderr).unwrap();
-    assert!(message.contains("there is no word `delivereis`"), "{message}");
+    assert!(message.contains("unknown keyword `delivereis`"), "{message}");
     assert!(message.contains("`deliveries`"), "{message}");
     let far = program(&["explain", "xylophone"]);
     assert_eq!(far.status.code(), Some(2));
-    assert!(String::from_utf8(far.stderr).unwrap().contains("`ackproof explain` lists all words"));
+    assert!(String::from_utf8(far.stderr).unwrap().contains("to list all keywords"));
 }
 
 #[test]
@@ -172,7 +169,9 @@ fn the_program_explains_lists_and_prints_schemas() {
     assert_eq!(String::from_utf8(listed.stdout).unwrap(), list());
     let word = program(&["explain", "hot_loop"]);
     assert_eq!(word.status.code(), Some(0));
-    assert!(String::from_utf8(word.stdout).unwrap().contains("delivery cap was not reached"));
+    let meaning = vocabulary().meanings("hot_loop")[0].meaning.clone();
+    let start = format!("hot_loop  (always-on checks)\n  {meaning}\n");
+    assert!(String::from_utf8(word.stdout).unwrap().contains(&start), "{start}");
     for kind in FileKind::ALL {
         let schema = program(&["schema", kind.name()]);
         assert_eq!(schema.status.code(), Some(0));
@@ -180,4 +179,72 @@ fn the_program_explains_lists_and_prints_schemas() {
         let is_published = schema.stdout == std::fs::read(&published).unwrap();
         assert!(is_published, "{published} is not what the program prints");
     }
+}
+
+#[test]
+fn skew_parses_but_is_not_listed_or_suggested() {
+    let near = String::from_utf8(program(&["explain", "skwe"]).stderr).unwrap();
+    for text in [list(), explained("faults"), explained("worker"), near] {
+        assert!(!text.is_empty() && !text.contains("skew") && !text.contains("by_s"), "{text}");
+    }
+    assert!(explained("skew").starts_with("skew  (not implemented)"));
+
+    let suite = std::fs::read_to_string("fixtures/suites/valid/smallest.yaml").unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("a.yaml");
+    let with_fault = |name: &str| {
+        let fault = format!("    faults:\n      - {name}: {{id: a, worker: consumer, by_s: 1}}\n");
+        std::fs::write(&path, suite.replace("    faults:\n", &fault)).unwrap();
+        validate(&[&path])
+    };
+    assert_eq!(with_fault("skew").scenarios, 1);
+    let text = with_fault("skwe").text();
+    assert!(text.contains("unknown keyword `skwe`") && !text.contains("skew"), "{text}");
+}
+
+#[test]
+fn common_terms_lead_to_keywords_that_exist() {
+    for (term, keyword) in [
+        ("dlq", "dead_letters"),
+        ("offset", "auto.offset.reset"),
+        ("commit", "before_ack"),
+        ("rebalance", "assigned"),
+        ("sigterm", "stop"),
+    ] {
+        let text = explained(term);
+        assert!(text.starts_with(&format!("{term}  (concepts)\n")), "{text}");
+        assert_eq!(explained(&term.to_uppercase()), text);
+        let concept = text.split("\n\n").next().unwrap();
+        let (_, related) = concept.split_once("see also:").unwrap();
+        assert!(related.contains(keyword), "{text}");
+        for name in related.split(',').map(str::trim) {
+            assert!(explained(name).starts_with(&format!("{name}  (")), "{name}");
+        }
+    }
+}
+
+#[test]
+fn client_options_show_their_libraries_and_values() {
+    for (option, line) in [
+        ("session.timeout.ms", "rdkafka (kafka consumer): an integer from 1 to 3600000"),
+        ("acks", "rdkafka (kafka producer): all, an integer from -1 to 1000"),
+        ("producer.acks", "rdkafka (kafka consumer): all,"),
+        ("ack_timeout_ms", "(pulsar consumer): "),
+    ] {
+        let text = explained(option);
+        assert!(text.contains(line), "{text}");
+    }
+    assert!(!explained("acks").contains("rdkafka (kafka consumer)"));
+    let without_suites = Explanations::open(Path::new("/nonexistent"));
+    let problem = without_suites.of("sesion.timeout.ms").unwrap_err();
+    assert!(problem.help.contains("`session.timeout.ms`"), "{problem}");
+}
+
+#[test]
+fn every_worker_option_is_explained() {
+    for (name, ..) in OWN {
+        assert!(explained(name).contains(&format!("{name}  (worker option)\n")), "{name}");
+    }
+    let text = explained("outbox_batch");
+    assert!(text.contains("values: an integer of at least 1\n  roles: relay\n"), "{text}");
 }

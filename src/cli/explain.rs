@@ -1,18 +1,21 @@
 //! `ackproof explain`: what a word means, where it may stand, an example, and who uses it.
 //! A word comes in; text for people comes out, or the known words that are most like it.
-//! It must never have a meaning of its own: all of them come from the types through the schemas.
+//! It must never describe a keyword itself: those texts come from the types through the schemas.
+
+mod concepts;
+mod options;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::ops::Range;
 use std::path::Path;
 
-use super::command;
 use super::report_words::{ProtocolWords, ReportWords, Texts};
+use super::{command, select};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{FileKind, schema_of};
 use crate::suite::source::{At, Source};
-use crate::suite::words::{Holds, Place, Presence, Word, Words, of_files};
+use crate::suite::words::{Holds, Place, Presence, UNIMPLEMENTED, Word, Words, of_files};
 use crate::suite::{self, Loaded, Problem, problem};
 
 /// Used where the suites at hand have no example.
@@ -35,19 +38,22 @@ pub fn vocabulary() -> Words {
     let mut words = of_files().clone();
     words.add("report.json", &schema_of::<ReportWords>());
     words.add("worker protocol", &schema_of::<ProtocolWords>());
-    words.add("texts", &schema_of::<Texts>());
+    words.add("glossary", &schema_of::<Texts>());
     words
 }
 
 /// All words in their groups.
 pub fn list() -> String {
-    let mut text = String::from("`ackproof explain WORD` says what a word means.\n");
+    let mut text = String::from("Run `ackproof explain NAME` to look up any of these.\n");
     for (group, words) in vocabulary().groups() {
         let names: Vec<&str> = words.iter().map(|word| word.word.as_str()).collect();
         let _ = writeln!(text, "\n{group} ({})", names.len());
         text.push_str(&wrapped(&names));
     }
-    text.push_str("\nIt also knows rules (`ackproof validate --rules`), verbs and options.\n");
+    let concepts = concepts::names();
+    let _ = writeln!(text, "\nconcepts ({})\n{}", concepts.len(), wrapped(&concepts));
+    text.push_str("You can also look up client options (such as `session.timeout.ms`),\n");
+    text.push_str("validation rules (see `ackproof validate --rules`), subcommands and flags.\n");
     text
 }
 
@@ -69,8 +75,14 @@ impl Explanations {
     /// # Errors
     /// A problem that names the nearest known words.
     pub fn of(&self, word: &str) -> Result<String, Problem> {
+        if UNIMPLEMENTED.contains(&word) {
+            let note = "A scenario with this fault is reported as unsupported.";
+            return Ok(format!("{word}  (not implemented)\n  {note}\n"));
+        }
         let meanings = self.words.meanings(word);
         let texts = meanings.into_iter().map(|word| self.one(word));
+        let option = options::explain(word, &self.library.loaded.libraries);
+        let texts = concepts::explain(word).into_iter().chain(option).chain(texts);
         let texts: Vec<String> = texts.chain(rule(word)).chain(of_command_line(word)).collect();
         if texts.is_empty() { Err(self.unknown(word)) } else { Ok(texts.join("\n")) }
     }
@@ -79,11 +91,11 @@ impl Explanations {
         let mut text = format!("{}  ({})\n", word.word, word.group);
         let _ = writeln!(text, "  {}", word.meaning);
         if let Some(holds) = &word.holds {
-            let _ = writeln!(text, "  holds: {}", holds.kind);
+            let _ = writeln!(text, "  type: {}", holds.kind);
             let _ = writeln!(text, "  {}", presence(holds));
             text.push_str(&each(&self.words.behind(word)));
         }
-        text.push_str("  stands at:\n");
+        text.push_str("  used at:\n");
         for place in &word.places {
             let _ = writeln!(text, "    {}: {}", place.file, place.text());
         }
@@ -103,13 +115,17 @@ impl Explanations {
     }
 
     fn unknown(&self, word: &str) -> Problem {
-        let near = self.words.near(word);
+        let mut near = self.words.near(word);
+        let mut others = options::names(&self.library.loaded.libraries);
+        others.extend(concepts::names());
+        let other = problem::near(word, others).filter(|other| !near.contains(other));
+        near.extend(other);
         let near: Vec<String> = near.iter().map(|near| format!("`{near}`")).collect();
         let help = match near.is_empty() {
-            true => "`ackproof explain` lists all words".to_owned(),
+            true => "run `ackproof explain` to list all keywords".to_owned(),
             false => format!("did you mean {}?", near.join(" or ")),
         };
-        let words = problem::Words::new(format!("there is no word `{word}`")).help(help);
+        let words = problem::Words::new(format!("unknown keyword `{word}`")).help(help);
         Problem::of_request(Rule::UnknownWord, words)
     }
 }
@@ -128,7 +144,7 @@ fn of_command_line(word: &str) -> Vec<String> {
     for verb in command::definition().get_subcommands() {
         let name = verb.get_name();
         if let Some(about) = verb.get_about().filter(|_| name == word) {
-            texts.push(format!("{word}  (verb)\n  {about}\n"));
+            texts.push(format!("{word}  (subcommand)\n  {about}\n"));
         }
         let own = verb.get_arguments().filter(|option| option.get_long() == Some(word));
         for help in own.filter_map(|option| option.get_help()) {
@@ -147,15 +163,15 @@ fn each(words: &[&Word]) -> String {
     let width = words.iter().map(|word| word.word.chars().count()).max().unwrap_or_default();
     let line = |word: &&Word| format!("    {:<width$}  {}\n", word.word, word.meaning);
     let lines: String = words.iter().map(line).collect();
-    if lines.is_empty() { lines } else { format!("  its words:\n{lines}") }
+    if lines.is_empty() { lines } else { format!("  values:\n{lines}") }
 }
 
 fn presence(holds: &Holds) -> String {
     match (holds.presence, holds.default.as_deref()) {
-        (Presence::Required, _) => "has to be there".to_owned(),
-        (Presence::OneOf, _) => "one of several words, exactly one of which stands here".to_owned(),
-        (Presence::Optional, Some(value)) => format!("may be left out: then it is `{value}`"),
-        (Presence::Optional, None) => "may be left out".to_owned(),
+        (Presence::Required, _) => "required".to_owned(),
+        (Presence::OneOf, _) => "one of several alternatives; set exactly one".to_owned(),
+        (Presence::Optional, Some(value)) => format!("optional, default `{value}`"),
+        (Presence::Optional, None) => "optional".to_owned(),
     }
 }
 
@@ -197,9 +213,10 @@ struct Example {
 impl Library {
     /// Suites that cannot be read are left out: `validate` tells of them.
     fn open(suites: &Path) -> Self {
-        let loaded = if suites.exists() { suite::load(&[suites]) } else { Loaded::default() };
+        let path = suites.exists().then_some(suites);
+        let loaded = select::load(path.as_slice(), &select::usual_workers());
         let source = |(kind, text): (&'static str, &str)| {
-            let source = Source::new("an example".into(), String::new(), text.to_owned());
+            let source = Source::new("sample".into(), String::new(), text.to_owned());
             Some((kind, source.ok()?))
         };
         let pieces = loaded.fragments.iter().map(|file| (FileKind::Fragments.name(), &*file.text));

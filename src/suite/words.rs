@@ -97,32 +97,35 @@ const GROUPS: &[(&str, &str)] = &[
     ("RuleName", "checks"),
     ("AlwaysOn", ALWAYS_ON),
     ("FaultSpec", "faults"),
-    ("Point", "points"),
+    ("Point", "failpoints"),
     ("EventSet", "event sets"),
-    ("Selection", "events that a rule of a handler concerns"),
-    ("Until", "ends of a phase"),
-    ("Behaviour", "behaviours of a handler"),
+    ("Selection", "event selectors"),
+    ("Until", "phase end conditions"),
+    ("Behaviour", "handler actions"),
     ("PatternName", "patterns"),
     ("CapabilityName", "capabilities"),
     ("Outcome", "outcomes"),
     ("Cause", "causes"),
-    ("Carried", "what a letter carries"),
-    ("Grade", "grades"),
-    ("FindingResult", "answers of a check"),
+    ("Carried", "DLQ message properties"),
+    ("Grade", "evidence sources"),
+    ("FindingResult", "check results"),
     ("Role", "roles"),
     ("BrokerKind", "brokers"),
     ("SubscriptionType", "subscription types"),
     ("Level", "levels"),
     ("Defect", "defects"),
-    ("Operation", "calls of a worker"),
-    ("CallOutcome", "ends of a call"),
+    ("Operation", "worker operations"),
+    ("CallOutcome", "operation results"),
     ("ClauseId", "clauses"),
-    ("Term", "words of README and reports"),
+    ("Term", "glossary"),
 ];
-const ALWAYS_ON: &str = "rules that always apply";
+const ALWAYS_ON: &str = "always-on checks";
 /// Keys of files.
 pub const KEYS: &str = "keys";
-const OTHER_WORDS: &str = "other words";
+const OTHER_WORDS: &str = "other values";
+
+/// Faults that parse but have no implementation. They are never listed or suggested.
+pub(crate) const UNIMPLEMENTED: &[&str] = &["skew"];
 
 /// The words of several schemas, in the order in which they are met.
 #[derive(Debug, Clone, Default)]
@@ -285,6 +288,9 @@ impl Walk<'_> {
         words: &mut Vec<Word>,
     ) {
         for (key, value) in node["properties"].as_object().into_iter().flatten() {
+            if UNIMPLEMENTED.contains(&key.as_str()) {
+                continue;
+            }
             let is_required = has(&node["required"], key);
             let holds = Holds {
                 kind: self.kind(value),
@@ -345,14 +351,14 @@ impl Walk<'_> {
             one => one.as_str().into_iter().collect::<Vec<_>>(),
         };
         match types.as_slice() {
-            ["integer"] => format!("whole number{}", range(node)),
+            ["integer"] => format!("integer{}", range(node)),
             ["boolean"] => "`true` or `false`".to_owned(),
             ["array"] => format!("list of: {}", self.kind(&node["items"])),
             ["object"] => self.mapping(node),
             ["string"] if node["pattern"] == crate::names::ID_PATTERN => {
-                "name: lower-case letters, digits, dashes".to_owned()
+                "name (a-z, 0-9 and dashes)".to_owned()
             }
-            _ => "text".to_owned(),
+            _ => "string".to_owned(),
         }
     }
 
@@ -369,7 +375,7 @@ impl Walk<'_> {
         let mut named = patterns.chain([&node["additionalProperties"]]).filter(|v| v.is_object());
         match named.next() {
             Some(value) => format!("mapping of names to: {}", self.kind(value)),
-            None => "mapping without keys: `{}`".to_owned(),
+            None => "empty mapping: `{}`".to_owned(),
         }
     }
 }
@@ -381,7 +387,10 @@ fn is_always_on(word: &str) -> bool {
 /// The word of a variant: a constant, or its only key.
 fn word_of(variant: &Value) -> Option<String> {
     let constant = variant["const"].as_str().map(str::to_owned);
-    let key = || variant["properties"].as_object()?.keys().next().map(|key| format!("{key}: …"));
+    let key = || {
+        let key = variant["properties"].as_object()?.keys().next()?;
+        (!UNIMPLEMENTED.contains(&key.as_str())).then(|| format!("{key}: …"))
+    };
     constant.or_else(key)
 }
 
