@@ -12,7 +12,8 @@ use crate::wait::{self, Seen};
 
 /// The one feature that decides which versions can read what the cluster keeps about itself.
 const METADATA: &str = "metadata.version";
-const API_VERSIONS: (i16, i16) = (18, 4);
+/// Version 3 is the first with feature levels, and the highest that Kafka 3.7 and 3.8 accept.
+const API_VERSIONS: (i16, i16) = (18, 3);
 const UPDATE_FEATURES: (i16, i16) = (57, 1);
 const UPGRADE: u8 = 1;
 /// Tags of an `ApiVersions` answer.
@@ -51,13 +52,17 @@ impl KafkaObserver {
 
     async fn levels(&self) -> Result<Levels, BrokerError> {
         let what = "ask for the feature level";
-        let (api, version) = API_VERSIONS;
-        let mut request = Request::new(api, version);
-        request.text("ackproof").text("1").no_tags();
-        let answer = wire::ask(&self.bootstrap, &request.bytes(), REQUEST_LIMIT).await;
+        let answer = wire::ask(&self.bootstrap, &api_versions(), REQUEST_LIMIT).await;
         let answer = answer.map_err(|e| trouble(what, &e))?;
         levels(&answer).ok_or_else(|| trouble(what, "the answer names no level"))
     }
+}
+
+fn api_versions() -> Vec<u8> {
+    let (api, version) = API_VERSIONS;
+    let mut request = Request::new(api, version);
+    request.text("ackproof").text("1").no_tags();
+    request.bytes()
 }
 
 fn update(level: i16) -> Vec<u8> {
@@ -75,8 +80,14 @@ fn update(level: i16) -> Vec<u8> {
 fn refusal(answer: &[u8]) -> Option<Option<String>> {
     let mut answer = Answer::new(answer)?;
     let _throttle: [u8; 4] = answer.raw()?;
-    let error = i16::from_be_bytes(answer.raw()?);
-    let words = answer.text()?;
+    let mut error = i16::from_be_bytes(answer.raw()?);
+    let mut words = answer.text()?;
+    // The request can succeed as a whole while its only update is rejected.
+    if error == 0 && answer.list()? > 0 {
+        let _feature = answer.text()?;
+        error = i16::from_be_bytes(answer.raw()?);
+        words = answer.text()?;
+    }
     Some((error != 0).then(|| format!("error {error}: {words}")))
 }
 
@@ -130,6 +141,20 @@ mod tests {
         assert_eq!(levels(&bytes), Some(Levels { highest: 29, now: 27 }));
         assert_eq!(levels(&answer("group.version", [0, 0, 0, 1], [0, 1, 0, 1])), None);
         assert!((0..bytes.len()).all(|end| levels(&bytes[..end]).is_none()));
+    }
+
+    #[test]
+    fn levels_are_requested_in_a_version_that_kafka_3_7_accepts() {
+        assert_eq!(api_versions()[4..8], [0, 18, 0, 3]);
+    }
+
+    #[test]
+    fn a_per_feature_error_is_a_refusal() {
+        let head = [0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 0, 2, 17];
+        let answer =
+            |error: u8| [&head[..], METADATA.as_bytes(), &[0, error, 3], b"no", &[0, 0]].concat();
+        assert_eq!(refusal(&answer(0)), Some(None));
+        assert_eq!(refusal(&answer(95)), Some(Some(String::from("error 95: no"))));
     }
 
     #[test]
