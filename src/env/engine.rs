@@ -2,6 +2,7 @@
 //! A `ServerSpec`, an image and labels come in; a running, labelled container comes out.
 //! It must never start a container without the run's labels, nor bind a port beyond 127.0.0.1.
 
+mod holder;
 mod outage;
 mod successor;
 
@@ -21,6 +22,7 @@ use testcontainers::core::{IntoContainerPort, Mount};
 use testcontainers::runners::AsyncRunner;
 use testcontainers::{ContainerAsync, GenericImage, ImageExt};
 
+use self::holder::VolumeHolder;
 use super::EnvError;
 use super::container::ServerSpec;
 use super::run_lock::Keep;
@@ -51,6 +53,7 @@ pub struct ServerContainer {
     container: Mutex<Option<ContainerAsync<GenericImage>>>,
     /// Its labelled volume, which goes with it; the first container on the data has it.
     volume: Option<String>,
+    holder: VolumeHolder,
     keep: Keep,
     searched: tokio::sync::Mutex<Searched>,
 }
@@ -145,6 +148,14 @@ impl Engine {
             ..VolumeCreateRequest::default()
         };
         self.docker.create_volume(volume).await.map_err(|e| EnvError::new(&what, e))?;
+        let holder = match settings.data_mb {
+            Some(_) => VolumeHolder::start(&self.docker, name, image, labels).await,
+            None => Ok(VolumeHolder::default()),
+        };
+        if holder.is_err() {
+            self.remove_volume(name).await;
+        }
+        let holder = holder.map_err(|e| EnvError::new(&what, e))?;
         let request = request(spec, image, name, labels, settings.memory_mb);
         match request.start().await {
             Ok(container) => Ok(ServerContainer {
@@ -153,10 +164,12 @@ impl Engine {
                 id: container.id().to_owned(),
                 container: Mutex::new(Some(container)),
                 volume: Some(name.to_owned()),
+                holder,
                 keep,
                 searched: Default::default(),
             }),
             Err(error) => {
+                holder.release(&self.docker).await;
                 self.discard(name).await;
                 Err(classify(&what, &error))
             }
@@ -376,6 +389,13 @@ impl ServerContainer {
         Ok(())
     }
 
+    /// Frees the memory of a size-limited volume whose server will not start again.
+    pub(crate) async fn release_data(&self) {
+        if self.keep != Keep::Everything {
+            self.holder.release(&self.engine.docker).await;
+        }
+    }
+
     /// Removes the container and its volume, or leaves both if the run is kept.
     pub async fn remove(&self) {
         let container = self.container.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -388,6 +408,7 @@ impl ServerContainer {
         if let Err(error) = container.rm().await {
             tracing::warn!(%error, "a container could not be removed; a sweep will");
         }
+        self.release_data().await;
         if let Some(volume) = &self.volume {
             self.engine.remove_volume(volume).await;
         }

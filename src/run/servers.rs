@@ -219,6 +219,9 @@ impl Server {
             if let Err(error) = node.container().kill().await {
                 tracing::warn!(%error, "a server has ended before");
             }
+            for container in node.containers() {
+                container.release_data().await;
+            }
         }
     }
 

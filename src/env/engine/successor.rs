@@ -43,6 +43,7 @@ impl ServerContainer {
             id: container.id().to_owned(),
             container: Mutex::new(Some(container)),
             volume: None,
+            holder: Default::default(),
             keep: self.keep,
             searched: Default::default(),
         })
