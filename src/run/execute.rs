@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 
 use super::links::Lanes;
 use super::node::Node;
-use super::servers::{BootSetup, Lease, Servers};
+use super::servers::{BootFailure, BootSetup, Lease, Servers};
 use super::stage::{Hired, Stage};
 use super::{Notices, nemesis, scenario, settle, workload};
 use crate::env::EnvError;
@@ -290,9 +290,10 @@ async fn run_on_servers(
     on_stage: &OnceLock<Instant>,
 ) -> Result<(), (Cause, EnvError)> {
     let environment = |error| (Cause::Environment, error);
+    let boot_failed = |failure: BootFailure| (failure.cause, failure.error);
     let [broker, database] = unit.leases();
-    let server = shared.servers.server(&broker).await.map_err(boot_failed)?;
-    let database = shared.servers.server(&database).await.map_err(boot_failed)?;
+    let server = shared.servers.acquire(&broker).await.map_err(boot_failed)?;
+    let database = shared.servers.acquire(&database).await.map_err(boot_failed)?;
     let named = |name: &String| match shared.setup.workers.get(name) {
         Some(Ok(worker)) => Ok(Hired::of(worker, unit.broker)),
         Some(Err(error)) => Err((Cause::Toolchain, error.clone())),
@@ -387,11 +388,6 @@ fn note_memory(shared: &Shared, stage: &Stage) {
             *peak = kib.max(*peak);
         }
     }
-}
-
-fn boot_failed(error: EnvError) -> (Cause, EnvError) {
-    let cause = if error.detail.contains("(OOM)") { Cause::Oom } else { Cause::Environment };
-    (cause, error)
 }
 
 impl Hired {

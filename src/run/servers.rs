@@ -24,7 +24,7 @@ use crate::env::link::{Lane, Owner};
 use crate::env::ports::Ports;
 use crate::env::run_lock::Keep;
 use crate::env::settings::Settings;
-use crate::names::{BrokerKind, ServerKind};
+use crate::names::{BrokerKind, Cause, ServerKind};
 use crate::plan::{LeaseKind, ServerKey, Unit};
 use crate::reports::progress::ProgressEvent;
 use crate::wait::millis;
@@ -79,9 +79,22 @@ pub struct Servers {
     notices: Notices,
 }
 
+/// Why a server did not boot.
+#[derive(Debug, Clone)]
+pub(crate) struct BootFailure {
+    pub(crate) cause: Cause,
+    pub(crate) error: EnvError,
+}
+
+impl From<EnvError> for BootFailure {
+    fn from(error: EnvError) -> Self {
+        Self { cause: Cause::Environment, error }
+    }
+}
+
 #[derive(Clone)]
 struct Boot {
-    outcome: watch::Receiver<Option<Result<Arc<Server>, EnvError>>>,
+    outcome: watch::Receiver<Option<Result<Arc<Server>, BootFailure>>>,
     /// First come, first served; only units that want a server to themselves pass it.
     gate: Arc<Mutex<()>>,
 }
@@ -140,6 +153,11 @@ impl Servers {
     /// # Errors
     /// When it could not be booted.
     pub async fn server(&self, lease: &Lease) -> Result<Arc<Server>, EnvError> {
+        self.acquire(lease).await.map_err(|failure| failure.error)
+    }
+
+    /// Like [`Self::server`], with the cause of a failure.
+    pub(crate) async fn acquire(&self, lease: &Lease) -> Result<Arc<Server>, BootFailure> {
         if lease.1 == LeaseKind::Own {
             let boot = {
                 let mut own = self.own.lock().unwrap_or_else(PoisonError::into_inner);
@@ -156,16 +174,13 @@ impl Servers {
         self.booted(self.boots.get(lease).ok_or_else(unknown)?).await
     }
 
-    async fn booted(&self, boot: &Boot) -> Result<Arc<Server>, EnvError> {
+    async fn booted(&self, boot: &Boot) -> Result<Arc<Server>, BootFailure> {
         let mut outcome = boot.outcome.clone();
-        let value = outcome
-            .wait_for(Option::is_some)
-            .await
-            .map_err(|_| EnvError::new("boot", "it was interrupted"))?;
+        let value = outcome.wait_for(Option::is_some).await.map_err(|_| interrupted())?;
         match value.as_ref() {
             Some(Ok(server)) => Ok(Arc::clone(server)),
             Some(Err(error)) => Err(error.clone()),
-            None => Err(EnvError::new("boot", "it was interrupted")),
+            None => Err(interrupted().into()),
         }
     }
 
@@ -258,26 +273,26 @@ async fn boot_and_tell(
     name: &str,
     setup: &BootSetup,
     notices: &Notices,
-) -> Result<Server, EnvError> {
+) -> Result<Server, BootFailure> {
     if let Err(error) = &setup.engine {
         // Nothing starts, and whoever looked for the engine has said why.
-        return Err(error.clone());
+        return Err(error.clone().into());
     }
     let server = format!("{} {}", key.kind, key.pin);
     let _ = notices.send(ProgressEvent::ServerStarting { server: server.clone() });
     let booted = boot(key, name, setup).await;
     let _ = notices.send(match &booted {
         Ok(booted) => ProgressEvent::ServerReady { server, took_ms: booted.boot_ms },
-        Err(error) => ProgressEvent::ServerFailed { server, detail: error.to_string() },
+        Err(failure) => ProgressEvent::ServerFailed { server, detail: failure.error.to_string() },
     });
     booted
 }
 
-async fn boot(key: ServerKey, name: &str, setup: &BootSetup) -> Result<Server, EnvError> {
+async fn boot(key: ServerKey, name: &str, setup: &BootSetup) -> Result<Server, BootFailure> {
     let engine = setup.engine.as_ref().map_err(Clone::clone)?;
     let images = tokio::select! {
         images = images_of(&key, engine, setup) => images?,
-        () = setup.cancelled() => return Err(interrupted()),
+        () = setup.cancelled() => return Err(interrupted().into()),
     };
     let image = images[&key.pin].clone();
     let name = format!("ackproof-{}-{}-{name}", setup.run, key.kind);
@@ -305,10 +320,20 @@ async fn boot(key: ServerKey, name: &str, setup: &BootSetup) -> Result<Server, E
     match outcome {
         Ok((attested, boot_ms)) => Ok(Server { key, nodes, image, attested, boot_ms }),
         Err(error) => {
+            let cause = failure_cause(&nodes).await;
             remove(&nodes).await;
-            Err(error)
+            Err(BootFailure { cause, error })
         }
     }
+}
+
+async fn failure_cause(nodes: &[Node]) -> Cause {
+    for node in nodes {
+        if node.container().state().await.is_ok_and(|state| state.oom_killed) {
+            return Cause::Oom;
+        }
+    }
+    Cause::Environment
 }
 
 async fn remove(nodes: &[Node]) {
