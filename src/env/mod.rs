@@ -30,6 +30,8 @@ pub mod provider;
 #[cfg(feature = "servers")]
 pub mod run_lock;
 #[cfg(feature = "servers")]
+pub(crate) mod server_logs;
+#[cfg(feature = "servers")]
 pub mod settings;
 mod sock_diag;
 pub mod sockets;

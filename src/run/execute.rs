@@ -12,15 +12,14 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 
 use super::links::Lanes;
-use super::node::Node;
 use super::servers::{BootFailure, BootSetup, Lease, Servers};
 use super::stage::{Hired, Stage};
 use super::{Notices, nemesis, scenario, settle, workload};
 use crate::env::EnvError;
-use crate::env::container::ServerSpec;
 use crate::env::health::{self, HealthTrack};
 use crate::env::process::{Program, Spawner};
 use crate::env::provider::{FirstCharge, Provider};
+use crate::env::server_logs::ServerLogs;
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, HISTORY_VERSION};
 use crate::evidence::seal::sha256_of_file;
@@ -97,7 +96,8 @@ pub async fn execute(
             .map_err(|e| EnvError::new(format!("cannot create {}", path.display()), e))?;
     }
     let leases: BTreeSet<Lease> = plan.units.iter().flat_map(Unit::leases).collect();
-    let servers = Servers::boot(leases, &setup.boot, &notices);
+    let logs = ServerLogs::in_folder(out.join("logs"));
+    let servers = Servers::boot_with_logs(leases, &setup.boot, &notices, logs.clone());
     let next = setup.next.take();
     let shared = Arc::new(Shared {
         servers: servers.clone(),
@@ -119,7 +119,7 @@ pub async fn execute(
         units.extend(longest_first(more));
         side_by_side(&shared, &units, first).await;
     }
-    let runs = shut_down(&servers, &out).await;
+    let runs = shut_down(&servers, &logs).await;
     let done = std::mem::take(&mut *shared.done.lock().unwrap_or_else(PoisonError::into_inner));
     let workers = workers(&shared, &units, &done);
     // Not before: the servers are gone by now.
@@ -452,10 +452,9 @@ fn waits(history: &Path) -> Vec<(String, u64)> {
 }
 
 /// Saves the servers' logs, says what ran, and removes everything.
-async fn shut_down(servers: &Servers, out: &Path) -> Vec<ServerRun> {
+async fn shut_down(servers: &Servers, logs: &ServerLogs) -> Vec<ServerRun> {
     let mut runs = Vec::new();
     let mut removals = JoinSet::new();
-    let mut named: BTreeMap<String, u32> = BTreeMap::new();
     for server in servers.all().await {
         runs.push(ServerRun {
             kind: server.key.kind,
@@ -465,25 +464,10 @@ async fn shut_down(servers: &Servers, out: &Path) -> Vec<ServerRun> {
             source: server.image.source.to_owned(),
             boot_ms: server.boot_ms,
         });
-        // Several of one version make a cluster, or differ in their settings or in what is done to
-        // them.
-        let mut log = |spec: &ServerSpec| {
-            let name = format!("{}-{}", spec.kind, spec.pin);
-            let nth = named.entry(name.clone()).and_modify(|nth| *nth += 1).or_insert(1);
-            let file = if *nth == 1 { format!("{name}.log") } else { format!("{name}-{nth}.log") };
-            out.join("logs").join(file)
-        };
-        let containers: Vec<_> = server.nodes.iter().flat_map(Node::containers).collect();
-        let logs: Vec<PathBuf> = containers.iter().map(|container| log(container.spec())).collect();
-        removals.spawn(async move {
-            for (container, log) in containers.iter().zip(logs) {
-                // A log that cannot be saved must not hide what the run found.
-                if let Err(error) = container.save_log(&log).await {
-                    tracing::warn!(%error, "a server's log is not saved");
-                }
-            }
-            server.remove().await;
-        });
+        for node in &server.nodes {
+            logs.save(&node.containers()).await;
+        }
+        removals.spawn(async move { server.remove().await });
     }
     while removals.join_next().await.is_some() {}
     runs

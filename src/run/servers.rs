@@ -23,6 +23,7 @@ use crate::env::ledger::{self, Ledger};
 use crate::env::link::{Lane, Owner};
 use crate::env::ports::Ports;
 use crate::env::run_lock::Keep;
+use crate::env::server_logs::ServerLogs;
 use crate::env::settings::Settings;
 use crate::names::{BrokerKind, Cause, ServerKind};
 use crate::plan::{LeaseKind, ServerKey, Unit};
@@ -77,6 +78,7 @@ pub struct Servers {
     room: Arc<Semaphore>,
     setup: BootSetup,
     notices: Notices,
+    logs: ServerLogs,
 }
 
 /// Why a server did not boot.
@@ -112,19 +114,29 @@ impl Servers {
         setup: &BootSetup,
         notices: &Notices,
     ) -> Self {
+        Self::boot_with_logs(leases, setup, notices, ServerLogs::default())
+    }
+
+    /// Like [`Self::boot`], and saves the log of each server that fails to boot.
+    pub(crate) fn boot_with_logs(
+        leases: impl IntoIterator<Item = Lease>,
+        setup: &BootSetup,
+        notices: &Notices,
+        logs: ServerLogs,
+    ) -> Self {
         let boots = leases
             .into_iter()
             .filter(|(_, kind)| *kind != LeaseKind::Own)
             .enumerate()
             .map(|(index, lease)| {
-                let boot = Boot::begin(&lease.0, index.to_string(), setup, notices);
+                let boot = Boot::begin(&lease.0, index.to_string(), setup, notices, logs.clone());
                 (lease, boot)
             })
             .collect();
         let (setup, notices) = (setup.clone(), notices.clone());
         let cores = available_parallelism().map_or(1, NonZeroUsize::get);
         let room = Arc::new(Semaphore::new(cores));
-        Self { boots: Arc::new(boots), own: Arc::default(), room, setup, notices }
+        Self { boots: Arc::new(boots), own: Arc::default(), room, setup, notices, logs }
     }
 
     /// Waits until nobody else is on the servers that the unit wants to itself, or until there is
@@ -162,7 +174,13 @@ impl Servers {
             let boot = {
                 let mut own = self.own.lock().unwrap_or_else(PoisonError::into_inner);
                 let name = format!("own-{}", own.len());
-                own.push(Boot::begin(&lease.0, name, &self.setup, &self.notices));
+                own.push(Boot::begin(
+                    &lease.0,
+                    name,
+                    &self.setup,
+                    &self.notices,
+                    self.logs.clone(),
+                ));
                 own[own.len() - 1].clone()
             };
             return self.booted(&boot).await;
@@ -199,11 +217,17 @@ impl Servers {
 
 impl Boot {
     /// Goes on whatever becomes of whoever waits for it: what the engine has made is known.
-    fn begin(key: &ServerKey, name: String, setup: &BootSetup, notices: &Notices) -> Self {
+    fn begin(
+        key: &ServerKey,
+        name: String,
+        setup: &BootSetup,
+        notices: &Notices,
+        logs: ServerLogs,
+    ) -> Self {
         let (sender, outcome) = watch::channel(None);
         let (key, setup, notices) = (key.clone(), setup.clone(), notices.clone());
         tokio::spawn(async move {
-            let booted = boot_and_tell(key, &name, &setup, &notices).await;
+            let booted = boot_and_tell(key, &name, &setup, &notices, &logs).await;
             let _ = sender.send(Some(booted.map(Arc::new)));
         });
         Self { outcome, gate: Arc::default() }
@@ -273,6 +297,7 @@ async fn boot_and_tell(
     name: &str,
     setup: &BootSetup,
     notices: &Notices,
+    logs: &ServerLogs,
 ) -> Result<Server, BootFailure> {
     if let Err(error) = &setup.engine {
         // Nothing starts, and whoever looked for the engine has said why.
@@ -280,7 +305,7 @@ async fn boot_and_tell(
     }
     let server = format!("{} {}", key.kind, key.pin);
     let _ = notices.send(ProgressEvent::ServerStarting { server: server.clone() });
-    let booted = boot(key, name, setup).await;
+    let booted = boot(key, name, setup, logs).await;
     let _ = notices.send(match &booted {
         Ok(booted) => ProgressEvent::ServerReady { server, took_ms: booted.boot_ms },
         Err(failure) => ProgressEvent::ServerFailed { server, detail: failure.error.to_string() },
@@ -288,7 +313,12 @@ async fn boot_and_tell(
     booted
 }
 
-async fn boot(key: ServerKey, name: &str, setup: &BootSetup) -> Result<Server, BootFailure> {
+async fn boot(
+    key: ServerKey,
+    name: &str,
+    setup: &BootSetup,
+    logs: &ServerLogs,
+) -> Result<Server, BootFailure> {
     let engine = setup.engine.as_ref().map_err(Clone::clone)?;
     let images = tokio::select! {
         images = images_of(&key, engine, setup) => images?,
@@ -321,6 +351,9 @@ async fn boot(key: ServerKey, name: &str, setup: &BootSetup) -> Result<Server, B
         Ok((attested, boot_ms)) => Ok(Server { key, nodes, image, attested, boot_ms }),
         Err(error) => {
             let cause = failure_cause(&nodes).await;
+            for node in &nodes {
+                logs.save(&node.containers()).await;
+            }
             remove(&nodes).await;
             Err(BootFailure { cause, error })
         }
