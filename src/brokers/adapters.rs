@@ -37,7 +37,7 @@ fn bounded(broker: impl Broker + 'static) -> Arc<dyn Broker> {
 
 /// A server setting that cannot be passed on as it is.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[error("{server} setting '{name}': {why}")]
+#[error("invalid {server} setting '{name}': {why}")]
 pub struct BadSetting {
     pub server: ServerKind,
     pub name: String,

@@ -52,7 +52,7 @@ impl<B: Broker> Bounded<B> {
             Err(BrokerError {
                 broker: self.inner.kind(),
                 what: what.to_owned(),
-                detail: format!("not done in {} ms", limit.as_millis()),
+                detail: format!("timed out after {} ms", limit.as_millis()),
             })
         })
     }
@@ -77,7 +77,7 @@ impl<B: Broker> Broker for Bounded<B> {
     }
 
     async fn attest(&self, artifact: Option<&str>) -> Result<Attestation, BrokerError> {
-        self.within("attest the version", self.inner.attest(artifact)).await
+        self.within("read the version", self.inner.attest(artifact)).await
     }
 
     async fn provision(&self, names: &UnitNames, topology: &Topology) -> Result<(), BrokerError> {
@@ -98,11 +98,12 @@ impl<B: Broker> Broker for Bounded<B> {
         topology: &Topology,
         piece: Piece,
     ) -> Result<Answer, BrokerError> {
-        self.within("create a piece", self.inner.create(names, topology, piece)).await
+        self.within("create a topic or subscription", self.inner.create(names, topology, piece))
+            .await
     }
 
     async fn absent(&self, names: &UnitNames, piece: Piece) -> Result<Answer, BrokerError> {
-        self.within("prove an absence", self.inner.absent(names, piece)).await
+        self.within("confirm absence", self.inner.absent(names, piece)).await
     }
 
     async fn cursor(
@@ -111,7 +112,8 @@ impl<B: Broker> Broker for Bounded<B> {
         topic: TopicRole,
         group: &str,
     ) -> Result<Cursor, BrokerError> {
-        self.within("read a cursor", self.inner.cursor(names, topic, group)).await
+        self.within("read a committed offset or cursor", self.inner.cursor(names, topic, group))
+            .await
     }
 
     async fn backlog(
@@ -151,7 +153,7 @@ impl<B: Broker> Broker for Bounded<B> {
     }
 
     async fn remove(&self, names: &UnitNames) -> Result<(), BrokerError> {
-        self.within("remove a unit", self.inner.remove(names)).await
+        self.within("remove the unit's topics and groups", self.inner.remove(names)).await
     }
 }
 
@@ -178,7 +180,7 @@ mod tests {
             broker.attest(None).await
         });
         let error = outcome.unwrap_err();
-        assert!(error.to_string().contains("not done in 200 ms"), "{error}");
+        assert!(error.to_string().contains("timed out after 200 ms"), "{error}");
         assert!(started.elapsed() < Duration::from_secs(5));
     }
 

@@ -27,10 +27,10 @@ pub(super) fn from_jars(output: &str) -> Result<Attestation, String> {
     }
     let [server] = servers.as_slice() else {
         let shown: String = output.chars().take(200).collect();
-        return Err(format!("{} server jars in: {shown}", servers.len()));
+        return Err(format!("expected one server jar, found {} in: {shown}", servers.len()));
     };
     if let Some(other) = clients.iter().find(|jar| jar.version != server.version) {
-        return Err(format!("{} beside {}", other.name, server.name));
+        return Err(format!("version mismatch between {} and {}", other.name, server.name));
     }
     Ok(Attestation {
         version: server.version.to_owned(),
@@ -72,7 +72,7 @@ fn jar_of(line: &str) -> Option<Jar<'_>> {
 /// Asks for the API versions and sums them up: `api keys: 66, highest 92`.
 pub(super) async fn api_versions(address: &str, limit: Duration) -> Result<String, String> {
     let answer = wire::ask(address, &REQUEST, limit).await?;
-    let keys = parse_answer(&answer).ok_or("the answer is no ApiVersions answer")?;
+    let keys = parse_answer(&answer).ok_or("invalid ApiVersions response")?;
     let highest = keys.iter().max().copied().unwrap_or_default();
     Ok(format!("api keys: {}, highest {highest}", keys.len()))
 }

@@ -22,16 +22,16 @@ impl KafkaObserver {
         names: &UnitNames,
         topic: TopicRole,
     ) -> Result<Answer, BrokerError> {
-        let what = "see the topic compacted";
+        let what = "confirm topic compaction";
         let compacted = wait::until(what, Instant::now() + LIMIT, LOOK_EVERY, || async {
             match self.read_log(names, topic).await {
                 Ok(log) if is_compacted(&log) => Seen::Done(Ok(log.len())),
-                Ok(log) => Seen::NotYet(format!("{} messages, of a key several", log.len())),
+                Ok(log) => Seen::NotYet(format!("{} messages, with duplicate keys", log.len())),
                 Err(error) => Seen::Done(Err(error)),
             }
         });
         let left = compacted.await.map_err(|e| trouble(what, &e))??;
-        Ok(Answer { text: format!("messages that are left: {left}"), holds: true })
+        Ok(Answer { text: format!("messages after compaction: {left}"), holds: true })
     }
 }
 

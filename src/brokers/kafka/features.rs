@@ -34,7 +34,7 @@ impl KafkaObserver {
         let before = self.levels().await?;
         let answer = wire::ask(&self.bootstrap, &update(before.highest), REQUEST_LIMIT).await;
         let answer = answer.map_err(|e| trouble(what, &e))?;
-        let refused = refusal(&answer).ok_or_else(|| trouble(what, "the answer cannot be read"))?;
+        let refused = refusal(&answer).ok_or_else(|| trouble(what, "malformed response"))?;
         if let Some(why) = refused {
             return Ok(Said { text: why, holds: false });
         }
@@ -47,14 +47,17 @@ impl KafkaObserver {
         });
         raised.await.map_err(|e| trouble(what, &e))?;
         let Levels { highest, now } = before;
-        Ok(Said { text: format!("{METADATA} was {now} and is {highest}"), holds: now < highest })
+        Ok(Said {
+            text: format!("{METADATA} was {now} and is now {highest}"),
+            holds: now < highest,
+        })
     }
 
     async fn levels(&self) -> Result<Levels, BrokerError> {
-        let what = "ask for the feature level";
+        let what = "read the feature level";
         let answer = wire::ask(&self.bootstrap, &api_versions(), REQUEST_LIMIT).await;
         let answer = answer.map_err(|e| trouble(what, &e))?;
-        levels(&answer).ok_or_else(|| trouble(what, "the answer names no level"))
+        levels(&answer).ok_or_else(|| trouble(what, "the response has no metadata.version level"))
     }
 }
 

@@ -53,7 +53,7 @@ impl KafkaObserver {
     /// An observer of the broker at `bootstrap` (`host:port` of the observer's listener), which is
     /// one of so many.
     pub fn new(bootstrap: &str, brokers: usize) -> Result<Self, BrokerError> {
-        let made = |error: KafkaError| trouble("make a client", &error);
+        let made = |error: KafkaError| trouble("create a client", &error);
         Ok(Self {
             bootstrap: bootstrap.to_owned(),
             brokers: (1..).take(brokers).collect(),
@@ -93,7 +93,7 @@ impl KafkaObserver {
             return Ok(messages);
         }
         let (bootstrap, topic, read) = (self.bootstrap.clone(), topic.to_owned(), tail.clone());
-        let messages = blocking("read the end of a log", move || {
+        let messages = blocking("read the log end offset", move || {
             let reader = client::committed_only(&bootstrap, OBSERVER_GROUP)?;
             client::read(&reader, TopicRole::Source, &topic, &read).map(|read| read.len() as u64)
         });
@@ -105,7 +105,7 @@ impl KafkaObserver {
 
     async fn shape(&self, topic: &str) -> Result<Shape, BrokerError> {
         let (look, topic) = (Arc::clone(&self.look), topic.to_owned());
-        blocking("look at a topic", move || client::shape(&look, &topic)).await
+        blocking("read topic metadata", move || client::shape(&look, &topic)).await
     }
 
     /// Creates a topic and waits until every partition of it has a leader.
@@ -126,11 +126,13 @@ impl KafkaObserver {
         let answer = match results.map_err(|e| trouble(what, &e))?.pop() {
             Some(Ok(name)) => format!("created {name}"),
             // Calls may be repeated.
-            Some(Err((name, RDKafkaErrorCode::TopicAlreadyExists))) => format!("{name} exists"),
+            Some(Err((name, RDKafkaErrorCode::TopicAlreadyExists))) => {
+                format!("{name} already exists")
+            }
             Some(Err((name, code))) => return Err(trouble(what, &format!("{name}: {code}"))),
-            None => return Err(trouble(what, &"an empty answer")),
+            None => return Err(trouble(what, &"empty response")),
         };
-        self.until(topic, "has leaders", |shape| matches!(shape, Shape::Partitions(_))).await?;
+        self.until(topic, "leaders", |shape| matches!(shape, Shape::Partitions(_))).await?;
         Ok(format!("{answer} with {partitions} partition(s)"))
     }
 
@@ -179,7 +181,7 @@ impl KafkaObserver {
     }
 
     async fn partitions(&self, topic: &str) -> Result<Option<i32>, BrokerError> {
-        match self.until(topic, "has leaders", |shape| *shape != Shape::Electing).await? {
+        match self.until(topic, "leaders", |shape| *shape != Shape::Electing).await? {
             Shape::Partitions(count) => Ok(Some(count)),
             Shape::Absent | Shape::Electing => Ok(None),
         }
@@ -199,7 +201,7 @@ impl KafkaObserver {
 
     /// All settings of a topic.
     async fn described(&self, topic: &str) -> Result<BTreeMap<String, String>, BrokerError> {
-        let what = "read the settings of a topic";
+        let what = "read the topic configuration";
         let topic = ResourceSpecifier::Topic(topic);
         let described = self.admin.describe_configs([&topic], &options()).await;
         match described.map_err(|e| trouble(what, &e))?.pop() {
@@ -208,7 +210,7 @@ impl KafkaObserver {
                 Ok(entries.map(|entry| (entry.name, entry.value.unwrap_or_default())).collect())
             }
             Some(Err(code)) => Err(trouble(what, &code)),
-            None => Err(trouble(what, &"an empty answer")),
+            None => Err(trouble(what, &"empty response")),
         }
     }
 }
@@ -251,13 +253,13 @@ impl Broker for KafkaObserver {
 
     async fn ask(&self) -> Result<String, BrokerError> {
         let answer = attest::api_versions(&self.bootstrap, REQUEST_LIMIT).await;
-        answer.map_err(|e| trouble("ask for the API versions", &e))
+        answer.map_err(|e| trouble("read the API versions", &e))
     }
 
     async fn attest(&self, artifact: Option<&str>) -> Result<Attestation, BrokerError> {
-        let what = "attest the version";
+        let what = "read the version";
         let Some(output) = artifact else {
-            return Err(trouble(what, &"no request names it, and no jar list was given"));
+            return Err(trouble(what, &"the list of server jars is missing"));
         };
         let mut attestation = attest::from_jars(output).map_err(|e| trouble(what, &e))?;
         attestation.plausibility = Some(self.ask().await?);
@@ -296,7 +298,10 @@ impl Broker for KafkaObserver {
             let described = self.described(topic).await?;
             for (name, _) in topology.settings_of(BrokerKind::Kafka) {
                 let value = described.get(name).cloned().ok_or_else(|| {
-                    trouble("read the settings of a topic", &format!("{topic} has no {name}"))
+                    trouble(
+                        "read the topic configuration",
+                        &format!("{topic} has no setting {name}"),
+                    )
                 })?;
                 values.insert(format!("{name} of the {role} topic"), value);
             }
@@ -439,7 +444,7 @@ impl Broker for KafkaObserver {
     ) -> Result<Answer, BrokerError> {
         match action {
             AdminAction::UnloadAndTrim => {
-                let text = "Kafka has no unload and no trim by subscription".to_owned();
+                let text = "Kafka cannot unload or trim by subscription".to_owned();
                 Ok(Answer { text, holds: false })
             }
             AdminAction::RaiseFeatures => self.raise().await,
@@ -472,7 +477,7 @@ impl Broker for KafkaObserver {
 /// How often something that is about to change is looked at again.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// Why nothing happens for a dead letter subscription.
-const NO_PIECE: &str = "Kafka has no subscriptions that exist before their first member";
+const NO_PIECE: &str = "Kafka cannot create a consumer group before its first member joins";
 
 /// rdkafka's calls block: they go to threads that may.
 async fn blocking<T: Send + 'static>(

@@ -29,31 +29,31 @@ impl KafkaObserver {
     /// Produces to the probe's topic, reads it back, and asks a group's coordinator.
     pub(super) async fn probe(&self, topic: &str) -> Result<(), BrokerError> {
         let (look, name) = (Arc::clone(&self.look), topic.to_owned());
-        if !blocking("look at the copies", move || client::is_whole(&look, &name)).await? {
-            return Err(trouble("probe", &"a broker of the cluster is not back yet"));
+        if !blocking("check the replicas", move || client::is_whole(&look, &name)).await? {
+            return Err(trouble("probe", &"a broker has not rejoined the cluster yet"));
         }
         self.produce(topic).await?;
         let Some(marks) = self.watermarks(topic).await? else {
-            return Err(trouble("probe", &"the topic is gone"));
+            return Err(trouble("probe", &"the topic no longer exists"));
         };
         let (bootstrap, name) = (self.bootstrap.clone(), topic.to_owned());
-        let read = blocking("read the probe's record", move || {
+        let read = blocking("read the probe record", move || {
             let reader = client::observing(&bootstrap, OBSERVER_GROUP)?;
             client::read(&reader, TopicRole::Source, &name, &marks)
         });
         let read = read.await?;
         if !matches!(read.as_slice(), [one] if one.payload_bytes == RECORD.len() as u64) {
-            return Err(trouble("probe", &format!("{} records instead of one", read.len())));
+            return Err(trouble("probe", &format!("expected 1 record, found {}", read.len())));
         }
         // The first use of any group makes the offsets topic, which takes a second or two that
         // the first unit should not pay.
         let (look, name) = (Arc::clone(&self.look), topic.to_owned());
-        blocking("ask a group's coordinator", move || client::committed(&look, &name, 1)).await?;
+        blocking("query the group coordinator", move || client::committed(&look, &name, 1)).await?;
         Ok(())
     }
 
     async fn produce(&self, topic: &str) -> Result<(), BrokerError> {
-        let what = "produce the probe's record";
+        let what = "produce the probe record";
         let producer: FutureProducer<client::Traced> = client::config(&self.bootstrap)
             .set("message.timeout.ms", REQUEST_LIMIT.as_millis().to_string())
             .set("acks", "all")

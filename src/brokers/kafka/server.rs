@@ -122,7 +122,11 @@ fn environment(
     properties.extend(COPIES.map(|name| (name.to_owned(), brokers.clone())));
     for (name, value) in settings {
         if RESERVED.contains(&name.as_str()) {
-            return Err(BadSetting::new(ServerKind::Kafka, name, "the runner sets it itself"));
+            return Err(BadSetting::new(
+                ServerKind::Kafka,
+                name,
+                "the runner manages this setting; remove it",
+            ));
         }
         properties.insert(name.clone(), value.clone());
     }
@@ -193,11 +197,11 @@ fn variable(property: &str) -> Result<String, BadSetting> {
             '_' => Some("__"),
             '-' => Some("___"),
             'a'..='z' | '0'..='9' => None,
-            _ => return refuse("only a-z, 0-9, '.', '_' and '-' reach the server"),
+            _ => return refuse("the name may contain only a-z, 0-9, '.', '_' and '-'"),
         };
         // Two in a row, or one at an end, would be read back as something else.
         if separator.is_some() && last_was_separator {
-            return refuse("a separator must stand between letters or digits");
+            return refuse("each separator must be between letters or digits");
         }
         last_was_separator = separator.is_some();
         match separator {
@@ -206,10 +210,10 @@ fn variable(property: &str) -> Result<String, BadSetting> {
         }
     }
     if last_was_separator {
-        return refuse("a separator must stand between letters or digits");
+        return refuse("each separator must be between letters or digits");
     }
     if NO_PROPERTY.contains(&name.as_str()) || name[6..].contains("KAFKA_") {
-        return refuse("the image's entry script reads this variable as something else");
+        return refuse("the image's entrypoint script reserves this variable; remove the setting");
     }
     Ok(name)
 }

@@ -97,10 +97,10 @@ impl KafkaObserver {
         request: Request,
         read: impl Fn(&[u8]) -> Option<Result<T, String>>,
     ) -> Result<T, BrokerError> {
-        let what = "ask about a share group";
+        let what = "describe a share group";
         let answer = wire::ask(&self.bootstrap, &request.bytes(), REQUEST_LIMIT).await;
         let answer = answer.map_err(|e| trouble(what, &e))?;
-        let read = read(&answer).ok_or_else(|| trouble(what, "the answer cannot be read"))?;
+        let read = read(&answer).ok_or_else(|| trouble(what, "malformed response"))?;
         read.map_err(|e| trouble(what, &e))
     }
 }

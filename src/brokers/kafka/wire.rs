@@ -29,7 +29,7 @@ pub(super) async fn ask(address: &str, request: &[u8], limit: Duration) -> Resul
     };
     timeout(limit, exchange)
         .await
-        .map_err(|_| format!("no answer in {} ms", limit.as_millis()))?
+        .map_err(|_| format!("no response within {} ms", limit.as_millis()))?
         .map_err(|error| error.to_string())
 }
 

@@ -69,11 +69,14 @@ struct Reason {
 impl Admin {
     /// `base` is `http://127.0.0.1:PORT`, without a path.
     pub fn new(base: &str) -> Result<Self, BrokerError> {
-        let what = "make an admin client";
+        let what = "create an admin client";
         let mut url = Url::parse(base).map_err(|e| trouble(what, &e))?;
         url.set_path("/admin/v2");
         if url.cannot_be_a_base() {
-            return Err(trouble(what, &format!("{base} is no base address")));
+            return Err(trouble(
+                what,
+                &format!("invalid base URL {base}: expected http://HOST:PORT"),
+            ));
         }
         let http = Client::builder()
             // Proxies of the user's environment know nothing of a server on this machine.
@@ -113,7 +116,7 @@ impl Admin {
     ) -> Result<Response, BrokerError> {
         let what = format!("{method} {}", path.join("/"));
         let url = self.url(path, query);
-        let waited = format!("an owner for {what}");
+        let waited = format!("an owning broker for {what}");
         wait::until(&waited, Instant::now() + OWNER_LIMIT, LOOK_EVERY, || async {
             let mut request = self.http.request(method.clone(), url.clone());
             if let Some(body) = body {
@@ -121,7 +124,7 @@ impl Admin {
             }
             match request.send().await.map_err(|e| trouble(&what, &with_causes(&e))) {
                 Ok(response) if response.status() == StatusCode::TEMPORARY_REDIRECT => {
-                    Seen::NotYet(String::from("redirected: no broker owns it"))
+                    Seen::NotYet(String::from("redirected: no broker owns the topic yet"))
                 }
                 answered => Seen::Done(answered),
             }
@@ -159,7 +162,7 @@ impl Admin {
 
 pub(super) async fn reply(response: Response) -> Result<Reply, BrokerError> {
     let status = response.status().as_u16();
-    let text = response.text().await.map_err(|e| trouble("read an answer", &with_causes(&e)))?;
+    let text = response.text().await.map_err(|e| trouble("read a response", &with_causes(&e)))?;
     Ok(Reply { status, text })
 }
 

@@ -39,13 +39,13 @@ impl PulsarObserver {
             }
         }
         let kept = self.compacted(name).await?;
-        let text = kept.iter().map(|(part, entries)| format!("{part} keeps {entries}"));
+        let text = kept.iter().map(|(part, entries)| format!("{part} retains {entries} entries"));
         Ok(Answer { text: text.collect::<Vec<_>>().join("; "), holds: !kept.is_empty() })
     }
 
     /// Why it failed, if it did.
     async fn until_compacted(&self, path: &[&str]) -> Result<Option<String>, BrokerError> {
-        let what = "have a topic compacted";
+        let what = "compact a topic";
         wait::until(what, Instant::now() + LIMIT, LOOK_EVERY, || async {
             match self.admin.get::<Progress>(path, &[]).await {
                 Ok(Some(progress)) if progress.status == "SUCCESS" => Seen::Done(Ok(None)),

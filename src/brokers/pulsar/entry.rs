@@ -71,7 +71,8 @@ impl Chunk {
     fn of(text: impl Fn(&str) -> Option<String>) -> Result<Option<Self>, String> {
         let (Some(message), Some(count)) = (text(MESSAGE), text(CHUNKS)) else { return Ok(None) };
         let number = |name, text: Option<String>| {
-            text.and_then(|n| n.parse::<u32>().ok()).ok_or_else(|| format!("{name} is no number"))
+            text.and_then(|n| n.parse::<u32>().ok())
+                .ok_or_else(|| format!("invalid {name} header: expected a number"))
         };
         let (count, this) = (number(CHUNKS, Some(count))?, number(CHUNK, text(CHUNK))?);
         Ok(Some(Self { message, is_first: this == 0, is_last: this + 1 == count }))
@@ -113,7 +114,9 @@ impl EntryHead {
             // What is encrypted cannot be taken apart.
             Some(count) if !encrypted => {
                 let count = count.parse().ok().filter(|count| *count <= MOST_IN_BATCH);
-                Some(count.ok_or_else(|| format!("{BATCH} is no count"))?)
+                Some(count.ok_or_else(|| {
+                    format!("invalid {BATCH} header: expected 0 to {MOST_IN_BATCH}")
+                })?)
             }
             _ => None,
         };
@@ -167,7 +170,7 @@ pub(super) fn messages(
         }
         Some(count) => {
             let batch = batch::batch(body, count).ok_or_else(|| {
-                format!("{}:{}: {count} messages do not fill the batch", id.0, id.1)
+                format!("{}:{}: malformed batch: expected {count} messages", id.0, id.1)
             })?;
             let one = |(message, index)| log_entry(role, topic, id, Some(index), message);
             batch.into_iter().zip(0..).map(one).collect()

@@ -100,15 +100,15 @@ impl PulsarObserver {
     /// A standalone makes the coordinator's topic last of all, when it is healthy already.
     async fn until_coordinated(&self) -> Result<(), BrokerError> {
         let coordinator = self.topic(COORDINATOR);
-        let (what, deadline) = ("the coordinator of transactions", Instant::now() + SETTLE_LIMIT);
+        let (what, deadline) = ("the transaction coordinator", Instant::now() + SETTLE_LIMIT);
         wait::until(what, deadline, LOOK_EVERY, || async {
             match coordinator.partitions().await {
-                Ok(0) => Seen::NotYet(String::from("its topic does not exist")),
+                Ok(0) => Seen::NotYet(String::from("the coordinator topic does not exist")),
                 answered => Seen::Done(answered.map(drop)),
             }
         })
         .await
-        .map_err(|e| trouble("find the coordinator of transactions", &e.to_string()))?
+        .map_err(|e| trouble("find the transaction coordinator", &e.to_string()))?
     }
 
     async fn create_topic(&self, topic: &str, partitions: u32) -> Result<Reply, BrokerError> {
@@ -130,7 +130,7 @@ impl PulsarObserver {
 
     /// Asks until the topic answers: right after an unload it is just being loaded again.
     async fn until_answered(&self, method: Method, path: &[&str]) -> Result<Reply, BrokerError> {
-        let what = format!("an answer to {method} {}", path.join("/"));
+        let what = format!("a response to {method} {}", path.join("/"));
         wait::until(&what, Instant::now() + SETTLE_LIMIT, LOOK_EVERY, || async {
             match self.admin.call(method.clone(), path, None).await {
                 Ok(reply) if reply.status >= 500 => Seen::NotYet(reply.shown()),
@@ -138,7 +138,7 @@ impl PulsarObserver {
             }
         })
         .await
-        .map_err(|e| trouble("have the topic answer", &e.to_string()))?
+        .map_err(|e| trouble("reach the topic", &e.to_string()))?
     }
 
     async fn unload_and_trim(&self, name: &str) -> Result<Answer, BrokerError> {
@@ -158,7 +158,7 @@ impl PulsarObserver {
         }
         Ok(Answer {
             text: format!(
-                "unload: {}; trim: {}; left: {}",
+                "unload: {}; trim: {}; remaining: {}",
                 unloaded.shown(),
                 trimmed.shown(),
                 left.join("; ")
@@ -223,7 +223,7 @@ impl Broker for PulsarObserver {
     async fn attest(&self, _artifact: Option<&str>) -> Result<Attestation, BrokerError> {
         let reply = self.admin.call(Method::GET, &["brokers", "version"], None).await?;
         let version = version_of(&reply)
-            .ok_or_else(|| trouble("attest the version", &reply.shown()))?
+            .ok_or_else(|| trouble("read the version", &reply.shown()))?
             .to_owned();
         Ok(Attestation { version, grade: Grade::Broker, artifact: None, plausibility: None })
     }
@@ -264,7 +264,7 @@ impl Broker for PulsarObserver {
             path.push(name);
             let now: Option<Value> = self.admin.get(&path, &[]).await?;
             let now = now.as_ref().and_then(|now| now.pointer(part)).cloned();
-            let now = now.ok_or_else(|| trouble(&what, "nobody answers for it"))?;
+            let now = now.ok_or_else(|| trouble(&what, "the broker returned no value"))?;
             let set = serde_json::from_str(set).unwrap_or_default();
             values.insert(policy.to_owned(), kept(now, &set).to_string());
         }
@@ -340,7 +340,10 @@ impl Broker for PulsarObserver {
         for part in self.topic(names.topic(topic)).stats().await? {
             let Some(subscription) = part.subscriptions.get(group) else {
                 // Never 0: that would say that somebody has read everything.
-                return Err(trouble("count the backlog", &format!("no subscription {group}")));
+                return Err(trouble(
+                    "count the backlog",
+                    &format!("subscription {group} does not exist"),
+                ));
             };
             sum += u64::try_from(subscription.msg_backlog).unwrap_or(0);
         }
@@ -386,7 +389,7 @@ impl Broker for PulsarObserver {
             AdminAction::UnloadAndTrim => self.unload_and_trim(names.topic(topic)).await,
             AdminAction::Compact => self.compact(names.topic(topic)).await,
             AdminAction::RaiseFeatures => {
-                let text = "Pulsar has no feature levels".to_owned();
+                let text = "Pulsar does not support feature levels".to_owned();
                 Ok(Answer { text, holds: false })
             }
         }

@@ -110,11 +110,11 @@ fn environment(settings: &BTreeMap<String, String>) -> Result<Vec<(String, Strin
 /// The script writes `key=value` lines, and the key is part of a variable's name.
 fn check(key: &str, value: &str) -> Result<(), &'static str> {
     if RESERVED.contains(&key) {
-        return Err("the runner sets it itself");
+        return Err("the runner manages this setting; remove it");
     }
     let named = key.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
     if !named || !key.starts_with(|c: char| c.is_ascii_alphabetic()) {
-        return Err("only letters, digits and '_' reach the server, with a letter first");
+        return Err("the name must start with a letter and contain only letters, digits and '_'");
     }
     if value.contains(['\n', '\r', '\0']) {
         return Err("the value must be one line");

@@ -63,7 +63,7 @@ pub(super) struct Partitioned {
 
 /// A text that does not have the form that Pulsar 4.0 to 4.2 gives.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[error("'{text}' is no {what}")]
+#[error("'{text}' is not a valid {what}")]
 pub(super) struct BadText {
     what: &'static str,
     text: String,

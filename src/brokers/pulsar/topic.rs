@@ -165,7 +165,7 @@ impl<'a> Topic<'a> {
         let head = EntryHead::of(response.headers()).map_err(lasting)?;
         if head.is_undecided() {
             // Only the end of the transaction tells whether readers will ever be given it.
-            let why = "its transaction is open, or one before it";
+            let why = "the entry's transaction, or an earlier one, is still open";
             return Err(Failure::Passing(wrong(why.to_owned())));
         }
         let body = response.bytes().await.map_err(|e| Failure::Passing(wrong(with_causes(&e))))?;
