@@ -40,7 +40,7 @@ pub async fn build(manifest: &Manifest, folder: &Path) -> Result<BuiltWorker, En
     let (how, toolchain) = match (&manifest.build, &manifest.toolchain, &manifest.image) {
         (Some(how), Some(toolchain), None) => (how, toolchain),
         (_, _, Some(image)) => return in_image(manifest, folder, image).await,
-        _ => return Err(EnvError::new(what, "its manifest has neither a build nor an image")),
+        _ => return Err(EnvError::new(what, "the manifest must set `build` or `image`")),
     };
     let error = |e: std::io::Error| EnvError::new(&what, e);
     let hash = inputs_hash(&manifest.inputs, how, folder).map_err(error)?;
@@ -65,7 +65,7 @@ async fn lock(cache: &Cache, what: &str) -> Result<Flock<File>, EnvError> {
     wait::until(what, deadline, LOOK_EVERY, || async {
         match cache.try_lock() {
             Ok(Some(lock)) => Seen::Done(Ok(lock)),
-            Ok(None) => Seen::NotYet(String::from("another run is building it")),
+            Ok(None) => Seen::NotYet(String::from("another run is building this worker")),
             Err(error) => Seen::Done(Err(EnvError::new(what, error))),
         }
     })
@@ -83,7 +83,7 @@ async fn make(
 ) -> Result<PathBuf, EnvError> {
     let what = format!("building worker {worker}");
     let built = PathBuf::from(paths.in_text(&how.artifact));
-    let kept = |e| EnvError::new(&what, format!("cannot keep {}: {e}", built.display()));
+    let kept = |e| EnvError::new(&what, format!("cannot cache {}: {e}", built.display()));
     cache.clear(&built).map_err(kept)?;
     execute(&what, worker, &how.command, how, paths).await?;
     let artifact = cache.place(hash, &built).map_err(kept)?;
@@ -120,7 +120,7 @@ pub async fn probe_toolchain(toolchain: &Toolchain, worker: &str) -> Result<Stri
     let (program, arguments) = toolchain
         .probe
         .split_first()
-        .ok_or_else(|| error(String::from("the manifest's probe is empty")))?;
+        .ok_or_else(|| error(String::from("the manifest's probe command is empty")))?;
     let mut probe = tokio::process::Command::new(program);
     probe.args(arguments);
     let output = tool::output(tool::mark(&format!("probe/{worker}")), probe)
@@ -129,7 +129,7 @@ pub async fn probe_toolchain(toolchain: &Toolchain, worker: &str) -> Result<Stri
     if !output.status.success() {
         let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         let command = toolchain.probe.join(" ");
-        return Err(error(format!("`{command}` ended with {}: {said}", output.status)));
+        return Err(error(format!("`{command}` failed with {}: {said}", output.status)));
     }
     // Some tools paint their version, and say more than it.
     let said = console::strip_ansi_codes(&String::from_utf8_lossy(&output.stdout)).into_owned();

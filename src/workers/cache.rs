@@ -90,7 +90,7 @@ impl Cache {
     /// When it is not there, or cannot be kept, or is a folder that was not made for it.
     pub fn place(&self, inputs: &str, built: &Path) -> io::Result<PathBuf> {
         if built.is_dir() && !self.is_own(built) {
-            let why = "a folder is moved, and this one is not inside of `{target}`";
+            let why = "a directory artifact is moved to the cache, so it must be inside `{target}`";
             return Err(io::Error::other(why));
         }
         let entry = self.entry(inputs);

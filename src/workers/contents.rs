@@ -43,7 +43,7 @@ pub fn hash_below(paths: &[PathBuf], base: &Path) -> io::Result<String> {
 /// A pipe would be waited for, and a name that leads nowhere is worth being told.
 fn read(file: &Path) -> io::Result<Vec<u8>> {
     let read = match fs::metadata(file) {
-        Ok(about) if !about.is_file() => Err(io::Error::other("it is neither file nor folder")),
+        Ok(about) if !about.is_file() => Err(io::Error::other("not a regular file or directory")),
         Ok(_) => fs::read(file),
         Err(error) => Err(error),
     };

@@ -239,8 +239,8 @@ pub fn parse(line: &str) -> Result<FromWorker, String> {
     serde_json::from_str(line).map_err(|error| {
         let shown: String = line.chars().take(200).flat_map(char::escape_default).collect();
         format!(
-            "stdout line is no message of protocol {PROTOCOL_VERSION}: {error}; the line: {shown}; \
-             is it meant for people? then it belongs on stderr (see fixtures/workers/PROTOCOL.md)"
+            "stdout line is not a valid protocol {PROTOCOL_VERSION} message: {error}; the line: \
+             {shown}; write log output to stderr (see fixtures/workers/PROTOCOL.md)"
         )
     })
 }

@@ -66,25 +66,27 @@ impl Probe {
     /// What a worker must do, in a few words.
     pub fn about(self) -> &'static str {
         match self {
-            Self::Hello => "says `hello` first, as its manifest has it",
+            Self::Hello => "sends `hello` first, matching its manifest",
             Self::InputClosed => "exits when its standard input is closed",
-            Self::Garbage => "refuses a line that is no JSON",
-            Self::UnknownMessage => "refuses a message of an unknown type",
-            Self::UnknownField => "refuses an unknown field of `start`",
-            Self::UnknownPattern => "refuses an unknown pattern",
-            Self::UnknownOption => "refuses an unknown client option",
-            Self::UnknownBehaviour => "refuses an unknown handler behaviour",
-            Self::NeedlessSection => "refuses a section that its role has no use for",
-            Self::InputClosedConnecting => "exits when its standard input is closed at a connect",
+            Self::Garbage => "rejects a line that is not valid JSON",
+            Self::UnknownMessage => "rejects an unknown message type",
+            Self::UnknownField => "rejects an unknown field in `start`",
+            Self::UnknownPattern => "rejects an unknown pattern",
+            Self::UnknownOption => "rejects an unknown client option",
+            Self::UnknownBehaviour => "rejects an unknown handler behaviour",
+            Self::NeedlessSection => "rejects a section that does not apply to its role",
+            Self::InputClosedConnecting => {
+                "exits when its standard input is closed while connecting"
+            }
         }
     }
 
     /// The section of the protocol that asks for it.
     fn section(self) -> &'static str {
         match self {
-            Self::Hello => "section 2 and 4",
+            Self::Hello => "sections 2 and 4",
             Self::InputClosed | Self::InputClosedConnecting | Self::Garbage => "section 1",
-            Self::UnknownMessage | Self::UnknownField | Self::NeedlessSection => "section 1 and 3",
+            Self::UnknownMessage | Self::UnknownField | Self::NeedlessSection => "sections 1 and 3",
             Self::UnknownPattern => "section 6.2",
             Self::UnknownOption => "section 9",
             Self::UnknownBehaviour => "section 6.3",
@@ -190,38 +192,46 @@ async fn after_hello(talk: &mut Talk, probe: Probe, broker: BrokerKind) -> Optio
 
 fn wrong_end(ended: &Ended, expected: i32, named: Option<&str>) -> Option<String> {
     if let Some(bye) = &ended.bye {
-        return Some(format!("it said `bye` ({bye}), which is for an end in good order only"));
+        return Some(format!("the worker sent `bye` ({bye}), which is only for a clean shutdown"));
     }
     if ended.exit != crate::evidence::event::Exit::Code(expected) {
         let said = ended.words();
-        return Some(format!("it ended with {}, not with {expected}{said}", ended.exit));
+        return Some(format!("the worker ended with {}, expected {expected}{said}", ended.exit));
     }
     let named = named?;
     let silent = !ended.log.contains(named);
-    silent.then(|| format!("its words on standard error do not name `{named}`{}", ended.words()))
+    silent.then(|| format!("stderr does not mention `{named}`{}", ended.words()))
 }
 
 /// What of a worker's first message is otherwise than in its manifest.
 fn difference(first: &FromWorker, manifest: &Manifest) -> Option<String> {
     let FromWorker::Hello { protocol, language, clients, capabilities } = first else {
-        return Some(format!("its first message is no `hello`: {first:?}"));
+        return Some(format!("the first message is not `hello`: {first:?}"));
     };
     if *protocol != PROTOCOL_VERSION {
-        return Some(format!("it speaks version {protocol}, this runner {PROTOCOL_VERSION}"));
+        return Some(format!(
+            "the worker uses protocol version {protocol}, expected {PROTOCOL_VERSION}"
+        ));
     }
     if *language != manifest.language {
         let own = &manifest.language;
-        return Some(format!("its language is `{language}`, in the manifest it is `{own}`"));
+        return Some(format!(
+            "the worker reports language `{language}`, but the manifest declares `{own}`"
+        ));
     }
     for (broker, client) in &manifest.clients {
         let Some(loaded) = clients.get(broker) else {
-            return Some(format!("it has no client for {broker}, the manifest has one"));
+            return Some(format!(
+                "the worker reports no client for {broker}, but the manifest declares one"
+            ));
         };
         let said = (&loaded.library, &loaded.version);
         if said != (&client.library, &client.version) {
             let (library, version) = said;
             let pin = format!("{} {}", client.library, client.version);
-            return Some(format!("it loaded {library} {version}, in the manifest it is {pin}"));
+            return Some(format!(
+                "the worker loaded {library} {version}, but the manifest declares {pin}"
+            ));
         }
         let mut said = capabilities.get(broker).cloned().unwrap_or_default();
         let mut promised = client.capabilities.clone();
@@ -229,7 +239,10 @@ fn difference(first: &FromWorker, manifest: &Manifest) -> Option<String> {
         promised.sort();
         if said != promised {
             let (said, promised) = (said.join(", "), promised.join(", "));
-            return Some(format!("on {broker} it can [{said}], in the manifest [{promised}]"));
+            return Some(format!(
+                "the worker reports capabilities [{said}] on {broker}, but the manifest declares \
+                 [{promised}]"
+            ));
         }
     }
     None

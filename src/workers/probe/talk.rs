@@ -43,12 +43,12 @@ impl Ended {
     /// Its last words, to be put behind a sentence.
     pub(super) fn words(&self) -> String {
         match self.log.trim() {
-            "" => "; it wrote nothing on standard error".to_owned(),
+            "" => "; stderr was empty".to_owned(),
             log => {
                 // Clients that try to connect repeat themselves.
                 let last: Vec<&str> = log.lines().rev().take(LAST_WORDS).collect();
                 let last: Vec<&str> = last.into_iter().rev().collect();
-                format!("; on standard error it wrote last: {}", last.join(" / "))
+                format!("; last stderr output: {}", last.join(" / "))
             }
         }
     }
@@ -76,12 +76,14 @@ impl Talk {
             Ok(Some(Said::Garbage(_, why))) => Err(why),
             Ok(Some(Said::Ended(_, exit))) => {
                 let ended = Ended { exit, bye: None, log: self.worker.log_tail() };
-                Err(format!("it ended with {} before `hello`{}", ended.exit, ended.words()))
+                Err(format!("the worker ended with {} before `hello`{}", ended.exit, ended.words()))
             }
-            Ok(Some(Said::TooMuch(..)) | None) => Err("nothing was heard of it".into()),
+            Ok(Some(Said::TooMuch(..)) | None) => {
+                Err("no message was received from the worker".into())
+            }
             Err(_) => Err(format!(
-                "it has not said `hello` in {} s; it is to be written before anything is read, \
-                 and flushed",
+                "the worker did not send `hello` within {} s; write and flush it before reading \
+                 any input",
                 FIRST_WORD.as_secs()
             )),
         }
@@ -109,14 +111,17 @@ impl Talk {
                     Said::Message(..) | Said::TooMuch(..) => {}
                 }
             }
-            Err("nothing was heard of its end".into())
+            Err("the worker's exit status is unknown".into())
         };
         let exit = match timeout(END, end).await {
             Ok(exit) => exit?,
             Err(_) => {
                 let tail = Ended { exit: Exit::Code(0), bye: None, log: self.worker.log_tail() };
                 let seconds = END.as_secs();
-                return Err(format!("it was still there after {seconds} s{}", tail.words()));
+                return Err(format!(
+                    "the worker was still running after {seconds} s{}",
+                    tail.words()
+                ));
             }
         };
         Ok(Ended { exit, bye, log: self.worker.log_tail() })

@@ -65,12 +65,12 @@ async fn a_worker_that_refuses_what_it_does_not_know_is_right() {
 #[tokio::test]
 async fn a_worker_that_takes_what_it_does_not_know_is_told_so() {
     let other = asked(Probe::UnknownField, "read -r line; exit 0").await.expect("wrong");
-    assert!(other.contains("code 0, not with 64"), "{other}");
+    assert!(other.contains("code 0, expected 64"), "{other}");
     let silent = asked(Probe::UnknownOption, "read -r line; exit 64").await.expect("wrong");
-    assert!(silent.contains("do not name `xylophone`"), "{silent}");
+    assert!(silent.contains("does not mention `xylophone`"), "{silent}");
     let bye = r#"read -r line; echo '{"type":"bye","reason":"stopped"}'; exit 64"#;
     let bye = asked(Probe::UnknownPattern, bye).await.expect("wrong");
-    assert!(bye.contains("good order"), "{bye}");
+    assert!(bye.contains("clean shutdown"), "{bye}");
 }
 
 /// One that takes whatever comes, and ends well, breaks every rule but the first.
@@ -78,14 +78,14 @@ async fn a_worker_that_takes_what_it_does_not_know_is_told_so() {
 async fn no_rule_can_be_broken_unseen() {
     for probe in Probe::ALL.into_iter().filter(|probe| *probe != Probe::Hello) {
         let wrong = asked(probe, "read -r line; exit 0").await;
-        assert!(wrong.is_some_and(|wrong| wrong.contains("code 0, not with")), "{probe:?}");
+        assert!(wrong.is_some_and(|wrong| wrong.contains("code 0, expected")), "{probe:?}");
     }
 }
 
 #[tokio::test]
 async fn a_worker_that_stays_is_ended() {
     let stays = asked(Probe::InputClosed, "exec sleep 600").await.expect("wrong");
-    assert!(stays.contains("still there after"), "{stays}");
+    assert!(stays.contains("still running after"), "{stays}");
 }
 
 #[tokio::test]
@@ -93,16 +93,16 @@ async fn a_hello_that_is_not_the_manifests_is_told_apart() {
     let said = |from: &str, to: &str| format!("echo '{}'", HELLO.replace(from, to));
     for (from, to, expected) in [
         ("\"protocol\":1", "\"protocol\":2", "version 2"),
-        ("\"shell\"", "\"fish\"", "its language is `fish`"),
-        ("\"version\":\"1\"", "\"version\":\"2\"", "none 2, in the manifest it is none 1"),
-        ("[\"manual_commit\"]", "[]", "it can [], in the manifest [manual_commit]"),
-        ("\"kafka\":{", "\"pulsar\":{", "it has no client for kafka"),
+        ("\"shell\"", "\"fish\"", "reports language `fish`"),
+        ("\"version\":\"1\"", "\"version\":\"2\"", "none 2, but the manifest declares none 1"),
+        ("[\"manual_commit\"]", "[]", "[] on kafka, but the manifest declares [manual_commit]"),
+        ("\"kafka\":{", "\"pulsar\":{", "reports no client for kafka"),
     ] {
         let wrong = raw(Probe::Hello, &said(from, to)).await.expect("wrong");
         assert!(wrong.contains(expected), "{wrong}");
     }
     let first = raw(Probe::Hello, r#"echo '{"type":"ready"}'"#).await.expect("wrong");
-    assert!(first.contains("no `hello`"), "{first}");
+    assert!(first.contains("not `hello`"), "{first}");
     let ended = raw(Probe::Hello, "echo no toolchain >&2; exit 3").await.expect("wrong");
     assert!(ended.contains("code 3 before `hello`") && ended.contains("no toolchain"), "{ended}");
     let people = raw(Probe::Hello, "echo Welcome").await.expect("wrong");
