@@ -82,7 +82,7 @@ async fn process(
     docker.start_container(id, None::<StartContainerOptions>).await?;
     let state = docker.inspect_container(id, None).await?.state;
     let pid = state.and_then(|state| state.pid).and_then(|pid| u32::try_from(pid).ok());
-    let pid = pid.filter(|pid| *pid > 0).ok_or("it ended at once")?;
+    let pid = pid.filter(|pid| *pid > 0).ok_or("the container exited immediately")?;
     let process = RunningProcess::in_container(pid, ended)?;
     is_worker(program, pid).await?;
     Ok(process)
@@ -102,7 +102,7 @@ async fn last_words(docker: &Docker, id: &str, attached: AttachContainerResults)
     }
     match said.trim() {
         "" => String::new(),
-        said => format!("; it said: {said}"),
+        said => format!("; output: {said}"),
     }
 }
 
@@ -149,13 +149,13 @@ async fn exit(waiting: impl Stream<Item = Result<ContainerWaitResponse, Error>>)
 /// the engine counts processes otherwise, it is anybody's.
 async fn is_worker(program: &Program, pid: u32) -> Result<(), wait::WaitError> {
     let mark = program.env.get(family::MARK).cloned().unwrap_or_default();
-    let what = format!("process {pid} to be the worker");
+    let what = format!("process {pid} to become the worker");
     wait::until(&what, Instant::now() + BECOME, LOOK_EVERY, || async {
         match family::carries(pid, &mark) {
             true => Seen::Done(()),
             false => Seen::NotYet(
-                "it does not carry its mark; the engine has to be on this host, without user \
-                 namespaces"
+                "the process lacks the worker's marker variable; Docker must run on this host, \
+                 without user namespaces"
                     .to_owned(),
             ),
         }

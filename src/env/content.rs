@@ -36,7 +36,7 @@ pub async fn content(
     spec: &ServerSpec,
     labels: &BTreeMap<String, String>,
 ) -> Result<String, EnvError> {
-    let what = format!("cannot read what {} holds", image.name);
+    let what = format!("cannot hash the contents of {}", image.name);
     let error = |e: bollard::errors::Error| EnvError::new(&what, e);
     let body = ContainerCreateBody {
         image: Some(image.name.clone()),
@@ -57,7 +57,7 @@ pub async fn content(
     let hash = printed.trim();
     match hash.len() == 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         true => Ok(hash.to_owned()),
-        false => Err(EnvError::new(&what, format!("instead of a hash it printed: {hash}"))),
+        false => Err(EnvError::new(&what, format!("expected a hash, got: {hash}"))),
     }
 }
 

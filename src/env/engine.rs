@@ -69,7 +69,7 @@ struct Searched {
 /// Why a container did not start; a taken port is worth another try with other ports.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    #[error("port already taken: {0}")]
+    #[error("port already in use: {0}")]
     PortTaken(String),
     #[error(transparent)]
     Env(#[from] EnvError),
@@ -81,10 +81,9 @@ impl Engine {
     /// # Errors
     /// When no engine answers; the error says what to do.
     pub async fn connect() -> Result<Self, EnvError> {
-        let help = "start a Docker engine (ci/engine ensure does it on Debian as root), \
-                    or set DOCKER_HOST";
+        let help = "start Docker (as root on Debian, run `ci/engine ensure`), or set DOCKER_HOST";
         let error = |e: bollard::errors::Error| {
-            EnvError::new("no container engine answers", format!("{e}; {help}"))
+            EnvError::new("cannot connect to Docker", format!("{e}; {help}"))
         };
         let docker = Docker::connect_with_defaults().map_err(error)?;
         // Engines refuse versions of their interface that are too old or too new for them.
@@ -124,7 +123,7 @@ impl Engine {
             ..NetworkCreateRequest::default()
         };
         let made = self.docker.create_network(request).await;
-        made.map(drop).map_err(|e| EnvError::new("cannot make a network for a cluster", e))
+        made.map(drop).map_err(|e| EnvError::new("cannot create the cluster network", e))
     }
 
     /// Starts a server's container on a new labelled volume.
@@ -187,7 +186,7 @@ impl Engine {
     async fn remove_volume(&self, name: &str) {
         let options = RemoveVolumeOptionsBuilder::new().force(true).build();
         if let Err(error) = self.docker.remove_volume(name, Some(options)).await {
-            tracing::warn!(%error, volume = name, "a volume could not be removed; a sweep will");
+            tracing::warn!(%error, volume = name, "cannot remove a volume; run `ackproof clean`");
         }
     }
 }
@@ -322,7 +321,8 @@ impl ServerContainer {
         let ended = docker.inspect_exec(&exec.id).await.map_err(error)?;
         match ended.exit_code {
             Some(0) => Ok(printed),
-            code => Err(EnvError::new(&what, format!("exit code {code:?}: {printed}"))),
+            Some(code) => Err(EnvError::new(&what, format!("exit code {code}: {printed}"))),
+            None => Err(EnvError::new(&what, format!("no exit code: {printed}"))),
         }
     }
 
@@ -406,7 +406,7 @@ impl ServerContainer {
             return;
         }
         if let Err(error) = container.rm().await {
-            tracing::warn!(%error, "a container could not be removed; a sweep will");
+            tracing::warn!(%error, "cannot remove a container; run `ackproof clean`");
         }
         self.release_data().await;
         if let Some(volume) = &self.volume {

@@ -44,7 +44,7 @@ impl HealthTrack {
         let spawned =
             thread::Builder::new().name(String::from("health")).spawn(move || tick(&ticking));
         if let Err(error) = spawned {
-            tracing::warn!(%error, "no health track: the thread could not be started");
+            tracing::warn!(%error, "cannot start the health monitor thread");
         }
         Self { shared }
     }

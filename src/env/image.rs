@@ -82,7 +82,7 @@ pub async fn resolve(
                 if let Some(found) = present(engine, &spec.local_image, "local").await {
                     return Ok(found);
                 }
-                tried.push(format!("the recipe left no image {}", spec.local_image));
+                tried.push(format!("the build did not produce image {}", spec.local_image));
             }
             Err(error) => tried.push(format!("building {}: {error}", spec.local_image)),
         }
@@ -94,9 +94,8 @@ pub async fn resolve(
 /// What is left to do when neither a pull nor a build has given an image.
 fn way_out(spec: &ServerSpec, upstream: &str) -> String {
     format!(
-        "what can be done: name a registry that has {} in {}; give the engine an image called \
-         {upstream} or {} (`docker load`, `docker tag`); or pin a version that there is, with \
-         --pin or in pins.yaml",
+        "to fix this, set a registry that has {} in {}; add an image named {upstream} or {} \
+         (`docker load`, `docker tag`); or pin an available version with --pin or in pins.yaml",
         spec.upstream_image,
         settings::REGISTRY,
         spec.local_image
@@ -112,10 +111,10 @@ pub async fn of_worker(engine: &Engine, name: &str) -> Result<ResolvedImage, Env
     if let Some(found) = present(engine, name, SOURCE).await {
         return Ok(found);
     }
-    let error = |why: String| EnvError::new(format!("no image {name}"), why);
-    pull(engine, name).await.map_err(|e| error(format!("pulling it: {e}")))?;
+    let error = |why: String| EnvError::new(format!("image {name} is not available"), why);
+    pull(engine, name).await.map_err(|e| error(format!("pull failed: {e}")))?;
     let found = present(engine, name, SOURCE).await;
-    found.ok_or_else(|| error("it was pulled and is not there".to_owned()))
+    found.ok_or_else(|| error("the image is missing after a successful pull".to_owned()))
 }
 
 fn upstream_name(spec: &ServerSpec) -> String {
@@ -144,10 +143,10 @@ async fn pull(engine: &Engine, name: &str) -> Result<(), bollard::errors::Error>
 
 async fn build(spec: &ServerSpec, recipes: Option<&Path>) -> Result<(), EnvError> {
     let what = format!("{} {}", spec.kind, spec.pin);
-    let script = recipes
-        .map(|folder| folder.join("build"))
-        .filter(|script| script.is_file())
-        .ok_or_else(|| EnvError::new(&what, "no recipes: this is no checkout with ci/images"))?;
+    let script =
+        recipes.map(|folder| folder.join("build")).filter(|script| script.is_file()).ok_or_else(
+            || EnvError::new(&what, "ci/images was not found; set ACKPROOF_ROOT to a checkout"),
+        )?;
     let mark = tool::mark(&format!("image/{}-{}", spec.kind, spec.pin));
     let mut build = tokio::process::Command::new(&script);
     build.arg(spec.kind.to_string()).arg(&spec.pin);

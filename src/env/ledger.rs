@@ -137,7 +137,7 @@ impl Ledger {
             .execute(&self.pool)
             .await
             .map(drop)
-            .map_err(|e| EnvError::new("the database does not answer", e))
+            .map_err(|e| EnvError::new("the database is not responding", e))
     }
 
     /// The version that the server answers.
@@ -148,7 +148,7 @@ impl Ledger {
         let row = sqlx::query("SHOW server_version")
             .fetch_one(&self.pool)
             .await
-            .map_err(|e| EnvError::new("the database does not say its version", e))?;
+            .map_err(|e| EnvError::new("cannot read the database version", e))?;
         let text: String = row.get(0);
         // Debian appends its package version: `15.13 (Debian 15.13-0+deb12u1)`.
         Ok(text.split_whitespace().next().unwrap_or(&text).to_owned())
@@ -159,7 +159,7 @@ impl Ledger {
     /// # Errors
     /// When the database refuses.
     pub async fn prepare(&self) -> Result<(), EnvError> {
-        let error = |e| EnvError::new("cannot create the role of the workers", e);
+        let error = |e| EnvError::new("cannot create the worker role", e);
         sqlx::raw_sql(ROLES).execute(&self.pool).await.map_err(error)?;
         let password = format!("ALTER ROLE {WORKER} PASSWORD '{WORKER_PASSWORD}'");
         sqlx::raw_sql(AssertSqlSafe(password)).execute(&self.pool).await.map_err(error)?;
@@ -251,7 +251,7 @@ impl UnitLedger {
     /// # Errors
     /// When the database does not answer.
     pub async fn look_up(&self, event: &str, destination: &str) -> Result<(u64, u64), EnvError> {
-        let error = |e: sqlx::Error| self.error("explain a look-up", &e);
+        let error = |e: sqlx::Error| self.error("run EXPLAIN on a lookup", &e);
         let schema = &self.schema;
         let mut session = self.pool.begin().await.map_err(error)?;
         // A small table would be read from end to end, and a clean one without its rows.
@@ -289,7 +289,7 @@ impl UnitLedger {
              FROM {}.audit WHERE destination <> '' ORDER BY seq",
             self.schema
         );
-        let rows = self.rows(sql, "read the audit trail").await?;
+        let rows = self.rows(sql, "read the audit table").await?;
         Ok(rows
             .iter()
             .map(|row| AuditRow {
@@ -312,7 +312,7 @@ impl UnitLedger {
     /// When the database does not answer.
     pub async fn redriven(&self) -> Result<u64, EnvError> {
         let sql = format!("SELECT count(DISTINCT event_id) FROM {}.redrive_progress", self.schema);
-        self.count(sqlx::query(AssertSqlSafe(sql)), "count redriven letters").await
+        self.count(sqlx::query(AssertSqlSafe(sql)), "count redriven dead letters").await
     }
 
     /// Backends of this unit's workers that wait for each other, by the database's own word.
@@ -324,7 +324,7 @@ impl UnitLedger {
                    FROM pg_stat_activity w, unnest(pg_blocking_pids(w.pid)) AS p(pid) \
                    JOIN pg_stat_activity b ON b.pid = p.pid \
                    WHERE starts_with(w.application_name, $1) AND w.wait_event_type = 'Lock'";
-        let rows = self.ask(sqlx::query(sql).bind(&self.prefix), "see who blocks whom").await?;
+        let rows = self.ask(sqlx::query(sql).bind(&self.prefix), "list lock waits").await?;
         Ok(rows
             .iter()
             .filter_map(|row| {
@@ -376,7 +376,7 @@ impl UnitLedger {
     }
 
     fn error(&self, what: &str, error: &sqlx::Error) -> EnvError {
-        EnvError::new(format!("ledger, schema {}: cannot {what}", self.schema), error)
+        EnvError::new(format!("database schema {}: cannot {what}", self.schema), error)
     }
 
     /// `u03.consumer-1/2` without the unit's prefix.

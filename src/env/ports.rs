@@ -64,13 +64,15 @@ impl Ports {
             let range = format!("{}-{}", ANY.start(), ANY.end());
             return EnvError::new(
                 "no free port",
-                format!("every port of {range} is taken on 127.0.0.1; name others in {PORTS}"),
+                format!(
+                    "all ports in {range} are in use on 127.0.0.1; set {PORTS} to another range"
+                ),
             );
         };
         EnvError::new(
-            format!("no free port is left of {PORTS}={}-{}", range.start(), range.end()),
-            "a broker takes 3 and a database 2, and none that another program holds on 127.0.0.1 \
-             can be used; name a wider range, or end what listens there",
+            format!("no free port left in {PORTS}={}-{}", range.start(), range.end()),
+            "each broker needs 3 free ports on 127.0.0.1 and each database needs 2; set a wider \
+             range, or stop the programs that use these ports",
         )
     }
 }

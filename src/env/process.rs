@@ -134,10 +134,12 @@ impl Spawner {
         let what = format!("cannot start {}", program.command.join(" "));
         let (reply, answer) = oneshot::channel();
         let request = Request { program, reply };
-        self.requests.send(request).map_err(|_| EnvError::new(&what, "the spawner has ended"))?;
+        self.requests
+            .send(request)
+            .map_err(|_| EnvError::new(&what, "the spawner thread has stopped"))?;
         answer
             .await
-            .map_err(|_| EnvError::new(&what, "the spawner has ended"))?
+            .map_err(|_| EnvError::new(&what, "the spawner thread has stopped"))?
             .map_err(|e| EnvError::new(&what, e))
     }
 }
@@ -194,7 +196,7 @@ fn start(program: &Program, files: Rlimit) -> io::Result<Started> {
     let pid = Pid::from_child(&child);
     let pipes = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (Some(stdin), Some(stdout), Some(stderr)) = pipes else {
-        return Err(io::Error::other("a pipe to the child is missing"));
+        return Err(io::Error::other("a pipe to the child process is missing"));
     };
     // The child is not reaped yet, so its number is still its own.
     let pidfd = pidfd_open(pid, PidfdFlags::NONBLOCK)?;
@@ -213,7 +215,7 @@ fn die_with_parent(command: &mut Command, files: Rlimit) {
         nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGKILL)?;
         // The runner may have died between fork and prctl; then nobody would ever send the signal.
         if nix::unistd::getppid().as_raw() != runner.cast_signed() {
-            return Err(io::Error::other("the runner is gone"));
+            return Err(io::Error::other("the runner has exited"));
         }
         setrlimit(Resource::Nofile, files)?;
         Ok(())
@@ -263,7 +265,9 @@ impl RunningProcess {
         match (status.code(), status.signal()) {
             (Some(code), _) => Ok(Exit::Code(code)),
             (None, Some(signal)) => Ok(Exit::Signal(signal)),
-            (None, None) => Err(io::Error::other(format!("no exit in wait status {status}"))),
+            (None, None) => {
+                Err(io::Error::other(format!("wait status {status} has no exit code or signal")))
+            }
         }
     }
 }

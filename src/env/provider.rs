@@ -38,7 +38,7 @@ impl Provider {
     /// # Errors
     /// When there is no port for it.
     pub async fn open(recorder: Recorder, first: FirstCharge) -> Result<Self, EnvError> {
-        let error = |e| EnvError::new("the provider has no port", e);
+        let error = |e| EnvError::new("cannot open a port for the provider service", e);
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.map_err(error)?;
         let port = listener.local_addr().map_err(error)?.port();
         let (keys, charged, begun) = (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
@@ -49,7 +49,7 @@ impl Provider {
                 let books = Arc::clone(&books);
                 tokio::spawn(async move {
                     if let Err(error) = serve(worker, &books).await {
-                        tracing::debug!(%error, "a worker did not hear the provider's answer");
+                        tracing::debug!(%error, "cannot send the provider's response to a worker");
                     }
                 });
             }

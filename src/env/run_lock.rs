@@ -45,7 +45,7 @@ impl RunLock {
     pub fn take(keep: Keep) -> Result<Self, EnvError> {
         let folder = state_folder().join("runs");
         let error = |e: &dyn std::fmt::Display| {
-            EnvError::new(format!("cannot lock a run in {}", folder.display()), e)
+            EnvError::new(format!("cannot create a run lock in {}", folder.display()), e)
         };
         fs::create_dir_all(&folder).map_err(|e| error(&e))?;
         let now = jiff::Timestamp::now().strftime("%y%m%d%H%M%S").to_string();
@@ -63,7 +63,7 @@ impl RunLock {
             fs::create_dir(scratch_beside(&path)).map_err(|e| error(&e))?;
             return Ok(Self { id, path, keep, _lock: lock });
         }
-        Err(error(&"no free name for a lock file"))
+        Err(error(&"no lock file name is available"))
     }
 
     /// The run's id: letters, digits and dashes.

@@ -85,8 +85,8 @@ impl Settings {
             Some(Ok(range)) => Some(range),
             Some(Err(text)) => {
                 problems.push(format!(
-                    "{PORTS}={text:?}: expected a port (20000) or a range of ports, the lower one \
-                     first (20000-20100), within 1 to 65535"
+                    "{PORTS}={text:?}: expected a port (20000) or an ascending range \
+                     (20000-20100) between 1 and 65535"
                 ));
                 None
             }
@@ -96,10 +96,11 @@ impl Settings {
                 problems.push(format!("{name}={text:?}: expected {expected}"));
             }
         };
-        held(WIRE, "", "an existing folder");
-        held(ROOT, RECIPES, "a checkout, with the folder ci/images");
+        held(WIRE, "", "an existing directory");
+        held(ROOT, RECIPES, "a checkout that contains ci/images");
         if let Some(text) = set(REGISTRY).filter(|text| !is_image(&prefixed(text, "name"))) {
-            problems.push(format!("{REGISTRY}={text:?}: expected a registry, as 127.0.0.1:5000"));
+            problems
+                .push(format!("{REGISTRY}={text:?}: expected a registry, such as 127.0.0.1:5000"));
         }
         if !problems.is_empty() {
             return Err(problems);

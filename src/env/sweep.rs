@@ -44,7 +44,7 @@ type Labels = HashMap<String, String>;
 /// # Errors
 /// When the engine does not answer.
 pub async fn sweep(engine: &Engine, scope: SweepScope) -> Result<Swept, EnvError> {
-    let error = |e: bollard::errors::Error| EnvError::new("cannot sweep", e);
+    let error = |e: bollard::errors::Error| EnvError::new("cannot clean up earlier runs", e);
     let docker = engine.docker();
     let filter: HashMap<String, Vec<String>> =
         [(String::from("label"), vec![LABEL_RUN.to_owned()])].into();

@@ -60,7 +60,7 @@ pub async fn run(what: &str, mark: String, command: Command) -> Result<(), EnvEr
     let printed = [output.stdout, output.stderr].map(|o| String::from_utf8_lossy(&o).into_owned());
     let said = last_lines(&printed.join("\n"));
     let detail = format!(
-        "`{words}` ended with {}; run it yourself to see all of it:\n{said}",
+        "`{words}` failed with {}; run it directly for the full output:\n{said}",
         output.status
     );
     Err(EnvError::new(what, detail))

@@ -135,7 +135,7 @@ async fn side_by_side(shared: &Arc<Shared>, units: &[Unit], first: usize) {
     }
     while let Some(ended) = running.join_next().await {
         if let Err(error) = ended {
-            tracing::error!(%error, "a unit's task ended badly; its history is not sealed");
+            tracing::error!(%error, "a unit's task failed; its history is not sealed");
         }
     }
 }
@@ -276,7 +276,7 @@ async fn guarded(
     };
     tokio::select! {
         () = stop => {
-            Err((Cause::Cancelled, EnvError::new("interrupted", "a signal ended the run early")))
+            Err((Cause::Cancelled, EnvError::new("interrupted", "the run was stopped by a signal")))
         }
         outcome = run_on_servers(shared, unit, turn, recorder, on_stage) => outcome,
     }
@@ -297,7 +297,7 @@ async fn run_on_servers(
     let named = |name: &String| match shared.setup.workers.get(name) {
         Some(Ok(worker)) => Ok(Hired::of(worker, unit.broker)),
         Some(Err(error)) => Err((Cause::Toolchain, error.clone())),
-        None => Err((Cause::Toolchain, EnvError::new(name, "the plan names no such worker"))),
+        None => Err((Cause::Toolchain, EnvError::new(name, "this worker is not in the plan"))),
     };
     let hired = unit.manifests().map(|name| Ok((name.clone(), named(name)?)));
     let hired = hired.collect::<Result<_, _>>()?;
@@ -359,12 +359,12 @@ async fn clear_up(stage: &Stage) {
     if unit.lease == LeaseKind::Own {
         stage.server.end().await;
     } else if let Err(error) = stage.broker.remove(&stage.names).await {
-        tracing::warn!(%error, unit = unit.id, "topics are left; they go with the server");
+        tracing::warn!(%error, unit = unit.id, "topic cleanup failed; deferred to server removal");
     }
     if unit.database_lease == LeaseKind::Own {
         stage.database.end().await;
     } else if let Err(error) = stage.ledger.remove().await {
-        tracing::warn!(%error, unit = unit.id, "a schema is left; it goes with the server");
+        tracing::warn!(%error, unit = unit.id, "schema cleanup failed; deferred to server removal");
     }
 }
 

@@ -122,7 +122,7 @@ impl Node {
         let last = last.unwrap_or_default();
         Err(EnvError::new(
             format!("cannot start {} {}", key.kind, key.pin),
-            format!("{PORT_TRIES} choices of ports were all taken: {last}"),
+            format!("the chosen ports were in use in all {PORT_TRIES} attempts: {last}"),
         ))
     }
 
@@ -193,10 +193,13 @@ impl Node {
         };
         let what = format!("{name} never became ready");
         if let Ok(Some(line)) = container.full_disk().await {
-            return Err(EnvError::new(what, format!("{why}; it ran out of disk space: {line}")));
+            return Err(EnvError::new(
+                what,
+                format!("{why}; the server ran out of disk space: {line}"),
+            ));
         }
         let tail = container.log_tail(12).await;
-        Err(EnvError::new(what, format!("{why}; its log ends: {tail}")))
+        Err(EnvError::new(what, format!("{why}; last log lines: {tail}")))
     }
 
     /// Asks for its version.
@@ -212,7 +215,7 @@ impl Node {
                     None => None,
                 };
                 let attested = broker.attest(artifact.as_deref()).await;
-                attested.map_err(|e| EnvError::new("attestation", e))
+                attested.map_err(|e| EnvError::new("version check", e))
             }
             Port::Ledger(ledger) => Ok(Attestation {
                 version: ledger.version().await?,
@@ -225,7 +228,8 @@ impl Node {
 }
 
 fn image_of<'a>(images: &'a Images, pin: &str) -> Result<&'a str, EnvError> {
-    let unknown = || EnvError::new(format!("no image for {pin}"), "the plan names no such version");
+    let unknown =
+        || EnvError::new(format!("no image for {pin}"), "this version is not in the plan");
     images.get(pin).map(|image| image.name.as_str()).ok_or_else(unknown)
 }
 
@@ -235,6 +239,7 @@ async fn ended(container: &ServerContainer) -> Option<String> {
     if state.running {
         return None;
     }
-    let oom = if state.oom_killed { ", killed for lack of memory (OOM)" } else { "" };
-    Some(format!("its container ended with exit code {:?}{oom}", state.exit_code))
+    let oom = if state.oom_killed { ", out of memory (OOM)" } else { "" };
+    let code = state.exit_code.map_or_else(|| String::from("unknown"), |code| code.to_string());
+    Some(format!("the container exited with code {code}{oom}"))
 }

@@ -187,7 +187,7 @@ impl Servers {
         }
         let unknown = || {
             let name = format!("{} {}", lease.0.kind, lease.0.pin);
-            EnvError::new(name, "the plan names no such server")
+            EnvError::new(name, "this server is not in the plan")
         };
         self.booted(self.boots.get(lease).ok_or_else(unknown)?).await
     }
@@ -256,7 +256,7 @@ impl Server {
     pub async fn end(&self) {
         for node in &self.nodes {
             if let Err(error) = node.container().kill().await {
-                tracing::warn!(%error, "a server has ended before");
+                tracing::warn!(%error, "cannot kill a server; it may have exited already");
             }
             for container in node.containers() {
                 container.release_data().await;
@@ -276,7 +276,7 @@ impl Server {
     pub fn broker(&self) -> Result<&Arc<dyn Broker>, EnvError> {
         match &self.first().port {
             Port::Broker(broker) => Ok(broker),
-            Port::Ledger(_) => Err(EnvError::new(self.name(), "it is no broker")),
+            Port::Ledger(_) => Err(EnvError::new(self.name(), "this server is not a broker")),
         }
     }
 
@@ -287,7 +287,7 @@ impl Server {
     pub fn ledger(&self) -> Result<&Ledger, EnvError> {
         match &self.first().port {
             Port::Ledger(ledger) => Ok(ledger),
-            Port::Broker(_) => Err(EnvError::new(self.name(), "it is no database")),
+            Port::Broker(_) => Err(EnvError::new(self.name(), "this server is not a database")),
         }
     }
 }
@@ -388,7 +388,7 @@ async fn ready(
 }
 
 pub(super) fn interrupted() -> EnvError {
-    EnvError::new("boot", "it was interrupted")
+    EnvError::new("boot", "interrupted")
 }
 
 /// Images of all versions that it will have: no fault waits for one.

@@ -75,7 +75,7 @@ impl ServerContainer {
         is: impl Fn(&ContainerState) -> bool,
     ) -> Result<ContainerState, EnvError> {
         let what = format!("the {} container to be {what}", self.spec.kind);
-        answer.map_err(|e| EnvError::new(format!("the engine was asked for {what}"), e))?;
+        answer.map_err(|e| EnvError::new(format!("Docker rejected the request for {what}"), e))?;
         wait::until(&what, Instant::now() + SHOWN, LOOK_EVERY, || async {
             match self.state().await {
                 Ok(state) if is(&state) => Seen::Done(state),

@@ -27,7 +27,7 @@ impl ServerContainer {
         labels: &BTreeMap<String, String>,
         settings: &Settings,
     ) -> Result<Self, EnvError> {
-        let what = format!("cannot start {} {} on data that are there", spec.kind, spec.pin);
+        let what = format!("cannot start {} {} on the existing data", spec.kind, spec.pin);
         let error = |e: bollard::errors::Error| EnvError::new(&what, e);
         let short: String = self.id().chars().take(12).collect();
         let other = RenameContainerOptionsBuilder::new().name(&format!("{name}-{short}")).build();

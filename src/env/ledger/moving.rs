@@ -31,7 +31,7 @@ impl Ledger {
     /// # Errors
     /// When the database refuses.
     pub async fn keep_out(&self) -> Result<(), EnvError> {
-        let error = |e| EnvError::new("cannot close the database to its workers", e);
+        let error = |e| EnvError::new("cannot disconnect workers from the database", e);
         // In two steps, so that nobody comes in between.
         for sql in [
             format!("ALTER DATABASE {DATABASE} CONNECTION LIMIT 0"),

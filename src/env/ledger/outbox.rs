@@ -84,7 +84,7 @@ impl UnitLedger {
              WHERE destination = '' ORDER BY seq",
             self.schema
         );
-        let rows = self.rows(sql, "read the trail of the outboxes").await?;
+        let rows = self.rows(sql, "read the outbox audit rows").await?;
         let change = |row: &sqlx::postgres::PgRow| {
             let (relation, event, transaction) = (row.get::<String, _>(0), row.get(1), row.get(2));
             let Some(outbox) = relation.strip_prefix(PREFIX) else {
@@ -92,7 +92,7 @@ impl UnitLedger {
             };
             let status: String = row.get(3);
             let status: RowStatus = serde_json::from_value(status.into())
-                .map_err(|e| EnvError::new(format!("a row of {relation}"), e))?;
+                .map_err(|e| EnvError::new(format!("invalid row in {relation}"), e))?;
             Ok(Event::OutboxRow { outbox: outbox.to_owned(), event, status, transaction })
         };
         rows.iter().map(change).collect()

@@ -62,7 +62,7 @@ impl UnitLedger {
         if programs.is_empty() {
             return Ok(());
         }
-        let error = |e: sqlx::Error| self.error("make the tables of a program", &e);
+        let error = |e: sqlx::Error| self.error("set up the program's tables", &e);
         let own = self.programs();
         // A script can change any session setting, so this connection never returns to the pool.
         let mut connection = session(&self.pool).await.map_err(error)?.detach();
@@ -97,7 +97,7 @@ impl UnitLedger {
         sqlx::raw_sql(AssertSqlSafe(sql))
             .execute(&self.pool)
             .await
-            .map_err(|e| self.error("make a login for a program", &e))?;
+            .map_err(|e| self.error("create the program's login role", &e))?;
         Ok(Login { user, password: WORKER_PASSWORD, database: DATABASE })
     }
 
