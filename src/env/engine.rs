@@ -2,6 +2,7 @@
 //! A `ServerSpec`, an image and labels come in; a running, labelled container comes out.
 //! It must never start a container without the run's labels, nor bind a port beyond 127.0.0.1.
 
+mod holder;
 mod outage;
 mod successor;
 
@@ -21,6 +22,7 @@ use testcontainers::core::{IntoContainerPort, Mount};
 use testcontainers::runners::AsyncRunner;
 use testcontainers::{ContainerAsync, GenericImage, ImageExt};
 
+use self::holder::VolumeHolder;
 use super::EnvError;
 use super::container::ServerSpec;
 use super::run_lock::Keep;
@@ -51,6 +53,7 @@ pub struct ServerContainer {
     container: Mutex<Option<ContainerAsync<GenericImage>>>,
     /// Its labelled volume, which goes with it; the first container on the data has it.
     volume: Option<String>,
+    holder: VolumeHolder,
     keep: Keep,
     searched: tokio::sync::Mutex<Searched>,
 }
@@ -66,7 +69,7 @@ struct Searched {
 /// Why a container did not start; a taken port is worth another try with other ports.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    #[error("port already taken: {0}")]
+    #[error("port already in use: {0}")]
     PortTaken(String),
     #[error(transparent)]
     Env(#[from] EnvError),
@@ -78,10 +81,9 @@ impl Engine {
     /// # Errors
     /// When no engine answers; the error says what to do.
     pub async fn connect() -> Result<Self, EnvError> {
-        let help = "start a Docker engine (ci/engine ensure does it on Debian as root), \
-                    or set DOCKER_HOST";
+        let help = "start Docker (as root on Debian, run `ci/engine ensure`), or set DOCKER_HOST";
         let error = |e: bollard::errors::Error| {
-            EnvError::new("no container engine answers", format!("{e}; {help}"))
+            EnvError::new("cannot connect to Docker", format!("{e}; {help}"))
         };
         let docker = Docker::connect_with_defaults().map_err(error)?;
         // Engines refuse versions of their interface that are too old or too new for them.
@@ -121,7 +123,7 @@ impl Engine {
             ..NetworkCreateRequest::default()
         };
         let made = self.docker.create_network(request).await;
-        made.map(drop).map_err(|e| EnvError::new("cannot make a network for a cluster", e))
+        made.map(drop).map_err(|e| EnvError::new("cannot create the cluster network", e))
     }
 
     /// Starts a server's container on a new labelled volume.
@@ -145,6 +147,14 @@ impl Engine {
             ..VolumeCreateRequest::default()
         };
         self.docker.create_volume(volume).await.map_err(|e| EnvError::new(&what, e))?;
+        let holder = match settings.data_mb {
+            Some(_) => VolumeHolder::start(&self.docker, name, image, labels).await,
+            None => Ok(VolumeHolder::default()),
+        };
+        if holder.is_err() {
+            self.remove_volume(name).await;
+        }
+        let holder = holder.map_err(|e| EnvError::new(&what, e))?;
         let request = request(spec, image, name, labels, settings.memory_mb);
         match request.start().await {
             Ok(container) => Ok(ServerContainer {
@@ -153,10 +163,12 @@ impl Engine {
                 id: container.id().to_owned(),
                 container: Mutex::new(Some(container)),
                 volume: Some(name.to_owned()),
+                holder,
                 keep,
                 searched: Default::default(),
             }),
             Err(error) => {
+                holder.release(&self.docker).await;
                 self.discard(name).await;
                 Err(classify(&what, &error))
             }
@@ -174,7 +186,7 @@ impl Engine {
     async fn remove_volume(&self, name: &str) {
         let options = RemoveVolumeOptionsBuilder::new().force(true).build();
         if let Err(error) = self.docker.remove_volume(name, Some(options)).await {
-            tracing::warn!(%error, volume = name, "a volume could not be removed; a sweep will");
+            tracing::warn!(%error, volume = name, "cannot remove a volume; run `ackproof clean`");
         }
     }
 }
@@ -309,7 +321,8 @@ impl ServerContainer {
         let ended = docker.inspect_exec(&exec.id).await.map_err(error)?;
         match ended.exit_code {
             Some(0) => Ok(printed),
-            code => Err(EnvError::new(&what, format!("exit code {code:?}: {printed}"))),
+            Some(code) => Err(EnvError::new(&what, format!("exit code {code}: {printed}"))),
+            None => Err(EnvError::new(&what, format!("no exit code: {printed}"))),
         }
     }
 
@@ -376,6 +389,13 @@ impl ServerContainer {
         Ok(())
     }
 
+    /// Frees the memory of a size-limited volume whose server will not start again.
+    pub(crate) async fn release_data(&self) {
+        if self.keep != Keep::Everything {
+            self.holder.release(&self.engine.docker).await;
+        }
+    }
+
     /// Removes the container and its volume, or leaves both if the run is kept.
     pub async fn remove(&self) {
         let container = self.container.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -386,8 +406,9 @@ impl ServerContainer {
             return;
         }
         if let Err(error) = container.rm().await {
-            tracing::warn!(%error, "a container could not be removed; a sweep will");
+            tracing::warn!(%error, "cannot remove a container; run `ackproof clean`");
         }
+        self.release_data().await;
         if let Some(volume) = &self.volume {
             self.engine.remove_volume(volume).await;
         }

@@ -12,15 +12,14 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 
 use super::links::Lanes;
-use super::node::Node;
-use super::servers::{BootSetup, Lease, Servers};
+use super::servers::{BootFailure, BootSetup, Lease, Servers};
 use super::stage::{Hired, Stage};
 use super::{Notices, nemesis, scenario, settle, workload};
 use crate::env::EnvError;
-use crate::env::container::ServerSpec;
 use crate::env::health::{self, HealthTrack};
 use crate::env::process::{Program, Spawner};
 use crate::env::provider::{FirstCharge, Provider};
+use crate::env::server_logs::ServerLogs;
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, HISTORY_VERSION};
 use crate::evidence::seal::sha256_of_file;
@@ -97,7 +96,8 @@ pub async fn execute(
             .map_err(|e| EnvError::new(format!("cannot create {}", path.display()), e))?;
     }
     let leases: BTreeSet<Lease> = plan.units.iter().flat_map(Unit::leases).collect();
-    let servers = Servers::boot(leases, &setup.boot, &notices);
+    let logs = ServerLogs::in_folder(out.join("logs"));
+    let servers = Servers::boot_with_logs(leases, &setup.boot, &notices, logs.clone());
     let next = setup.next.take();
     let shared = Arc::new(Shared {
         servers: servers.clone(),
@@ -119,7 +119,7 @@ pub async fn execute(
         units.extend(longest_first(more));
         side_by_side(&shared, &units, first).await;
     }
-    let runs = shut_down(&servers, &out).await;
+    let runs = shut_down(&servers, &logs).await;
     let done = std::mem::take(&mut *shared.done.lock().unwrap_or_else(PoisonError::into_inner));
     let workers = workers(&shared, &units, &done);
     // Not before: the servers are gone by now.
@@ -135,7 +135,7 @@ async fn side_by_side(shared: &Arc<Shared>, units: &[Unit], first: usize) {
     }
     while let Some(ended) = running.join_next().await {
         if let Err(error) = ended {
-            tracing::error!(%error, "a unit's task ended badly; its history is not sealed");
+            tracing::error!(%error, "a unit's task failed; its history is not sealed");
         }
     }
 }
@@ -276,7 +276,7 @@ async fn guarded(
     };
     tokio::select! {
         () = stop => {
-            Err((Cause::Cancelled, EnvError::new("interrupted", "a signal ended the run early")))
+            Err((Cause::Cancelled, EnvError::new("interrupted", "the run was stopped by a signal")))
         }
         outcome = run_on_servers(shared, unit, turn, recorder, on_stage) => outcome,
     }
@@ -290,13 +290,14 @@ async fn run_on_servers(
     on_stage: &OnceLock<Instant>,
 ) -> Result<(), (Cause, EnvError)> {
     let environment = |error| (Cause::Environment, error);
+    let boot_failed = |failure: BootFailure| (failure.cause, failure.error);
     let [broker, database] = unit.leases();
-    let server = shared.servers.server(&broker).await.map_err(boot_failed)?;
-    let database = shared.servers.server(&database).await.map_err(boot_failed)?;
+    let server = shared.servers.acquire(&broker).await.map_err(boot_failed)?;
+    let database = shared.servers.acquire(&database).await.map_err(boot_failed)?;
     let named = |name: &String| match shared.setup.workers.get(name) {
         Some(Ok(worker)) => Ok(Hired::of(worker, unit.broker)),
         Some(Err(error)) => Err((Cause::Toolchain, error.clone())),
-        None => Err((Cause::Toolchain, EnvError::new(name, "the plan names no such worker"))),
+        None => Err((Cause::Toolchain, EnvError::new(name, "this worker is not in the plan"))),
     };
     let hired = unit.manifests().map(|name| Ok((name.clone(), named(name)?)));
     let hired = hired.collect::<Result<_, _>>()?;
@@ -358,12 +359,12 @@ async fn clear_up(stage: &Stage) {
     if unit.lease == LeaseKind::Own {
         stage.server.end().await;
     } else if let Err(error) = stage.broker.remove(&stage.names).await {
-        tracing::warn!(%error, unit = unit.id, "topics are left; they go with the server");
+        tracing::warn!(%error, unit = unit.id, "topic cleanup failed; deferred to server removal");
     }
     if unit.database_lease == LeaseKind::Own {
         stage.database.end().await;
     } else if let Err(error) = stage.ledger.remove().await {
-        tracing::warn!(%error, unit = unit.id, "a schema is left; it goes with the server");
+        tracing::warn!(%error, unit = unit.id, "schema cleanup failed; deferred to server removal");
     }
 }
 
@@ -387,11 +388,6 @@ fn note_memory(shared: &Shared, stage: &Stage) {
             *peak = kib.max(*peak);
         }
     }
-}
-
-fn boot_failed(error: EnvError) -> (Cause, EnvError) {
-    let cause = if error.detail.contains("(OOM)") { Cause::Oom } else { Cause::Environment };
-    (cause, error)
 }
 
 impl Hired {
@@ -456,10 +452,9 @@ fn waits(history: &Path) -> Vec<(String, u64)> {
 }
 
 /// Saves the servers' logs, says what ran, and removes everything.
-async fn shut_down(servers: &Servers, out: &Path) -> Vec<ServerRun> {
+async fn shut_down(servers: &Servers, logs: &ServerLogs) -> Vec<ServerRun> {
     let mut runs = Vec::new();
     let mut removals = JoinSet::new();
-    let mut named: BTreeMap<String, u32> = BTreeMap::new();
     for server in servers.all().await {
         runs.push(ServerRun {
             kind: server.key.kind,
@@ -469,25 +464,10 @@ async fn shut_down(servers: &Servers, out: &Path) -> Vec<ServerRun> {
             source: server.image.source.to_owned(),
             boot_ms: server.boot_ms,
         });
-        // Several of one version make a cluster, or differ in their settings or in what is done to
-        // them.
-        let mut log = |spec: &ServerSpec| {
-            let name = format!("{}-{}", spec.kind, spec.pin);
-            let nth = named.entry(name.clone()).and_modify(|nth| *nth += 1).or_insert(1);
-            let file = if *nth == 1 { format!("{name}.log") } else { format!("{name}-{nth}.log") };
-            out.join("logs").join(file)
-        };
-        let containers: Vec<_> = server.nodes.iter().flat_map(Node::containers).collect();
-        let logs: Vec<PathBuf> = containers.iter().map(|container| log(container.spec())).collect();
-        removals.spawn(async move {
-            for (container, log) in containers.iter().zip(logs) {
-                // A log that cannot be saved must not hide what the run found.
-                if let Err(error) = container.save_log(&log).await {
-                    tracing::warn!(%error, "a server's log is not saved");
-                }
-            }
-            server.remove().await;
-        });
+        for node in &server.nodes {
+            logs.save(&node.containers()).await;
+        }
+        removals.spawn(async move { server.remove().await });
     }
     while removals.join_next().await.is_some() {}
     runs

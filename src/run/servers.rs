@@ -23,8 +23,9 @@ use crate::env::ledger::{self, Ledger};
 use crate::env::link::{Lane, Owner};
 use crate::env::ports::Ports;
 use crate::env::run_lock::Keep;
+use crate::env::server_logs::ServerLogs;
 use crate::env::settings::Settings;
-use crate::names::{BrokerKind, ServerKind};
+use crate::names::{BrokerKind, Cause, ServerKind};
 use crate::plan::{LeaseKind, ServerKey, Unit};
 use crate::reports::progress::ProgressEvent;
 use crate::wait::millis;
@@ -77,11 +78,25 @@ pub struct Servers {
     room: Arc<Semaphore>,
     setup: BootSetup,
     notices: Notices,
+    logs: ServerLogs,
+}
+
+/// Why a server did not boot.
+#[derive(Debug, Clone)]
+pub(crate) struct BootFailure {
+    pub(crate) cause: Cause,
+    pub(crate) error: EnvError,
+}
+
+impl From<EnvError> for BootFailure {
+    fn from(error: EnvError) -> Self {
+        Self { cause: Cause::Environment, error }
+    }
 }
 
 #[derive(Clone)]
 struct Boot {
-    outcome: watch::Receiver<Option<Result<Arc<Server>, EnvError>>>,
+    outcome: watch::Receiver<Option<Result<Arc<Server>, BootFailure>>>,
     /// First come, first served; only units that want a server to themselves pass it.
     gate: Arc<Mutex<()>>,
 }
@@ -99,19 +114,29 @@ impl Servers {
         setup: &BootSetup,
         notices: &Notices,
     ) -> Self {
+        Self::boot_with_logs(leases, setup, notices, ServerLogs::default())
+    }
+
+    /// Like [`Self::boot`], and saves the log of each server that fails to boot.
+    pub(crate) fn boot_with_logs(
+        leases: impl IntoIterator<Item = Lease>,
+        setup: &BootSetup,
+        notices: &Notices,
+        logs: ServerLogs,
+    ) -> Self {
         let boots = leases
             .into_iter()
             .filter(|(_, kind)| *kind != LeaseKind::Own)
             .enumerate()
             .map(|(index, lease)| {
-                let boot = Boot::begin(&lease.0, index.to_string(), setup, notices);
+                let boot = Boot::begin(&lease.0, index.to_string(), setup, notices, logs.clone());
                 (lease, boot)
             })
             .collect();
         let (setup, notices) = (setup.clone(), notices.clone());
         let cores = available_parallelism().map_or(1, NonZeroUsize::get);
         let room = Arc::new(Semaphore::new(cores));
-        Self { boots: Arc::new(boots), own: Arc::default(), room, setup, notices }
+        Self { boots: Arc::new(boots), own: Arc::default(), room, setup, notices, logs }
     }
 
     /// Waits until nobody else is on the servers that the unit wants to itself, or until there is
@@ -140,32 +165,40 @@ impl Servers {
     /// # Errors
     /// When it could not be booted.
     pub async fn server(&self, lease: &Lease) -> Result<Arc<Server>, EnvError> {
+        self.acquire(lease).await.map_err(|failure| failure.error)
+    }
+
+    /// Like [`Self::server`], with the cause of a failure.
+    pub(crate) async fn acquire(&self, lease: &Lease) -> Result<Arc<Server>, BootFailure> {
         if lease.1 == LeaseKind::Own {
             let boot = {
                 let mut own = self.own.lock().unwrap_or_else(PoisonError::into_inner);
                 let name = format!("own-{}", own.len());
-                own.push(Boot::begin(&lease.0, name, &self.setup, &self.notices));
+                own.push(Boot::begin(
+                    &lease.0,
+                    name,
+                    &self.setup,
+                    &self.notices,
+                    self.logs.clone(),
+                ));
                 own[own.len() - 1].clone()
             };
             return self.booted(&boot).await;
         }
         let unknown = || {
             let name = format!("{} {}", lease.0.kind, lease.0.pin);
-            EnvError::new(name, "the plan names no such server")
+            EnvError::new(name, "this server is not in the plan")
         };
         self.booted(self.boots.get(lease).ok_or_else(unknown)?).await
     }
 
-    async fn booted(&self, boot: &Boot) -> Result<Arc<Server>, EnvError> {
+    async fn booted(&self, boot: &Boot) -> Result<Arc<Server>, BootFailure> {
         let mut outcome = boot.outcome.clone();
-        let value = outcome
-            .wait_for(Option::is_some)
-            .await
-            .map_err(|_| EnvError::new("boot", "it was interrupted"))?;
+        let value = outcome.wait_for(Option::is_some).await.map_err(|_| interrupted())?;
         match value.as_ref() {
             Some(Ok(server)) => Ok(Arc::clone(server)),
             Some(Err(error)) => Err(error.clone()),
-            None => Err(EnvError::new("boot", "it was interrupted")),
+            None => Err(interrupted().into()),
         }
     }
 
@@ -184,11 +217,17 @@ impl Servers {
 
 impl Boot {
     /// Goes on whatever becomes of whoever waits for it: what the engine has made is known.
-    fn begin(key: &ServerKey, name: String, setup: &BootSetup, notices: &Notices) -> Self {
+    fn begin(
+        key: &ServerKey,
+        name: String,
+        setup: &BootSetup,
+        notices: &Notices,
+        logs: ServerLogs,
+    ) -> Self {
         let (sender, outcome) = watch::channel(None);
         let (key, setup, notices) = (key.clone(), setup.clone(), notices.clone());
         tokio::spawn(async move {
-            let booted = boot_and_tell(key, &name, &setup, &notices).await;
+            let booted = boot_and_tell(key, &name, &setup, &notices, &logs).await;
             let _ = sender.send(Some(booted.map(Arc::new)));
         });
         Self { outcome, gate: Arc::default() }
@@ -217,7 +256,10 @@ impl Server {
     pub async fn end(&self) {
         for node in &self.nodes {
             if let Err(error) = node.container().kill().await {
-                tracing::warn!(%error, "a server has ended before");
+                tracing::warn!(%error, "cannot kill a server; it may have exited already");
+            }
+            for container in node.containers() {
+                container.release_data().await;
             }
         }
     }
@@ -234,7 +276,7 @@ impl Server {
     pub fn broker(&self) -> Result<&Arc<dyn Broker>, EnvError> {
         match &self.first().port {
             Port::Broker(broker) => Ok(broker),
-            Port::Ledger(_) => Err(EnvError::new(self.name(), "it is no broker")),
+            Port::Ledger(_) => Err(EnvError::new(self.name(), "this server is not a broker")),
         }
     }
 
@@ -245,7 +287,7 @@ impl Server {
     pub fn ledger(&self) -> Result<&Ledger, EnvError> {
         match &self.first().port {
             Port::Ledger(ledger) => Ok(ledger),
-            Port::Broker(_) => Err(EnvError::new(self.name(), "it is no database")),
+            Port::Broker(_) => Err(EnvError::new(self.name(), "this server is not a database")),
         }
     }
 }
@@ -255,26 +297,32 @@ async fn boot_and_tell(
     name: &str,
     setup: &BootSetup,
     notices: &Notices,
-) -> Result<Server, EnvError> {
+    logs: &ServerLogs,
+) -> Result<Server, BootFailure> {
     if let Err(error) = &setup.engine {
         // Nothing starts, and whoever looked for the engine has said why.
-        return Err(error.clone());
+        return Err(error.clone().into());
     }
     let server = format!("{} {}", key.kind, key.pin);
     let _ = notices.send(ProgressEvent::ServerStarting { server: server.clone() });
-    let booted = boot(key, name, setup).await;
+    let booted = boot(key, name, setup, logs).await;
     let _ = notices.send(match &booted {
         Ok(booted) => ProgressEvent::ServerReady { server, took_ms: booted.boot_ms },
-        Err(error) => ProgressEvent::ServerFailed { server, detail: error.to_string() },
+        Err(failure) => ProgressEvent::ServerFailed { server, detail: failure.error.to_string() },
     });
     booted
 }
 
-async fn boot(key: ServerKey, name: &str, setup: &BootSetup) -> Result<Server, EnvError> {
+async fn boot(
+    key: ServerKey,
+    name: &str,
+    setup: &BootSetup,
+    logs: &ServerLogs,
+) -> Result<Server, BootFailure> {
     let engine = setup.engine.as_ref().map_err(Clone::clone)?;
     let images = tokio::select! {
         images = images_of(&key, engine, setup) => images?,
-        () = setup.cancelled() => return Err(interrupted()),
+        () = setup.cancelled() => return Err(interrupted().into()),
     };
     let image = images[&key.pin].clone();
     let name = format!("ackproof-{}-{}-{name}", setup.run, key.kind);
@@ -302,10 +350,23 @@ async fn boot(key: ServerKey, name: &str, setup: &BootSetup) -> Result<Server, E
     match outcome {
         Ok((attested, boot_ms)) => Ok(Server { key, nodes, image, attested, boot_ms }),
         Err(error) => {
+            let cause = failure_cause(&nodes).await;
+            for node in &nodes {
+                logs.save(&node.containers()).await;
+            }
             remove(&nodes).await;
-            Err(error)
+            Err(BootFailure { cause, error })
         }
     }
+}
+
+async fn failure_cause(nodes: &[Node]) -> Cause {
+    for node in nodes {
+        if node.container().state().await.is_ok_and(|state| state.oom_killed) {
+            return Cause::Oom;
+        }
+    }
+    Cause::Environment
 }
 
 async fn remove(nodes: &[Node]) {
@@ -327,7 +388,7 @@ async fn ready(
 }
 
 pub(super) fn interrupted() -> EnvError {
-    EnvError::new("boot", "it was interrupted")
+    EnvError::new("boot", "interrupted")
 }
 
 /// Images of all versions that it will have: no fault waits for one.
