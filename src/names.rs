@@ -430,9 +430,23 @@ impl<'de> Deserialize<'de> for Position {
 pub const STATEMENT: &str = "Statement";
 
 /// Whether a frame of this kind is meant by a name.
+/// A kind such as `Query+Commit` answers to each of its parts.
 pub fn goes_by(kind: &str, name: &str) -> bool {
-    kind == name || name == STATEMENT && ["Query", "Bind"].contains(&kind)
+    let aliases: &[&str] = match name {
+        STATEMENT => &["Query", "Bind", "CopyData"],
+        ACK => &[
+            "OffsetCommitRequest",
+            "TxnOffsetCommitRequest",
+            "ShareAcknowledgeRequest",
+            "ShareFetchRequest",
+        ],
+        _ => &[],
+    };
+    kind == name || kind.split('+').any(|part| part == name || aliases.contains(&part))
 }
+
+/// Pulsar's `Ack`, and on Kafka every request that acknowledges records.
+pub(crate) const ACK: &str = "Ack";
 
 #[cfg(test)]
 mod tests {

@@ -3,7 +3,7 @@
 //! A server and the name of a frame come in; whether it is background, or its answer, comes out.
 //! It must never leave out a kind that can change what a server holds.
 
-use crate::names::ServerKind;
+use crate::names::{ACK, ServerKind, goes_by};
 
 /// Kinds that say nothing of an event: sessions, heartbeats, who is where, and what only prepares
 /// or accompanies a statement. One that hands an event over counts all the same.
@@ -36,6 +36,8 @@ const BACKGROUND: [(ServerKind, &[&str]); 3] = [
             "ShareFetch",
             "ShareGroupDescribe",
             "ShareGroupHeartbeat",
+            "StreamsGroupDescribe",
+            "StreamsGroupHeartbeat",
             "SyncGroup",
         ],
     ),
@@ -75,6 +77,10 @@ const BACKGROUND: [(ServerKind, &[&str]); 3] = [
             "TcClientConnectRequest",
             "TcClientConnectResponse",
             "TopicMigrated",
+            "WatchTopicList",
+            "WatchTopicListClose",
+            "WatchTopicListSuccess",
+            "WatchTopicUpdate",
         ],
     ),
     (
@@ -113,15 +119,19 @@ const BACKGROUND: [(ServerKind, &[&str]); 3] = [
 ];
 
 /// Answers that do not carry the name of their question.
-const ANSWERS: [(&str, &str); 8] = [
+const ANSWERS: [(&str, &str); 12] = [
     ("Ack", "AckResponse"),
     ("Begin", "BeginComplete"),
     ("Commit", "CommitComplete"),
     ("CopyDone", "CommandComplete"),
+    ("CopyDone+Commit", "CommandComplete"),
     ("Execute", "CommandComplete"),
     ("Query", "CommandComplete"),
+    ("Query+Begin", "CommandComplete"),
+    ("Query+Commit", "CommandComplete"),
     ("Rollback", "RollbackComplete"),
     ("Send", "SendReceipt"),
+    ("Sync+Commit", "ReadyForQuery+CommitComplete"),
 ];
 
 /// Whether frames of this name only keep an exchange going.
@@ -131,7 +141,18 @@ pub fn is_background(server: ServerKind, kind: &str) -> bool {
         ServerKind::Kafka => kind.trim_end_matches("Request").trim_end_matches("Response"),
         ServerKind::Pulsar | ServerKind::Postgres => kind,
     };
-    kinds.into_iter().any(|known| *known == name)
+    // A frame without a name cannot be the target of a fault.
+    kind == super::OTHER || kinds.into_iter().any(|known| *known == name)
+}
+
+/// Whether frames of this name deliver messages to a consumer.
+pub(crate) fn is_delivery(kind: &str) -> bool {
+    matches!(kind, "FetchResponse" | "ShareFetchResponse" | "Message")
+}
+
+/// Whether frames of this name acknowledge the events that they mention.
+pub(crate) fn is_acknowledgment(server: ServerKind, kind: &str) -> bool {
+    server != ServerKind::Postgres && goes_by(kind, ACK)
 }
 
 /// The name of the frame that answers one with this name, where its protocol has one.

@@ -15,6 +15,14 @@ pub(super) type Entry = (u64, u64);
 /// A partition of a Kafka topic, which goes by its name.
 pub(super) type Partition = (String, i32);
 
+/// A position that a group commits.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Commit {
+    pub group: String,
+    pub partition: Partition,
+    pub position: i64,
+}
+
 /// Shared by all connections of a unit to a server: a Kafka client fetches on one and commits on
 /// another.
 #[derive(Debug, Default)]
@@ -25,6 +33,7 @@ pub struct Known {
     topics: BTreeMap<[u8; 16], String>,
     /// The position that a group has committed last, as far as the broker has answered.
     committed: BTreeMap<(String, Partition), i64>,
+    transactions: BTreeMap<String, Vec<Commit>>,
 }
 
 impl Known {
@@ -38,13 +47,6 @@ impl Known {
     /// Events of an entry in the order of its batch.
     pub(super) fn entry(&self, entry: Entry) -> &[String] {
         self.entries.get(&entry).map_or(&[], Vec::as_slice)
-    }
-
-    /// Events of a ledger after one entry and up to another one.
-    pub(super) fn up_to(&self, after: Option<Entry>, last: Entry) -> Vec<String> {
-        let first = (last.0, 0);
-        let entries = self.entries.range(first..=last);
-        entries.filter(|(entry, _)| Some(**entry) > after).flat_map(|(_, e)| e.clone()).collect()
     }
 
     pub(super) fn note_topic(&mut self, id: [u8; 16], name: &str) {
@@ -80,6 +82,25 @@ impl Known {
         let from = from.unwrap_or(0).min(position);
         let Some(records) = self.records.get(partition) else { return Vec::new() };
         records.range(from..position).map(|(_, event)| event.clone()).collect()
+    }
+
+    /// The records from one offset to another, both included.
+    pub(super) fn between(
+        &self,
+        partition: &Partition,
+        first: i64,
+        last: i64,
+    ) -> impl Iterator<Item = (&i64, &String)> {
+        let records = self.records.get(partition).filter(|_| first <= last);
+        records.into_iter().flat_map(move |records| records.range(first..=last))
+    }
+
+    /// The offsets that a transaction will commit when it ends.
+    pub(super) fn transaction(&mut self, id: &str) -> &mut Vec<Commit> {
+        if self.transactions.len() > NAMES_MAX {
+            self.transactions.pop_first();
+        }
+        self.transactions.entry(id.to_owned()).or_default()
     }
 
     pub(super) fn note_committed(&mut self, group: String, partition: Partition, position: i64) {

@@ -5,6 +5,7 @@
 
 mod exchange;
 mod fields;
+mod handling;
 mod kafka;
 mod known;
 mod packed;
@@ -15,6 +16,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 pub use exchange::{answer_to, is_background};
+pub(crate) use exchange::{is_acknowledgment, is_delivery};
+pub(crate) use handling::Handling;
 pub use known::Known;
 pub use pulsar::batch;
 
@@ -47,7 +50,7 @@ pub struct Frame {
     /// Correlation, request or sequence id, where it has one.
     pub id: Option<u64>,
     /// Ids of the events that it carries, confirms or acknowledges, without repetitions. PostgreSQL
-    /// has no place for them: there it is every text that the open transaction was given.
+    /// has no place for them: there it is every event that the open transaction has mentioned.
     pub events: Vec<String>,
     /// The whole frame, as it came.
     pub bytes: Vec<u8>,
@@ -59,6 +62,14 @@ pub struct Glimpse {
     pub kind: String,
     pub events: Vec<String>,
     pub bytes: usize,
+}
+
+/// A topic or group that a client has asked a broker for.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Resource {
+    Topic(String),
+    /// A Kafka group or a Pulsar subscription.
+    Group(String),
 }
 
 /// Glimpses that wait for somebody who takes them; there is none in most places.
@@ -87,6 +98,7 @@ struct Content {
     kind: String,
     id: Option<u64>,
     events: Vec<String>,
+    resources: Vec<Resource>,
 }
 
 impl Content {
@@ -152,6 +164,7 @@ pub struct Conversation {
     wanted: BTreeSet<String>,
     heard: [Heard; 2],
     glimpses: Vec<Glimpse>,
+    resources: Vec<Resource>,
     sight: Sight,
 }
 
@@ -177,8 +190,8 @@ impl Conversation {
             ServerKind::Pulsar => Box::<pulsar::Pulsar>::default(),
             ServerKind::Postgres => Box::<postgres::Postgres>::default(),
         };
-        let (heard, glimpses) = Default::default();
-        Self { server, dissector, wanted, heard, glimpses, sight: Sight::Clear }
+        let (heard, glimpses, resources) = Default::default();
+        Self { server, dissector, wanted, heard, glimpses, resources, sight: Sight::Clear }
     }
 
     /// Takes the next bytes of a direction, and gives those that may go on at once: they belong to
@@ -209,7 +222,9 @@ impl Conversation {
         let mut at = 0;
         while let Some(length) = self.length(way, &heard.bytes[at..]) {
             let Some(frame) = heard.bytes.get(at..at + length) else { break };
-            let content = self.read(way, frame, known);
+            let mut content = self.read(way, frame, known);
+            self.resources.append(&mut content.resources);
+            self.resources.truncate(GLIMPSES_MAX);
             if !content.events.is_empty() && self.glimpses.len() < GLIMPSES_MAX {
                 let (kind, events) = (content.kind.clone(), content.events.clone());
                 self.glimpses.push(Glimpse { kind, events, bytes: length });
@@ -229,6 +244,11 @@ impl Conversation {
     /// The frames about events that `frames` has read since the last time.
     pub fn glimpses(&mut self) -> Vec<Glimpse> {
         std::mem::take(&mut self.glimpses)
+    }
+
+    /// The topics and groups that `frames` has read since the last time.
+    pub(crate) fn resources(&mut self) -> Vec<Resource> {
+        std::mem::take(&mut self.resources)
     }
 
     /// Whether a frame has gone on without its end, so that nothing may come in between.

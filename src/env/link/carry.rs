@@ -189,6 +189,7 @@ impl Connection {
             (free[gone..].to_vec(), conversation.frames(way, known))
         });
         line.saw(way, conversation.glimpses());
+        line.asked_for(conversation.resources());
         if was_followed && let Some(error) = conversation.lost() {
             tracing::warn!(%error, "a connection on a link is followed no more");
         }

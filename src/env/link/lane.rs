@@ -15,7 +15,7 @@ use crate::env::Traffic;
 use crate::env::sockets::Holder;
 use crate::evidence::event::Process;
 use crate::names::ServerKind;
-use crate::wire::{Frame, Glimpse, Known, Way};
+use crate::wire::{Frame, Glimpse, Known, Resource, Way};
 
 /// The unit behind a lane.
 #[async_trait]
@@ -31,6 +31,8 @@ pub trait Owner: Send + Sync {
     }
     /// These frames were read.
     fn saw(&self, _server: ServerKind, _process: &Process, _way: Way, _frames: Vec<Glimpse>) {}
+    /// A process has asked a broker for this topic or group.
+    fn asked_for(&self, _process: &Process, _resource: Resource) {}
     /// What is to happen to a frame before it goes on; nothing, as a rule.
     fn strike(&self, server: ServerKind, process: &Process, frame: &Frame) -> Option<Strike>;
     /// A frame waits for the sake of a strike, until this comes back.
@@ -286,6 +288,12 @@ impl Line {
     pub fn saw(&self, way: Way, frames: Vec<Glimpse>) {
         if !frames.is_empty() {
             self.lane.owner.saw(self.lane.server, &self.process, way, frames);
+        }
+    }
+
+    pub fn asked_for(&self, resources: Vec<Resource>) {
+        for resource in resources {
+            self.lane.owner.asked_for(&self.process, resource);
         }
     }
 

@@ -6,6 +6,14 @@ pub const PRODUCE: i16 = 0;
 pub const FETCH: i16 = 1;
 pub const METADATA: i16 = 3;
 pub const OFFSET_COMMIT: i16 = 8;
+pub const OFFSET_FETCH: i16 = 9;
+pub const JOIN_GROUP: i16 = 11;
+pub const END_TXN: i16 = 26;
+pub const TXN_OFFSET_COMMIT: i16 = 28;
+pub const CONSUMER_GROUP_HEARTBEAT: i16 = 68;
+pub const SHARE_GROUP_HEARTBEAT: i16 = 76;
+pub const SHARE_FETCH: i16 = 78;
+pub const SHARE_ACKNOWLEDGE: i16 = 79;
 
 /// What a header says of a request. The answer has the same form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,6 +29,9 @@ impl Api {
             PRODUCE | METADATA => 9,
             FETCH => 12,
             OFFSET_COMMIT => 8,
+            OFFSET_FETCH | JOIN_GROUP => 6,
+            END_TXN | TXN_OFFSET_COMMIT => 3,
+            CONSUMER_GROUP_HEARTBEAT | SHARE_GROUP_HEARTBEAT | SHARE_FETCH | SHARE_ACKNOWLEDGE => 0,
             _ => return false,
         };
         self.version >= since
@@ -31,6 +42,8 @@ impl Api {
         let since = match self.key {
             PRODUCE | FETCH => 13,
             OFFSET_COMMIT | METADATA => 10,
+            TXN_OFFSET_COMMIT => 6,
+            SHARE_FETCH | SHARE_ACKNOWLEDGE => 0,
             _ => return false,
         };
         self.version >= since
@@ -51,7 +64,7 @@ impl Api {
 }
 
 /// Behind the last key that has a name.
-pub const END: i16 = 80;
+pub const END: i16 = 90;
 
 /// The name of a request that clients make.
 pub fn name(key: i16) -> Option<&'static str> {
@@ -61,9 +74,9 @@ pub fn name(key: i16) -> Option<&'static str> {
         2 => "ListOffsets",
         METADATA => "Metadata",
         OFFSET_COMMIT => "OffsetCommit",
-        9 => "OffsetFetch",
+        OFFSET_FETCH => "OffsetFetch",
         10 => "FindCoordinator",
-        11 => "JoinGroup",
+        JOIN_GROUP => "JoinGroup",
         12 => "Heartbeat",
         13 => "LeaveGroup",
         14 => "SyncGroup",
@@ -78,8 +91,8 @@ pub fn name(key: i16) -> Option<&'static str> {
         23 => "OffsetForLeaderEpoch",
         24 => "AddPartitionsToTxn",
         25 => "AddOffsetsToTxn",
-        26 => "EndTxn",
-        28 => "TxnOffsetCommit",
+        END_TXN => "EndTxn",
+        TXN_OFFSET_COMMIT => "TxnOffsetCommit",
         32 => "DescribeConfigs",
         36 => "SaslAuthenticate",
         37 => "CreatePartitions",
@@ -87,15 +100,17 @@ pub fn name(key: i16) -> Option<&'static str> {
         47 => "OffsetDelete",
         60 => "DescribeCluster",
         61 => "DescribeProducers",
-        68 => "ConsumerGroupHeartbeat",
+        CONSUMER_GROUP_HEARTBEAT => "ConsumerGroupHeartbeat",
         69 => "ConsumerGroupDescribe",
         71 => "GetTelemetrySubscriptions",
         72 => "PushTelemetry",
         75 => "DescribeTopicPartitions",
-        76 => "ShareGroupHeartbeat",
+        SHARE_GROUP_HEARTBEAT => "ShareGroupHeartbeat",
         77 => "ShareGroupDescribe",
-        78 => "ShareFetch",
-        79 => "ShareAcknowledge",
+        SHARE_FETCH => "ShareFetch",
+        SHARE_ACKNOWLEDGE => "ShareAcknowledge",
+        88 => "StreamsGroupHeartbeat",
+        89 => "StreamsGroupDescribe",
         _ => return None,
     })
 }

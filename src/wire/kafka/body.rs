@@ -2,18 +2,11 @@
 //! What stands behind a header's correlation id comes in; events and committed positions come out.
 //! It must never read a body of another version than it knows: then nothing comes out.
 
+use super::super::Resource;
 use super::super::fields::{array, take, text, varint};
-use super::super::known::{Known, Partition};
-use super::api::Api;
+use super::super::known::{Commit, Known, Partition};
+use super::api::{self, Api};
 use super::record::records;
-
-/// A position that a group commits.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Commit {
-    pub group: String,
-    pub partition: Partition,
-    pub position: i64,
-}
 
 /// Events of the records that a request wants to have written.
 pub fn produced(api: Api, rest: &[u8]) -> Option<Vec<String>> {
@@ -75,18 +68,29 @@ pub fn commits(api: Api, rest: &[u8], known: &Known) -> Option<Vec<Commit>> {
     (2..=10).contains(&api.version).then_some(())?;
     let mut body = Body::of_question(api, rest)?;
     let group = text(body.member()?);
-    let mut commits = Vec::new();
-    for _ in 0..body.items()? {
-        let topic = body.topic(known)?;
-        for _ in 0..body.items()? {
-            let partition = (topic.clone(), body.i32()?);
-            let position = body.position()?;
-            body.tags()?;
-            commits.push(Commit { group: group.clone(), partition, position });
+    body.offsets(&group, known)
+}
+
+/// The topics or the group that a request asks for.
+pub fn resources(api: Api, rest: &[u8]) -> Option<Vec<Resource>> {
+    let mut body = Body::of_question(api, rest)?;
+    match api.key {
+        api::METADATA => body.list(|body| {
+            body.skip(if api.has_topic_ids() { 16 } else { 0 })?;
+            Some(Resource::Topic(text(body.text()?)))
+        }),
+        api::OFFSET_FETCH
+        | api::OFFSET_COMMIT
+        | api::JOIN_GROUP
+        | api::CONSUMER_GROUP_HEARTBEAT
+        | api::SHARE_GROUP_HEARTBEAT => {
+            if api.key == api::OFFSET_FETCH && api.version >= 8 {
+                body.items()?;
+            }
+            Some(vec![Resource::Group(text(body.text()?))])
         }
-        body.tags()?;
+        _ => None,
     }
-    Some(commits)
 }
 
 /// Remembers which topic has which id.
@@ -139,7 +143,7 @@ impl<'a> Body<'a> {
         Some(body)
     }
 
-    fn of_answer(api: Api, rest: &'a [u8]) -> Option<Self> {
+    pub fn of_answer(api: Api, rest: &'a [u8]) -> Option<Self> {
         let mut body = Self { rest, api };
         body.tags()?;
         Some(body)
@@ -157,7 +161,7 @@ impl<'a> Body<'a> {
         array(&mut self.rest).map(i32::from_be_bytes)
     }
 
-    fn i64(&mut self) -> Option<i64> {
+    pub fn i64(&mut self) -> Option<i64> {
         array(&mut self.rest).map(i64::from_be_bytes)
     }
 
@@ -178,11 +182,41 @@ impl<'a> Body<'a> {
     /// The position that is committed for a partition, with its epoch and a text behind it.
     pub fn position(&mut self) -> Option<i64> {
         let position = self.i64()?;
-        if self.api.version >= 6 {
+        if self.api.version >= if self.api.key == api::TXN_OFFSET_COMMIT { 2 } else { 6 } {
             self.skip(4)?;
         }
         self.text()?;
         Some(position)
+    }
+
+    /// A list of structures.
+    pub fn list<T>(&mut self, mut read: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+        let mut items = Vec::new();
+        for _ in 0..self.items()? {
+            items.push(read(self)?);
+            self.tags()?;
+        }
+        Some(items)
+    }
+
+    /// A list of topics with their partitions; `read` takes what follows a partition's index.
+    pub fn partitions<T>(
+        &mut self,
+        known: &Known,
+        mut read: impl FnMut(&mut Self) -> Option<T>,
+    ) -> Option<Vec<(Partition, T)>> {
+        let topics = self.list(|body| {
+            let topic = body.topic(known)?;
+            body.list(|body| Some(((topic.clone(), body.i32()?), read(body)?)))
+        })?;
+        Some(topics.into_iter().flatten().collect())
+    }
+
+    /// The offsets of a commit request.
+    pub fn offsets(&mut self, group: &str, known: &Known) -> Option<Vec<Commit>> {
+        let commit =
+            |(partition, position)| Commit { group: group.to_owned(), partition, position };
+        Some(self.partitions(known, Self::position)?.into_iter().map(commit).collect())
     }
 
     /// A text; one that is null is empty.

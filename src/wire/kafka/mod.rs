@@ -2,6 +2,7 @@
 //! Frames of one connection come in; name, correlation id and events of each come out.
 //! It must never read the body of a version that it does not know.
 
+mod acks;
 mod answer;
 mod api;
 mod body;
@@ -9,11 +10,14 @@ mod record;
 
 use std::collections::BTreeMap;
 
-use self::api::{Api, FETCH, METADATA, OFFSET_COMMIT, PRODUCE};
-use self::body::Commit;
+use self::api::{
+    Api, END_TXN, FETCH, METADATA, OFFSET_COMMIT, PRODUCE, SHARE_ACKNOWLEDGE, SHARE_FETCH,
+    TXN_OFFSET_COMMIT,
+};
 use super::fields::{array, size};
-use super::known::Known;
+use super::known::{Commit, Known};
 use super::{Content, Dissector, Length, OTHER, Way, is_tls};
+use crate::names::ACK;
 
 /// Questions whose answers are waited for. Some never get one (producing with `acks=0`).
 const OPEN_MAX: usize = 1 << 14;
@@ -21,7 +25,9 @@ const OPEN_MAX: usize = 1 << 14;
 /// Names that a suite may ask for.
 pub(super) fn kinds() -> impl Iterator<Item = String> {
     let names = (0..api::END).filter_map(api::name);
-    names.flat_map(|name| [format!("{name}Request"), format!("{name}Response")])
+    names
+        .flat_map(|name| [format!("{name}Request"), format!("{name}Response")])
+        .chain([ACK.to_owned()])
 }
 
 /// The names of those that can be answered in the place of a broker.
@@ -41,6 +47,7 @@ struct Asked {
     api: Api,
     events: Vec<String>,
     commits: Vec<Commit>,
+    transaction: String,
 }
 
 impl Dissector for Kafka {
@@ -85,37 +92,66 @@ impl Kafka {
     fn asks(&mut self, frame: &[u8], known: &mut Known) -> Option<Content> {
         let mut rest = frame.get(4..)?;
         let (api, id) = header(&mut rest)?;
-        let mut asked = Asked { api, events: Vec::new(), commits: Vec::new() };
+        let mut asked =
+            Asked { api, events: Vec::new(), commits: Vec::new(), transaction: String::new() };
         match api.key {
             PRODUCE => asked.events = body::produced(api, rest).unwrap_or_default(),
-            OFFSET_COMMIT => {
-                asked.commits = body::commits(api, rest, known).unwrap_or_default();
-                let below = |c: &Commit| known.below(&c.group, &c.partition, c.position);
-                asked.events = asked.commits.iter().flat_map(below).collect();
+            OFFSET_COMMIT => asked.commits = body::commits(api, rest, known).unwrap_or_default(),
+            TXN_OFFSET_COMMIT => {
+                (asked.transaction, asked.commits) =
+                    acks::txn_commits(api, rest, known).unwrap_or_default();
+            }
+            END_TXN => {
+                let (transaction, commits) = acks::ended(api, rest).unwrap_or_default();
+                if commits {
+                    asked.commits.clone_from(known.transaction(&transaction));
+                }
+                asked.transaction = transaction;
+            }
+            SHARE_FETCH | SHARE_ACKNOWLEDGE => {
+                asked.events = acks::share_acknowledged(api, rest, known).unwrap_or_default();
             }
             _ => {}
         }
+        let below = |c: &Commit| known.below(&c.group, &c.partition, c.position);
+        asked.events.extend(asked.commits.iter().flat_map(below));
+        let resources = body::resources(api, rest).unwrap_or_default();
         let kind = api.request();
         let events = asked.events.clone();
         self.asked.insert(id, asked);
         if self.asked.len() > OPEN_MAX {
             self.asked.pop_first();
         }
-        Some(Content { kind, id: Some(id.into()), events })
+        Some(Content { kind, id: Some(id.into()), events, resources })
     }
 
     fn answers(&mut self, frame: &[u8], known: &mut Known) -> Option<Content> {
         let mut rest = frame.get(4..)?;
         let id = u32::from_be_bytes(array(&mut rest)?);
-        let Asked { api, mut events, commits } = self.asked.remove(&id)?;
+        let Asked { api, mut events, mut commits, transaction } = self.asked.remove(&id)?;
         match api.key {
             FETCH => events = body::fetched(api, rest, known).unwrap_or_default(),
+            SHARE_FETCH => events = acks::share_fetched(api, rest, known).unwrap_or_default(),
+            OFFSET_COMMIT | TXN_OFFSET_COMMIT => {
+                // The retry of a refused commit is about the same events.
+                let accepted = acks::accepted(api, rest, known).unwrap_or_default();
+                commits.retain(|commit| accepted.contains(&commit.partition));
+                if api.key == TXN_OFFSET_COMMIT {
+                    let pending = known.transaction(&transaction);
+                    pending.retain(|commit| !accepted.contains(&commit.partition));
+                    pending.append(&mut commits);
+                }
+            }
+            END_TXN => match acks::has_ended(api, rest) {
+                Some(true) => known.transaction(&transaction).clear(),
+                _ => commits.clear(),
+            },
             METADATA => body::name_topics(api, rest, known).unwrap_or_default(),
             _ => {}
         }
         for Commit { group, partition, position } in commits {
             known.note_committed(group, partition, position);
         }
-        Some(Content { kind: api.response(), id: Some(id.into()), events })
+        Some(Content { kind: api.response(), id: Some(id.into()), events, resources: Vec::new() })
     }
 }

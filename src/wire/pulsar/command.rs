@@ -2,12 +2,14 @@
 //! A number of `BaseCommand.Type` (PulsarApi.proto) comes in; name and field number come out.
 //! It must never give two commands one name.
 
+pub const SUBSCRIBE: u64 = 4;
 pub const SEND: u64 = 6;
 pub const SEND_RECEIPT: u64 = 7;
 pub const SEND_ERROR: u64 = 8;
 pub const MESSAGE: u64 = 9;
 pub const ACK: u64 = 10;
 pub const REDELIVER: u64 = 20;
+pub const TOPIC_METADATA: u64 = 21;
 pub const ACK_RESPONSE: u64 = 38;
 
 /// Behind the last type that has a name.
@@ -18,7 +20,7 @@ pub fn name(kind: u64) -> Option<(&'static str, u64)> {
     Some(match kind {
         2 => ("Connect", 0),
         3 => ("Connected", 0),
-        4 => ("Subscribe", 5),
+        SUBSCRIBE => ("Subscribe", 5),
         5 => ("Producer", 3),
         SEND => ("Send", 2),
         SEND_RECEIPT => ("SendReceipt", 2),
@@ -35,7 +37,7 @@ pub fn name(kind: u64) -> Option<(&'static str, u64)> {
         18 => ("Ping", 0),
         19 => ("Pong", 0),
         REDELIVER => ("RedeliverUnacknowledgedMessages", 0),
-        21 => ("PartitionedTopicMetadata", 2),
+        TOPIC_METADATA => ("PartitionedTopicMetadata", 2),
         22 => ("PartitionedTopicMetadataResponse", 2),
         23 => ("LookupTopic", 2),
         24 => ("LookupTopicResponse", 4),
@@ -65,6 +67,10 @@ pub fn name(kind: u64) -> Option<(&'static str, u64)> {
         57 => ("EndTxnResponse", 1),
         62 => ("TcClientConnectRequest", 1),
         63 => ("TcClientConnectResponse", 1),
+        64 => ("WatchTopicList", 1),
+        65 => ("WatchTopicListSuccess", 1),
+        66 => ("WatchTopicUpdate", 0),
+        67 => ("WatchTopicListClose", 1),
         68 => ("TopicMigrated", 0),
         _ => return None,
     })

@@ -10,12 +10,15 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use self::batch::batch;
-use self::command::{ACK, ACK_RESPONSE, MESSAGE, REDELIVER, SEND, SEND_ERROR, SEND_RECEIPT};
+use self::command::{
+    ACK, ACK_RESPONSE, MESSAGE, REDELIVER, SEND, SEND_ERROR, SEND_RECEIPT, SUBSCRIBE,
+    TOPIC_METADATA,
+};
 use self::protobuf::{Value, fields, key_value, number, pieces};
-use super::fields::{array, size, take};
+use super::fields::{array, size, take, text, varint};
 use super::known::{Entry, Known};
 use super::packed::{Method, unpack};
-use super::{Content, Dissector, EVENT_ID, Length, OTHER, Way, is_tls};
+use super::{Content, Dissector, EVENT_ID, Length, OTHER, Resource, Way, is_tls};
 
 /// Questions whose answers are waited for; those of a client that never gets one are forgotten.
 const OPEN_MAX: usize = 1 << 16;
@@ -43,8 +46,8 @@ pub(super) struct Pulsar {
     sent: BTreeMap<(u64, u64), Vec<String>>,
     /// Events by request id of an ACK that wants an answer.
     acknowledged: BTreeMap<u64, Vec<String>>,
-    /// Where each consumer's cumulative ACK was last.
-    cumulative: BTreeMap<u64, Entry>,
+    /// By consumer and entry: the delivered events that no ACK has covered yet, in batch order.
+    unacknowledged: BTreeMap<(u64, Entry), Vec<String>>,
 }
 
 impl Dissector for Pulsar {
@@ -126,7 +129,14 @@ impl Pulsar {
             }
             MESSAGE => {
                 let events = message(rest).unwrap_or_default();
-                known.note_entry(entry(pieces(&body, 2).last()?)?.0, events.clone());
+                let (entry, _) = entry(pieces(&body, 2).last()?)?;
+                known.note_entry(entry, events.clone());
+                // A redelivered batch marks the messages that are still unacknowledged.
+                let (mut events, left) = (events, bits(&body, 4));
+                if !left.is_empty() {
+                    take_done(&mut events, &left);
+                }
+                remember(&mut self.unacknowledged, (number(&body, 1)?, entry), events.clone());
                 events
             }
             ACK => {
@@ -143,21 +153,36 @@ impl Pulsar {
             }
             _ => Vec::new(),
         };
-        Some(Content { kind: name.to_owned(), id, events })
+        let names = |field| pieces(&body, field).map(text);
+        let resources = match kind {
+            SUBSCRIBE => {
+                names(1).map(Resource::Topic).chain(names(2).map(Resource::Group)).collect()
+            }
+            TOPIC_METADATA => names(1).map(Resource::Topic).collect(),
+            _ => Vec::new(),
+        };
+        Some(Content { kind: name.to_owned(), id, events, resources })
     }
 
     /// The events that an ACK is about: one message, a list of them, or all up to one.
     fn acknowledge(&mut self, body: &[(u64, Value<'_>)], known: &Known) -> Option<Vec<String>> {
         const CUMULATIVE: u64 = 1;
         let entries = pieces(body, 3).map(entry).collect::<Option<Vec<_>>>()?;
-        if number(body, 2)? != CUMULATIVE {
-            let events = entries.into_iter().flat_map(|(entry, left)| done(known, entry, &left));
-            return Some(events.collect());
+        let consumer = number(body, 1)?;
+        let mut events = Vec::new();
+        for (entry, left) in entries {
+            if number(body, 2)? == CUMULATIVE {
+                let earlier = (consumer, (0, 0))..(consumer, entry);
+                let earlier = self.unacknowledged.extract_if(earlier, |_, _| true);
+                events.extend(earlier.flat_map(|(_, events)| events));
+            }
+            let done = self.unacknowledged.get_mut(&(consumer, entry));
+            let done = done.map(|open| take_done(open, &left)).filter(|done| !done.is_empty());
+            // An ACK can be repeated, or follow a delivery on an earlier connection.
+            events
+                .extend(done.unwrap_or_else(|| take_done(&mut known.entry(entry).to_vec(), &left)));
         }
-        let (last, _) = entries.into_iter().next_back()?;
-        let before = self.cumulative.get(&number(body, 1)?).copied();
-        remember(&mut self.cumulative, number(body, 1)?, last);
-        Some(known.up_to(before, last))
+        Some(events)
     }
 }
 
@@ -171,19 +196,29 @@ fn remember<K: Ord, V>(open: &mut BTreeMap<K, V>, key: K, value: V) {
 /// A `MessageIdData`, and the bits of a batch's messages that are still to be acknowledged.
 fn entry(bytes: &[u8]) -> Option<(Entry, Vec<u64>)> {
     let fields = fields(bytes)?;
-    let left = fields.iter().filter_map(|(field, value)| match value {
-        Value::Number(bits) if *field == 5 => Some(*bits),
-        _ => None,
-    });
-    Some(((number(&fields, 1)?, number(&fields, 2)?), left.collect()))
+    Some(((number(&fields, 1)?, number(&fields, 2)?), bits(&fields, 5)))
 }
 
-/// Events of an entry that are done, where some of its batch are left.
-fn done(known: &Known, entry: Entry, left: &[u64]) -> Vec<String> {
+/// An `ack_set`, packed or not.
+fn bits(fields: &[(u64, Value<'_>)], wanted: u64) -> Vec<u64> {
+    let mut words = Vec::new();
+    for (_, value) in fields.iter().filter(|(field, _)| *field == wanted) {
+        match *value {
+            Value::Number(word) => words.push(word),
+            Value::Bytes(mut packed) => words.extend(std::iter::from_fn(|| varint(&mut packed))),
+            Value::Fixed => {}
+        }
+    }
+    words
+}
+
+/// Takes the events whose bit is not set out of a batch, and leaves their slots empty.
+fn take_done(batch: &mut [String], left: &[u64]) -> Vec<String> {
     let is_left =
         |index: usize| left.get(index / 64).is_some_and(|bits| bits >> (index % 64) & 1 == 1);
-    let events = known.entry(entry).iter().enumerate();
-    events.filter(|(index, _)| !is_left(*index)).map(|(_, event)| event.clone()).collect()
+    let events = batch.iter_mut().enumerate();
+    let done = events.filter(|(index, event)| !is_left(*index) && !event.is_empty());
+    done.map(|(_, event)| std::mem::take(event)).collect()
 }
 
 /// Events of what stands behind a command, in the order of the batch; encrypted ones have none.
@@ -226,4 +261,27 @@ fn message(mut rest: &[u8]) -> Option<Vec<String>> {
     let messages = batch(&plain, usize::try_from(count).ok()?)?;
     let id = |message: &batch::InBatch<'_>| message.properties.get(EVENT_ID).cloned();
     Some(messages.iter().map(|message| id(message).unwrap_or_default()).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cumulative_ack_spans_ledgers_and_stops_inside_a_batch() {
+        let mut pulsar = Pulsar::default();
+        for (consumer, entry, events) in [(1, (4, 9), "a"), (2, (5, 0), "x"), (1, (6, 0), "bcd")] {
+            pulsar
+                .unacknowledged
+                .insert((consumer, entry), events.chars().map(String::from).collect());
+        }
+        let mut acknowledge = |left| {
+            let id = protobuf::message(&[(1, Value::Number(6)), (2, Value::Number(0)), (5, left)]);
+            let body = [(1, Value::Number(1)), (2, Value::Number(1)), (3, Value::Bytes(&id))];
+            pulsar.read(Way::ToServer, &said(ACK, &body), &mut Known::default()).events.concat()
+        };
+        assert_eq!(acknowledge(Value::Number(0b110)), "ab");
+        assert_eq!(acknowledge(Value::Bytes(&[0b100])), "c");
+        assert_eq!(acknowledge(Value::Number(0)), "d");
+    }
 }

@@ -1,0 +1,94 @@
+//! Finds event ids anywhere in SQL text, bind parameters and COPY data.
+
+use std::sync::LazyLock;
+
+use regex::bytes::{Captures, Regex};
+
+use crate::names::event_id::{event_id, event_meant};
+
+/// The encodings of the three id forms. Binary values are matched with their length prefix, which
+/// is the same in parameters, arrays, composites and binary COPY.
+static ENCODINGS: LazyLock<Regex> = LazyLock::new(|| {
+    let pattern = r"(?sx-u)
+          (?i:e7e17000-?0000-?4000-?8000-?)(?<uuid>\d{12})
+        | [eE]-(?<text>\d{4,})
+        | 652[dD](?<bytea>(?:3\d){4,})
+        | (?<integer>177\d{7,})
+        | \x00\x00\x00(?:\x04|\x08\x00{4})(?<binary_integer>[\x69\x6a].{3})
+        | (?<binary_uuid>\xe7\xe1\x70\x00\x00\x00\x40\x00\x80\x00.{6})
+        | \x00\x03\x00\x02\x00\x00..\x00\x11(?<numeric>.{4})
+        | \x00\x00\x00\x08(?<float>\x41\xda.{6})";
+    Regex::new(pattern).expect("a constant pattern")
+});
+
+/// The ids of the events that these bytes mention, in order of appearance.
+pub(super) fn find(bytes: &[u8]) -> impl Iterator<Item = String> {
+    ENCODINGS.captures_iter(bytes).filter_map(|found| decode(bytes, &found))
+}
+
+fn decode(bytes: &[u8], found: &Captures<'_>) -> Option<String> {
+    let group = |name| found.name(name).map(|group| group.as_bytes());
+    let ordinal = |digits: &[u8]| str::from_utf8(digits).ok()?.parse().ok().map(event_id);
+    // The tail of a longer number or of another UUID is not an id. A byte after a zero byte is the
+    // end of a length prefix, whatever character it looks like.
+    let continues = |is: fn(&u8) -> bool| match &bytes[..found.get_match().start()] {
+        [] | [.., 0, _] => false,
+        [.., last] => is(last),
+    };
+    if let Some(digits) = group("uuid") {
+        ordinal(digits)
+    } else if let Some(digits) = group("text") {
+        ordinal(digits).filter(|_| !continues(u8::is_ascii_alphanumeric))
+    } else if let Some(hex) = group("bytea") {
+        ordinal(&hex.iter().skip(1).step_by(2).copied().collect::<Vec<_>>())
+    } else if let Some(digits) = group("integer") {
+        event_meant(digits).filter(|_| !continues(u8::is_ascii_digit))
+    } else if let Some(&[a, b, c, d]) = group("numeric") {
+        // Base-10000 digits, after the leading 17.
+        let (high, low) = (u16::from_be_bytes([a, b]), u16::from_be_bytes([c, d]));
+        event_meant(format!("17{high:04}{low:04}").as_bytes())
+    } else if let Some(float) = group("float") {
+        event_meant(f64::from_be_bytes(float.try_into().ok()?).to_string().as_bytes())
+    } else {
+        event_meant(group("binary_integer").or(group("binary_uuid"))?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::names::event_id::{event_integer, event_uuid};
+
+    fn value(bytes: &[u8]) -> Vec<u8> {
+        [&(bytes.len() as u32).to_be_bytes(), bytes].concat()
+    }
+
+    #[test]
+    fn every_encoding_is_found() {
+        let uuid = 0xe7e1_7000_0000_4000_8000_0000_0000_0007_u128;
+        for bytes in [
+            br#"{"id":"e-0007","cents":12}"#.to_vec(),
+            b"{order:E-0007}".to_vec(),
+            b"x\te-0007\t5\n".to_vec(),
+            br"'\x652d30303037'".to_vec(),
+            format!("VALUES ({})", event_integer(7)).into_bytes(),
+            event_uuid(7).to_uppercase().into_bytes(),
+            event_uuid(7).replace('-', "").into_bytes(),
+            value(format!("{:97}", "e-0007").as_bytes()),
+            value(&1_770_000_007_i32.to_be_bytes()),
+            value(&1_770_000_007_i64.to_be_bytes()),
+            value(&1_770_000_007_f64.to_be_bytes()),
+            value(&uuid.to_be_bytes()),
+            value(&[0, 3, 0, 2, 0, 0, 0, 0, 0, 17, 0x1b, 0x58, 0, 7]),
+        ] {
+            assert_eq!(find(&bytes).collect::<Vec<_>>(), ["e-0007"], "{}", bytes.escape_ascii());
+        }
+    }
+
+    #[test]
+    fn parts_of_other_values_are_not_ids() {
+        for text in ["1234abce-0007-4000", "invoice-0007", "91770000007", "1770000007123", "e-7"] {
+            assert_eq!(find(text.as_bytes()).next(), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Splits SQL text into statements and classifies what each does to its transaction.
+
+/// What a statement does, as far as its keywords show.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verb {
+    Begin,
+    Commit,
+    Rollback,
+    /// It may change rows.
+    Write,
+    /// `COPY … FROM STDIN`: its rows follow in separate messages.
+    CopyIn,
+    Other,
+}
+
+/// The verbs of all statements in a query or command tag.
+pub(super) fn verbs(sql: &[u8]) -> Vec<Verb> {
+    let sql = sql.to_ascii_uppercase();
+    let tokens = tokens(&sql);
+    let mut verbs = Vec::new();
+    for statement in tokens.split(|token| *token == b";").filter(|tokens| !tokens.is_empty()) {
+        let verb = verb(statement);
+        verbs.push(verb);
+        if matches!((verb, statement), (Verb::Commit | Verb::Rollback, [.., b"AND", b"CHAIN"])) {
+            verbs.push(Verb::Begin);
+        }
+    }
+    verbs
+}
+
+fn verb(tokens: &[&[u8]]) -> Verb {
+    let has = |word: &str| tokens.contains(&word.as_bytes());
+    match tokens {
+        [b"BEGIN", ..] | [b"START", b"TRANSACTION", ..] => Verb::Begin,
+        [b"COMMIT" | b"END", ..] => Verb::Commit,
+        [b"ROLLBACK" | b"ABORT", ..] if !has("TO") => Verb::Rollback,
+        [b"COPY", ..] if has("STDIN") => Verb::CopyIn,
+        [b"INSERT" | b"UPDATE" | b"DELETE" | b"MERGE" | b"CALL" | b"DO" | b"EXECUTE", ..] => {
+            Verb::Write
+        }
+        [b"WITH", ..] if ["INSERT", "UPDATE", "DELETE", "MERGE"].into_iter().any(has) => {
+            Verb::Write
+        }
+        // A stored function is called as `SELECT f(…)` or `SELECT * FROM f(…)`.
+        [b"SELECT", _, b"(", ..] if !has("FROM") => Verb::Write,
+        [b"SELECT", ..] if tokens.windows(3).any(|three| matches!(three, [b"FROM", _, b"("])) => {
+            Verb::Write
+        }
+        _ => Verb::Other,
+    }
+}
+
+/// Words, quoted strings, `;` and `(`, without comments.
+fn tokens(mut sql: &[u8]) -> Vec<&[u8]> {
+    let in_word =
+        |byte: &&u8| byte.is_ascii_alphanumeric() || b"_.$".contains(byte) || **byte > 127;
+    let mut tokens = Vec::new();
+    while let Some(first) = sql.first() {
+        let (length, is_token) = match sql {
+            [b'-', b'-', ..] => (end_of(sql, 2, b"\n"), false),
+            [b'/', b'*', ..] => (comment_length(sql), false),
+            [b'E', b'\'', ..] => (escape_string_length(sql), true),
+            [b'\'' | b'"', ..] => (end_of(sql, 1, &[*first]), true),
+            [b'$', next, ..] if !next.is_ascii_digit() => {
+                let tag = &sql[..end_of(sql, 1, b"$")];
+                (end_of(sql, tag.len(), tag), true)
+            }
+            _ if in_word(&first) => (sql.iter().take_while(in_word).count(), true),
+            _ => (1, b";(".contains(first)),
+        };
+        let (token, rest) = sql.split_at(length);
+        tokens.extend(is_token.then_some(token));
+        sql = rest;
+    }
+    tokens
+}
+
+/// The index after the next `delimiter`, or the end of the text.
+fn end_of(sql: &[u8], from: usize, delimiter: &[u8]) -> usize {
+    let found = sql[from..].windows(delimiter.len()).position(|window| window == delimiter);
+    found.map_or(sql.len(), |at| from + at + delimiter.len())
+}
+
+/// Block comments nest in PostgreSQL.
+fn comment_length(sql: &[u8]) -> usize {
+    let (mut at, mut depth) = (2, 1);
+    while depth > 0 && at < sql.len() {
+        (at, depth) = match sql[at..] {
+            [b'/', b'*', ..] => (at + 2, depth + 1),
+            [b'*', b'/', ..] => (at + 2, depth - 1),
+            _ => (at + 1, depth),
+        };
+    }
+    at
+}
+
+fn escape_string_length(sql: &[u8]) -> usize {
+    let mut at = 2;
+    loop {
+        at += match sql[at..] {
+            [] => return at,
+            [b'\\', _, ..] | [b'\'', b'\'', ..] => 2,
+            [b'\'', ..] => return at + 1,
+            _ => 1,
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Verb::{Begin, Commit, CopyIn, Other, Rollback, Write};
+    use super::*;
+
+    const CASES: &[(&str, &[Verb])] = &[
+        ("/* a /* nested; */ b */ commit", &[Commit]),
+        ("-- it's a comment\nEND;", &[Commit]),
+        ("begin; insert into t values ('a;commit'); commit;", &[Begin, Write, Commit]),
+        (r"UPDATE t SET a = E'\'; COMMIT', b = $1", &[Write]),
+        ("DO $x$ BEGIN PERFORM 1; END $x$", &[Write]),
+        ("COMMIT AND CHAIN", &[Commit, Begin]),
+        ("ROLLBACK WORK TO SAVEPOINT a; ABORT", &[Other, Rollback]),
+        ("WITH n AS (INSERT INTO t VALUES (1)) SELECT 1", &[Write]),
+        ("SELECT app.book($1); SELECT * FROM book($1)", &[Write, Write]),
+        ("SELECT count(*) FROM \"a;b\" WHERE (x = 1)", &[Other]),
+        ("COPY t FROM STDIN; COPY t TO STDOUT", &[CopyIn, Other]),
+        (" ; ", &[]),
+    ];
+
+    #[test]
+    fn statements_are_classified() {
+        for (sql, expected) in CASES {
+            assert_eq!(verbs(sql.as_bytes()), *expected, "{sql}");
+        }
+    }
+
+    #[test]
+    fn truncated_text_has_no_extra_statements() {
+        for (sql, expected) in CASES {
+            for end in 0..sql.len() {
+                assert!(verbs(&sql.as_bytes()[..end]).len() <= expected.len(), "{sql} at {end}");
+            }
+        }
+    }
+}
