@@ -20,11 +20,9 @@ impl<'a> Newest<'a> {
     /// `None` where the broker has to keep every message: that it need not is a setting of the
     /// topic, as the broker has said it.
     pub(super) fn of_keys(history: &'a History) -> Option<Self> {
-        let compacts = |values: &Properties| {
-            let mut policies =
-                values.iter().filter(|(name, _)| name.starts_with("cleanup.policy of"));
-            policies.any(|(_, value)| value.contains("compact"))
-        };
+        let key = crate::evidence::setting_key("cleanup.policy", TopicRole::Source);
+        let compacts =
+            |values: &Properties| values.get(&key).is_some_and(|v| v.contains("compact"));
         let told = |event: &Event| matches!(event, Event::Settings { values } if compacts(values));
         if !history.events().any(told) {
             return None;

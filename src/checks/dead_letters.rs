@@ -20,9 +20,9 @@ use crate::names::{EventSet, Grade, Position, TopicRole};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeadLettersSpec {
-    /// The events to check.
+    /// The events expected in the DLQ. A DLQ message for any other event fails the check.
     pub of: EventSet,
-    /// The expected number of copies per event in the DLQ.
+    /// DLQ copies per event. At least one is required unless the bound allows only zero.
     pub copies: Bound,
     /// How closely each copy must match the original message.
     pub fidelity: Fidelity,

@@ -1,6 +1,5 @@
 //! Check `deliveries`: handings-over of each event to a handler, over all incarnations.
 //! Workers' claims come in, with what ledger and broker show beside them; events outside come out.
-//! It must never hold an `at least` on claims alone: a worker could say so without any redelivery.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,12 +39,7 @@ impl Check for DeliveriesSpec {
                 .unknown("worker reports do not distinguish between groups or subscriptions");
         }
         let (claims, links) = (claims(history), on_links(history));
-        let total: u64 = claims.values().sum();
-        // The broker's own count of what it sent out; equal to the claims, it supports all of them.
-        let counted = history
-            .counts(TopicRole::Source, ReadWhy::Final)
-            .and_then(|counts| counts.messages_out)
-            .filter(|sent| *sent == total);
+        let counted = counted_by_broker(history, &claims);
         let publications = publications(history);
         let (mut seen, mut grades) = (BTreeMap::<u64, u64>::new(), BTreeMap::<Grade, u64>::new());
         for event in history.ids(self.of) {
@@ -63,12 +57,10 @@ impl Check for DeliveriesSpec {
             let number = claimed.max(support.number);
             tally.examined();
             *seen.entry(number).or_default() += 1;
-            let unsupported = match self.count {
-                Bound::AtLeast(n) => support.number < n,
-                // What an ACK shows is one handing-over at least, never how many there were.
-                Bound::Exactly(n) => claimed < n,
-                Bound::AtMost(_) => false,
-            };
+            // An ACK shows one delivery at least, never how many there were.
+            let unsupported = matches!(self.count, Bound::Exactly(n) if claimed < n);
+            let is_self_reported = matches!(self.count, Bound::AtLeast(n) if support.number < n);
+            let grade = if is_self_reported { Grade::Claimed } else { support.grade };
             if !self.count.admits(number) {
                 tally.broken_because(&event, format!("delivery count {number}"));
                 tally.rests_on(Grade::Claimed);
@@ -77,15 +69,32 @@ impl Check for DeliveriesSpec {
                 tally.undecided(&event, format!("{claimed} self-reported, {shown} verified"));
                 tally.rests_on(Grade::Claimed);
             } else {
-                tally.rests_on(support.grade);
-                *grades.entry(support.grade).or_default() += 1;
+                tally.rests_on(grade);
+                *grades.entry(grade).or_default() += 1;
             }
         }
         tally.decide(summary(&seen, &grades))
     }
 }
 
+/// The broker's own count of what it sent out; equal to the claims, it supports all of them.
+fn counted_by_broker(history: &History, claims: &BTreeMap<String, u64>) -> Option<u64> {
+    let sent = history.counts(TopicRole::Source, ReadWhy::Final)?.messages_out;
+    sent.filter(|sent| *sent == claims.values().sum::<u64>())
+}
+
 impl DeliveriesSpec {
+    /// Whether a lower bound is met by self-reported deliveries only.
+    pub(crate) fn lacks_support(&self, history: &History, scope: &Scope) -> bool {
+        let Bound::AtLeast(least) = self.count else { return false };
+        let claims = claims(history);
+        let lacks = |event: &String| {
+            let claimed = claims.get(event).copied().unwrap_or(0);
+            claimed >= least && self.support(history, scope, event, claimed).number < least
+        };
+        counted_by_broker(history, &claims).is_none() && history.ids(self.of).iter().any(lacks)
+    }
+
     /// More handings-over than were claimed break an upper bound as well; that there were not more
     /// of them is never more than a claim.
     fn support(&self, history: &History, scope: &Scope, event: &str, claimed: u64) -> Support {

@@ -328,7 +328,7 @@ impl Seen<'_> {
             || !self.itself_apart && dispositions == BTreeSet::from([Disposition::Quarantined]);
         let fate = match (is_missing, self.publication, self.letter) {
             (false, _, _) => Fate::Accounted,
-            (true, Publication::Unknown, _) => Fate::MayExist,
+            (true, Publication::Unknown | Publication::Refused, _) => Fate::MayExist,
             (true, _, Letter::Unread) => Fate::Undecided("the DLQ was not read"),
             (true, _, letter) => Fate::Lost(letter.lost_because()),
         };

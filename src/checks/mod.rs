@@ -14,6 +14,7 @@ use crate::faults::FaultSpec;
 use crate::faults::swap::PathSpec;
 use crate::names::{Grade, Role, ServerKind};
 
+pub(crate) mod aborted;
 mod absence;
 pub mod acknowledged;
 pub mod agrees;

@@ -123,6 +123,8 @@ pub enum Publication {
     Found,
     /// Neither: it may exist, and is never lost.
     Unknown,
+    /// Every attempt ended with a definite error, and the broker does not hold it.
+    Refused,
 }
 
 /// What is known about the publication of every planned event.
@@ -139,9 +141,14 @@ pub fn publications(history: &History) -> BTreeMap<String, Publication> {
         .chain(ordered(history).into_keys())
         .chain(outbox_rows(history).into_keys())
         .collect();
+    let mut refused: BTreeMap<&str, bool> = BTreeMap::new();
+    for result in history.results(Operation::Publish) {
+        *refused.entry(&result.event).or_insert(true) &= result.outcome == CallOutcome::Error;
+    }
     let publication = |event: &str| match (confirmed.contains(event), found.contains(event)) {
         (true, _) => Publication::Confirmed,
         (false, true) => Publication::Found,
+        (false, false) if refused.get(event) == Some(&true) => Publication::Refused,
         (false, false) => Publication::Unknown,
     };
     history.planned().map(|p| (p.event.clone(), publication(&p.event))).collect()
@@ -152,7 +159,7 @@ pub fn published_by_key(history: &History) -> BTreeMap<&str, Vec<&PlannedEvent>>
     let publications = publications(history);
     let mut keys: BTreeMap<&str, Vec<&PlannedEvent>> = BTreeMap::new();
     for planned in history.planned() {
-        if publications.get(&planned.event) != Some(&Publication::Unknown) {
+        if matches!(publications[&planned.event], Publication::Confirmed | Publication::Found) {
             keys.entry(&planned.key).or_default().push(planned);
         }
     }

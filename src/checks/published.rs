@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::aborted::aborted_reads;
 use super::compacted::Newest;
 use super::finding::{Tally, counted};
 use super::observed::{entries, final_cursors, has_played, keeps_acknowledged, message};
@@ -78,6 +79,9 @@ impl Check for Published {
             tally.broken_because(event, "not in the workload");
         }
         unlike(history, &mut tally);
+        for (event, position) in aborted_reads(history) {
+            tally.broken_because(event, format!("a consumer read its aborted record {position}"));
+        }
         if keeps && newest.is_none() {
             more_than_there_are(history, &at, &mut tally);
         }

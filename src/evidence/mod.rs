@@ -12,3 +12,8 @@ pub mod secrets;
 pub use history::{History, HistoryError};
 pub use recorder::Recorder;
 pub use seal::{root_hash, sha256_of_file};
+
+/// The key of a topic's setting in a `settings` record. It is part of the history format.
+pub(crate) fn setting_key(name: &str, topic: crate::names::TopicRole) -> String {
+    format!("{name} of the {topic} topic")
+}

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::validity::Problem;
 use crate::checks::observed::{
-    entries, keeps_acknowledged, message, other_roles, source_positions,
+    entries, keeps_acknowledged, message, other_roles, source_positions, written,
 };
 use crate::evidence::History;
 use crate::evidence::event::{At, Event, Exit, Process, ReadWhy};
@@ -169,6 +169,12 @@ fn positions(history: &History) -> BTreeMap<String, BTreeSet<Position>> {
         return BTreeMap::new();
     }
     let mut positions = source_positions(history);
+    // Reading an aborted record is possible; the `published` check reports it.
+    for entry in written(history, TopicRole::Source).filter(|entry| entry.aborted) {
+        if let Some(known) = entry.event.as_ref().and_then(|event| positions.get_mut(event)) {
+            known.insert(message(&entry.position));
+        }
+    }
     let mut uncertain = BTreeSet::new();
     for operation in [Operation::Publish, Operation::Redrive] {
         for result in history.results(operation) {
