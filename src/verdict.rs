@@ -17,21 +17,26 @@ use crate::suite::deviations::Occurs;
 use crate::suite::manifest::Lack;
 
 mod barrier;
+mod black_box;
 mod bracket;
 mod cell;
 mod claims;
 pub mod command;
 mod control;
 pub mod course;
+mod coverage;
 pub mod crash_map;
 mod judged;
 mod judgement;
 mod known;
 mod landing;
+mod liveness;
 mod numbers;
 mod outage;
 mod rate;
 pub mod shown;
+mod slowness;
+mod timers;
 mod validity;
 mod wire;
 

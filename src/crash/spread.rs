@@ -126,7 +126,7 @@ fn strike(
         id: swept.fault.clone(),
         worker: swept.worker.clone(),
         frame: BTreeMap::from([(turn.server, frame.clone())]),
-        which: Which::Since(Since { event: swept.event, nth }),
+        which: Which::During(Since { event: swept.event, nth }),
         action,
         then: (how == How::Kill).then_some(AfterFrame::Restart),
         held_for: None,
@@ -164,6 +164,9 @@ fn tail(point: &CrashPoint) -> String {
     let mut name = String::new();
     let mut was_small = false;
     for letter in frame.chars() {
+        if letter == '+' {
+            continue;
+        }
         if letter.is_ascii_uppercase() && was_small {
             name.push('-');
         }

@@ -118,6 +118,17 @@ pub enum Event {
         process: Process,
         event: String,
     },
+    /// Programs have written more effects or acknowledged more messages since the last sample.
+    Progressed {
+        effects: u64,
+        acknowledged: u64,
+    },
+    /// A program exited by itself, with the end of its output.
+    ProgramExited {
+        process: Process,
+        exit: Exit,
+        output: String,
+    },
 
     /// What the runner itself read about one event while a worker was held, or after its death.
     Probe(Probe),

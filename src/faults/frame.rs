@@ -78,6 +78,9 @@ pub enum Which {
     Nth(#[schemars(range(min = 1))] u32),
     /// The n-th one since the worker was handed an event: also one that does not tell of any.
     Since(Since),
+    /// The n-th one that belongs to the handling of an event. Frames of other events are not
+    /// counted, even if they were fetched together.
+    During(Since),
     /// Each one.
     Every,
 }
@@ -98,7 +101,9 @@ impl Which {
     /// The event by which it is found, if there is one.
     pub fn event(self) -> Option<u32> {
         match self {
-            Self::Event(event) | Self::Since(Since { event, .. }) => Some(event),
+            Self::Event(event)
+            | Self::Since(Since { event, .. })
+            | Self::During(Since { event, .. }) => Some(event),
             Self::Nth(_) | Self::Every => None,
         }
     }

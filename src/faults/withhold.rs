@@ -36,6 +36,9 @@ pub enum Piece {
     DeadLetterSubscription,
     /// The dead letter topic itself.
     DeadLetterTopic,
+    /// The Pulsar subscriptions on the source topic. Each is created by its first consumer, at the
+    /// client's initial position.
+    Subscription,
 }
 
 #[async_trait]
@@ -68,6 +71,7 @@ impl Fault for WithholdSpec {
         match self.heal_in {
             // From its healing phase on it is there; before, the heal itself looks once more.
             Some(_) => Ok(()),
+            None if self.piece == Piece::Subscription => Ok(()),
             None => self.record_absence(ground).await,
         }
     }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use crate::evidence::event::{At, Exit, Process};
 use crate::names::{Point, Position};
+use crate::wire::Handling;
 
 /// What a handler finds that comes to a barrier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,6 +25,7 @@ pub enum Place {
 #[derive(Debug, Default)]
 pub struct Board {
     state: Mutex<State>,
+    pub(super) programs: super::programs::Programs,
 }
 
 #[derive(Debug, Default)]
@@ -62,6 +64,7 @@ struct State {
     phases: BTreeSet<String>,
     /// Faults that count the frames of an exchange which has begun.
     exchanges: BTreeSet<String>,
+    handlings: BTreeMap<String, Handling>,
     fired: BTreeSet<String>,
     /// Processes over whose frames faults struck last.
     struck: BTreeMap<String, Process>,
@@ -343,6 +346,16 @@ impl Board {
     /// Whether it was.
     pub fn has_begun_exchange(&self, fault: &str) -> bool {
         self.lock().exchanges.contains(fault)
+    }
+
+    /// Runs `next` on the frame filter of a fault.
+    pub(super) fn handling(&self, fault: &str, next: impl FnOnce(&mut Handling) -> bool) -> bool {
+        next(self.lock().handlings.entry(fault.to_owned()).or_default())
+    }
+
+    /// Where the last publication of an event stands.
+    pub(super) fn place(&self, event: &str) -> Option<Position> {
+        self.lock().places.get(event).cloned()
     }
 
     /// Marks a fault as fired; false if it had fired before.

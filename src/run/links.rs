@@ -21,9 +21,9 @@ use crate::faults::FaultSpec;
 use crate::faults::cut::{HowCut, Server as Behind};
 use crate::faults::frame::{FrameAction, Since, Which};
 use crate::faults::ground::Ground;
-use crate::names::{Cause, ServerKind, goes_by};
+use crate::names::{ACK, Cause, ServerKind, goes_by};
 use crate::reports::progress::ProgressEvent;
-use crate::wire::{self, Frame, Glimpse, Way};
+use crate::wire::{self, Frame, Glimpse, Resource, Way};
 
 /// The unit's lanes on the links to its two servers.
 #[derive(Debug)]
@@ -100,33 +100,30 @@ impl Lanes {
     }
 }
 
-/// Frames that are a statement for the database, as `wire` names them.
-const STATEMENTS: [&str; 5] = ["Begin", "Commit", "Execute", "Query", "Rollback"];
+/// Whether a frame is a statement for the database.
+fn is_statement(kind: &str) -> bool {
+    let message = kind.split('+').next();
+    matches!(message, Some("Begin" | "Commit" | "Execute" | "Query" | "Rollback"))
+}
 
-/// Frames that tell of a program what others say themselves: that it takes messages, and which.
-const TELLING: [(ServerKind, &str); 4] = [
-    (ServerKind::Kafka, "FetchRequest"),
-    (ServerKind::Kafka, "FetchResponse"),
-    (ServerKind::Pulsar, "Flow"),
-    (ServerKind::Pulsar, "Message"),
-];
+/// Whether a frame asks for messages, which needs a subscription or a partition.
+fn is_fetch(kind: &str) -> bool {
+    matches!(kind, "FetchRequest" | "ShareFetchRequest" | "Flow")
+}
 
 /// What a frame that goes on tells of a program.
 fn tells(stage: &Stage, process: &Process, frame: &Frame) {
-    match frame.kind.as_str() {
-        // Nobody asks for messages who has no subscription, or no partition.
-        "FetchRequest" | "Flow" if !stage.board.is_ready(process) => {
-            stage.recorder.record(Event::Subscribed { process: process.clone() });
-            stage.board.note_ready(process.clone());
+    if is_fetch(&frame.kind) && !stage.board.is_ready(process) {
+        stage.recorder.record(Event::Subscribed { process: process.clone() });
+        stage.board.note_ready(process.clone());
+        stage.deadline.went_forward();
+    }
+    if wire::is_delivery(&frame.kind) {
+        for event in planned(stage, frame) {
+            let seen = Event::Delivered { process: process.clone(), event: event.clone() };
+            stage.recorder.record(seen);
+            nemesis::delivered(stage, process.clone(), &event);
         }
-        "FetchResponse" | "Message" => {
-            for event in planned(stage, frame) {
-                let seen = Event::Delivered { process: process.clone(), event: event.clone() };
-                stage.recorder.record(seen);
-                nemesis::delivered(stage, process.clone(), &event);
-            }
-        }
-        _ => {}
     }
 }
 
@@ -147,7 +144,8 @@ impl Owner for Wire {
     fn wants(&self, server: ServerKind) -> BTreeSet<String> {
         let Some(stage) = self.0.upgrade() else { return BTreeSet::new() };
         let follows = |fault: &FaultSpec| {
-            matches!(fault.awaited_frame(), Some((_, Which::Since(_)))) || parts(fault)
+            matches!(fault.awaited_frame(), Some((_, Which::Since(_) | Which::During(_))))
+                || parts(fault)
         };
         if stage.unit.records.is_some() || stage.unit.faults.iter().any(follows) {
             // The beginning of an exchange is to be seen, and nothing may pass at its end.
@@ -162,10 +160,18 @@ impl Owner for Wire {
             wire::kinds(server).into_iter().filter(move |kind| goes_by(kind, &name))
         };
         let counts = server == ServerKind::Postgres && stage.unit.needs(Need::Statements);
-        let counted = STATEMENTS.into_iter().filter(|_| counts).map(str::to_owned);
         let has_program = stage.unit.workers.values().any(|spec| spec.program.is_some());
-        let told = TELLING.into_iter().filter(|(of, _)| has_program && *of == server);
-        struck.flat_map(kinds).chain(counted).chain(told.map(|(_, kind)| kind.to_owned())).collect()
+        let observed = wire::kinds(server).into_iter().filter(|kind| {
+            counts && is_statement(kind)
+                || has_program && (is_fetch(kind) || wire::is_delivery(kind))
+        });
+        struck.flat_map(kinds).chain(observed).collect()
+    }
+
+    fn asked_for(&self, process: &Process, resource: Resource) {
+        if let Some(stage) = self.0.upgrade().filter(|stage| !stage.speaks(process)) {
+            stage.board.programs.note_asked(stage.spec_name(process), resource);
+        }
     }
 
     fn watches(&self, server: ServerKind) -> bool {
@@ -192,7 +198,7 @@ impl Owner for Wire {
 
     fn strike(&self, server: ServerKind, from: &Process, frame: &Frame) -> Option<Strike> {
         let stage = self.0.upgrade()?;
-        if server == ServerKind::Postgres && STATEMENTS.contains(&frame.kind.as_str()) {
+        if server == ServerKind::Postgres && is_statement(&frame.kind) {
             stage.board.note_statement(from);
         }
         let worker = stage.spec_name(from);
@@ -237,7 +243,7 @@ impl Owner for Wire {
             (0..passed).for_each(|_| tells(&stage, process, frame));
         }
         // Whoever is handed events over this frame may never hear of them.
-        let hands_over = TELLING.iter().any(|(_, kind)| frame.kind == *kind);
+        let hands_over = wire::is_delivery(&frame.kind);
         let events = if hands_over { Vec::new() } else { events };
         let process = process.clone();
         stage.beside(|stage| async move {
@@ -300,6 +306,17 @@ fn is_due(stage: &Stage, fault: &FaultSpec, server: ServerKind, frame: &Frame) -
     {
         stage.board.begin_exchange(id);
     }
+    if let Which::During(Since { event, .. }) = which {
+        let (event, events) = (workload::event_id(event), planned(stage, frame));
+        if !stage.board.handling(id, |own| own.includes(&event, server, &frame.kind, &events)) {
+            return false;
+        }
+    }
+    // A share fetch or a repeated offset commit may acknowledge nothing.
+    let is_alias = frame.kind != ACK && names.get(&server).is_some_and(|name| name == ACK);
+    if is_alias && frame.events.is_empty() {
+        return false;
+    }
     let is_early = fault.goes_down().is_some_and(|(phase, _)| !stage.board.has_begun(phase));
     if !names.get(&server).is_some_and(|name| goes_by(&frame.kind, name)) || is_early {
         return false;
@@ -309,7 +326,7 @@ fn is_due(stage: &Stage, fault: &FaultSpec, server: ServerKind, frame: &Frame) -
         Which::Since(Since { nth, .. }) => {
             stage.board.has_begun_exchange(id) && stage.board.count_arrival(id) >= nth
         }
-        Which::Nth(n) => stage.board.count_arrival(id) >= n,
+        Which::Nth(n) | Which::During(Since { nth: n, .. }) => stage.board.count_arrival(id) >= n,
         Which::Every => true,
     }
 }

@@ -11,11 +11,13 @@ pub mod node;
 mod outage;
 mod outbox;
 mod program;
+mod programs;
 pub mod scenario;
 pub mod servers;
 pub mod settle;
 pub mod staff;
 pub mod stage;
+mod supervisor;
 pub mod workload;
 
 /// Where progress goes.

@@ -56,13 +56,17 @@ fn too_much_came(stage: &Stage, process: Process, claims: u64) {
     }
 }
 
-fn process_ended(stage: &Stage, process: Process, exit: Exit) {
+fn process_ended(stage: &Arc<Stage>, process: Process, exit: Exit) {
     let signalled_by_us = stage.board.signalled(&process);
     let event = Event::WorkerExited { process: process.clone(), exit, signalled_by_us };
     stage.recorder.record(event);
     stage.board.note_ended(process.clone(), exit);
     let worker = stage.spec_name(&process);
     let was_to_end = matches!(exit, Exit::Code(code) if stage.unit.may_end(worker, code));
+    let is_own = signalled_by_us.is_none() && exit != Exit::Signal(9);
+    if !stage.speaks(&process) && is_own && !was_to_end {
+        return super::supervisor::exited(stage, process, exit);
+    }
     if exit == Exit::Code(0) || signalled_by_us.is_some() || was_to_end {
         return;
     }
@@ -74,10 +78,6 @@ fn process_ended(stage: &Stage, process: Process, exit: Exit) {
     }
     let what = format!("it ended by itself with {exit}");
     let detail = format!("{process}: {what}; its stderr ends: {log_tail}");
-    if !stage.speaks(&process) && exit != Exit::Signal(9) {
-        trouble(stage, Cause::Environment, "program", detail);
-        return;
-    }
     stage.recorder.record(Event::WorkerMisbehaved { process, what, log_tail });
     let cause = if exit == Exit::Signal(9) { Cause::Oom } else { Cause::RunnerError };
     trouble(stage, cause, "worker", detail);
@@ -235,6 +235,9 @@ fn result_came(stage: &Arc<Stage>, result: CallResult) {
     match (result.operation, result.outcome) {
         (Operation::Ack, CallOutcome::Ok) => stage.board.note_acked(&result.process, &result.event),
         (Operation::Publish, CallOutcome::Ok) => {
+            if stage.board.confirmations(&result.event) == 0 {
+                stage.deadline.went_forward();
+            }
             stage.board.note_confirmed(&result.event, result.position.as_ref());
         }
         (Operation::DeadLetter, CallOutcome::Error | CallOutcome::Unknown) => {

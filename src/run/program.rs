@@ -3,14 +3,18 @@
 //! It must never hand a program an address that is not a link, nor a word of this project.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use super::staff::broker_url;
 use super::stage::Stage;
 use crate::env::EnvError;
+use crate::env::ledger::programs::ProgramTables;
 use crate::env::process::Program;
 use crate::evidence::event::Process;
+use crate::names::Position;
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::{ProgramSpec, filled};
+use crate::wait::{self, Seen};
 
 /// It begins when it is told to: the runner has to know its process before it can connect.
 const WAITS: [&str; 4] = ["sh", "-c", "read -r go && exec \"$@\"", "sh"];
@@ -20,19 +24,15 @@ const WAITS: [&str; 4] = ["sh", "-c", "read -r go && exec \"$@\"", "sh"];
 /// # Errors
 /// When a script cannot be read, or the database refuses it.
 pub(super) async fn make_tables(stage: &Stage) -> Result<(), EnvError> {
-    let mut made: Vec<&ProgramSpec> = Vec::new();
-    for spec in stage.unit.workers.values() {
+    let mut programs = Vec::new();
+    for (worker, spec) in &stage.unit.workers {
         let Some(program) = &spec.program else { continue };
-        if made.iter().any(|other| other.schema == program.schema) {
-            continue;
-        }
         let script = std::fs::read_to_string(&program.schema)
             .map_err(|e| EnvError::new(format!("cannot read {}", program.schema), e))?;
         let destination = spec.destination.as_deref().unwrap_or_default();
-        stage.ledger.watch(&script, &program.effects, destination).await?;
-        made.push(program);
+        programs.push(ProgramTables { worker, script, effects: &program.effects, destination });
     }
-    Ok(())
+    stage.ledger.watch_all(&programs).await
 }
 
 /// What starts one process of a program.
@@ -87,4 +87,16 @@ pub(super) async fn command(
         env,
         image: None,
     })
+}
+
+/// Where a delivered event stands. A program can receive it before the producer has reported that.
+pub(super) async fn position(stage: &Stage, event: &str) -> Option<Position> {
+    let (deadline, every) = (Instant::now() + Duration::from_secs(10), Duration::from_millis(5));
+    let confirmed = wait::until("the producer's result", deadline, every, || async {
+        match stage.board.confirmations(event) {
+            0 => Seen::NotYet(format!("{event} is not confirmed")),
+            _ => Seen::Done(stage.board.place(event)),
+        }
+    });
+    confirmed.await.ok().flatten()
 }

@@ -6,16 +6,19 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::stage::Stage;
-use super::{Notices, nemesis, outbox, program, settle, staff, workload};
+use super::{Notices, nemesis, outbox, program, settle, staff, supervisor, workload};
 use crate::checks::Need;
 use crate::env::EnvError;
 use crate::evidence::event::{Attested, AttestedSubject, Event, ReadWhy};
-use crate::names::{BrokerKind, Cause, TopicRole};
+use crate::faults::FaultSpec;
+use crate::faults::withhold::Piece;
+use crate::names::{BrokerKind, Cause, Role, TopicRole};
+use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
 use crate::suite::model::{Phase, Until, WorkerSpec};
 use crate::suite::outbox::applications;
 use crate::suite::share::has_copies;
-use crate::wait::{self, SLOWEST, Seen};
+use crate::wait::{self, Seen};
 
 /// Time in which a worker has to say hello: a process start, on a busy machine.
 const HELLO: Duration = Duration::from_secs(30);
@@ -45,8 +48,11 @@ fn attest_servers(stage: &Stage) {
 
 async fn story(stage: &Arc<Stage>, notices: &Notices) -> Result<(), EnvError> {
     let port = |e: crate::brokers::BrokerError| EnvError::new("provision", e);
-    stage.broker.provision(&stage.names, &stage.unit.topology).await.map_err(port)?;
+    let mut created = stage.names.clone();
+    created.destinations.retain(|destination, _| !is_left_to_client(&stage.unit, destination));
+    stage.broker.provision(&created, &stage.unit.topology).await.map_err(port)?;
     program::make_tables(stage).await?;
+    stage.beside(supervisor::watch);
     for fault in &stage.unit.faults {
         fault.action().stand(stage.as_ref()).await?;
     }
@@ -59,6 +65,20 @@ async fn story(stage: &Arc<Stage>, notices: &Notices) -> Result<(), EnvError> {
         play_phase(stage, phase).await?;
     }
     Ok(())
+}
+
+/// Whether the consumer creates its Pulsar subscription. `initial_position` applies only then.
+fn is_left_to_client(unit: &Unit, destination: &str) -> bool {
+    let sets_position = |spec: &WorkerSpec| {
+        let options = spec.options.get(&unit.broker);
+        spec.role == Role::Consumer
+            && spec.destination.as_deref().is_none_or(|own| own == destination)
+            && options.is_some_and(|options| options.contains_key("initial_position"))
+    };
+    let is_withheld = unit.faults.iter().any(
+        |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == Piece::Subscription),
+    );
+    unit.broker == BrokerKind::Pulsar && (is_withheld || unit.workers.values().any(sets_position))
 }
 
 async fn play_phase(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
@@ -92,6 +112,7 @@ async fn play_phase(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
 /// Faults that stand in the middle of a phase: it goes on until they are over.
 async fn faults_during(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
     for fault in &stage.unit.faults {
+        let _outage = stage.board.programs.outage.lock().await;
         fault.action().phase_runs(&phase.name, stage.as_ref()).await?;
     }
     Ok(())
@@ -162,24 +183,9 @@ async fn until(stage: &Arc<Stage>, phase: &str, condition: &Until) {
     let (met, last_seen) = match outcome {
         Ok(Ok(())) => (true, String::from("met")),
         Ok(Err(why)) => (false, why),
-        Err(error) => {
-            given_up(stage, &what);
-            (false, error.last_seen)
-        }
+        Err(error) => (false, error.last_seen),
     };
     stage.recorder.record(Event::Waited { what, waited_us, met, last_seen });
-}
-
-/// What is given up while it goes forward shows nothing but a slow machine, or a small limit.
-pub(super) fn given_up(stage: &Stage, what: &str) {
-    if stage.deadline.is_last() {
-        let limit = stage.unit.limits.deadline_s;
-        let detail = format!(
-            "it still went forward when it was given up, after {} s ({SLOWEST} times its limit)",
-            limit * SLOWEST
-        );
-        nemesis::trouble(stage, Cause::Deadline, what, detail);
-    }
 }
 
 async fn look(stage: &Stage, condition: &Until) -> Seen<()> {
@@ -348,6 +354,9 @@ fn triggered(stage: &Stage, fault: &str) -> Seen<()> {
 
 fn assigned(stage: &Stage, worker: &str) -> Seen<()> {
     let spec = stage.unit.workers.get(worker);
+    if stage.board.programs.is_restarting(worker) {
+        return Seen::NotYet(format!("{worker} is being restarted"));
+    }
     // Members of a share group have no partitions of their own.
     let shares = stage.unit.broker == BrokerKind::Kafka
         && spec.is_none_or(|spec| spec.program.is_none())

@@ -69,10 +69,7 @@ async fn expected(stage: &Arc<Stage>) -> Result<String, EnvError> {
         }
     })
     .await
-    .map_err(|e| {
-        scenario::given_up(stage, what);
-        EnvError::new("settle", e)
-    })?
+    .map_err(|e| EnvError::new("settle", e))?
 }
 
 /// Ends the processes of one worker, or all: TERM, a grace, then KILL; each is reaped.
@@ -80,6 +77,7 @@ async fn expected(stage: &Arc<Stage>) -> Result<String, EnvError> {
 /// # Errors
 /// When one had to be killed or could not be reaped.
 pub async fn stop_workers(stage: &Stage, only: Option<&str>) -> Result<String, EnvError> {
+    stage.board.programs.supervised.lock().await.retain(|name| only.is_some_and(|own| own != name));
     let workers: Vec<_> = stage
         .alive()
         .into_iter()
@@ -98,11 +96,13 @@ pub async fn stop_workers(stage: &Stage, only: Option<&str>) -> Result<String, E
         if !ended && worker.states().is_empty() {
             ended = stage.reaped(&worker.process, Instant::now() + HEARD).await.is_ok();
         }
+        // The grace period is part of the worker protocol. A program is just killed after it.
+        let has_promised = stage.speaks(&worker.process);
         if !ended {
-            stubborn.push(worker.process.to_string());
+            stubborn.extend(has_promised.then(|| worker.process.to_string()));
             stage.kill(&worker.process).await?;
         } else if family_gone(worker, grace).await.is_err() {
-            stubborn.push(format!("what {} had started", worker.process));
+            stubborn.extend(has_promised.then(|| format!("a child of {}", worker.process)));
             worker.end_family();
         }
     }

@@ -26,6 +26,7 @@ use crate::workers::protocol::{
 /// When the scenario has no such worker or a process cannot be started.
 pub async fn start_worker(stage: &Stage, name: &str) -> Result<Vec<Process>, EnvError> {
     let spec = spec(stage, name)?;
+    stage.board.programs.supervised.lock().await.insert(name.to_owned());
     let mut started = Vec::new();
     for ordinal in 1..=spec.count {
         let worker = if spec.count == 1 { name.to_owned() } else { format!("{name}-{ordinal}") };

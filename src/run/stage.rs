@@ -271,7 +271,11 @@ impl Ground for Stage {
             (_, Some(_)) => self.ledger.orders(&held.event).await?,
             (_, None) => self.ledger.effects(&held.event, &destination).await?,
         };
-        let acked = match &held.position {
+        let position = match self.speaks(&held.process) {
+            true => held.position.clone(),
+            false => super::program::position(self, &held.event).await,
+        };
+        let acked = match &position {
             // Who publishes acknowledges nothing.
             Some(_) if role.is_some_and(Role::publishes) => None,
             None => None,
@@ -295,7 +299,7 @@ impl Ground for Stage {
             destination,
             effects,
             acked,
-            position: held.position.clone(),
+            position,
             redriven,
         })
     }
@@ -334,7 +338,12 @@ impl Ground for Stage {
         // the history has no receipt of that.
         let what = format!("{next} to be ready");
         let _ = wait::until(&what, self.deadline(), LOOK_EVERY, || async {
-            match self.board.is_ready(&next) || self.board.halted().is_some() {
+            let is_back = |own: &Arc<LiveWorker>| {
+                own.process.worker == next.worker
+                    && own.process >= next
+                    && self.board.is_ready(&own.process)
+            };
+            match self.all().iter().any(is_back) || self.board.halted().is_some() {
                 true => Seen::Done(()),
                 false => Seen::NotYet(String::from("it has not subscribed")),
             }

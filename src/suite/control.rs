@@ -106,6 +106,7 @@ impl Story {
         let Some(dead_letter) = &self.topology.dead_letter else { return };
         let made = |fault: &FaultSpec| match fault {
             FaultSpec::Withhold(spec) => match spec.piece {
+                Piece::Subscription => false,
                 Piece::DeadLetterTopic => dead_letter.topic == Presence::Created,
                 Piece::DeadLetterSubscription => dead_letter.subscription == Presence::Created,
             },

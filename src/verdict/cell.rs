@@ -14,6 +14,7 @@ use super::rate::Runs;
 use super::validity::Problem;
 use super::{Ages, CellReport, ControlReport, Counts, HistoryRef, Marks, RateReport, RunRecord};
 use crate::checks::disposition::accounts;
+use crate::checks::observed::{Publication, publications};
 use crate::checks::{Finding, counted};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedSubject, Event};
@@ -37,7 +38,7 @@ impl Decision {
     }
 
     fn inconclusive(problem: Problem) -> Self {
-        let Problem { cause, why } = problem;
+        let Problem { cause, why, .. } = problem;
         Self { cause: Some(cause), ..Self::plain(Outcome::Inconclusive, why) }
     }
 }
@@ -66,7 +67,11 @@ pub(super) fn report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> C
     let Shown { marks, counts, ages, course } = subject.map(shown).unwrap_or_default();
     let (controls, missing) = controls(cell, units, run);
     let known = Known::of(cell, subject, run);
-    let decision = decide(cell, units, missing, &known, &marks);
+    let missing = uncovered(cell, units).or(missing);
+    let mut decision = decide(cell, units, missing, &known, &marks);
+    if decision.outcome != Outcome::Inconclusive {
+        decision.reason.extend(history.map(unpublished));
+    }
     let rate = known.as_ref().ok().and_then(|known| runs.report(&known.excused()));
     let server = ServerKind::from(cell.broker);
     CellReport {
@@ -114,6 +119,27 @@ pub(super) fn report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> C
         course,
         reproduce: reproduce(cell, run),
     }
+}
+
+fn uncovered(cell: &Cell, units: &JudgedUnits<'_>) -> Option<Problem> {
+    cell.crash_point.as_ref()?;
+    let recording = units.get(cell.baseline.as_str())?.history?;
+    super::coverage::missed(units.get(cell.subject.as_str())?.unit, recording)
+}
+
+/// Names the events that are not known to be in the topic, so that none drops out unnoticed.
+fn unpublished(history: &History) -> String {
+    let publications = publications(history);
+    let kinds = [
+        (Publication::Refused, "publish refused"),
+        (Publication::Unknown, "left out of the checks because no publish was confirmed or found"),
+    ];
+    let notes = kinds.into_iter().filter_map(|(kind, what)| {
+        let events = publications.iter().filter(|(_, own)| **own == kind);
+        let events: Vec<_> = events.map(|(event, _)| event).collect();
+        (!events.is_empty()).then(|| format!("; {what}: {}", crate::checks::named(events)))
+    });
+    notes.collect()
 }
 
 /// What a subject's history shows beside its findings.

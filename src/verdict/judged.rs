@@ -5,6 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::landing::receipts;
+use super::liveness::{State, Unfinished, unfinished};
+use super::slowness::{overload, withdraw};
 use super::validity::{Problem, problems};
 use super::{FaultReport, RunRecord};
 use crate::checks::observed::settle_step;
@@ -12,7 +14,7 @@ use crate::checks::{AlwaysOn, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
 use crate::names::Cause;
-use crate::plan::Unit;
+use crate::plan::{Unit, UnitKind};
 
 /// Histories by unit id, each readable or with the reason why not.
 pub(super) type Histories = BTreeMap<String, Result<History, String>>;
@@ -25,6 +27,10 @@ pub(super) struct Judged<'a> {
     pub findings: Vec<Finding>,
     pub faults: Vec<FaultReport>,
     pub problems: Vec<Problem>,
+    /// Why the unit cannot pass although nothing may be wrong: it was too slow to finish.
+    late: Option<Problem>,
+    /// Work that a running worker demonstrably did not do.
+    stuck: Option<Unfinished>,
 }
 
 /// What a unit comes to, by itself.
@@ -43,7 +49,7 @@ pub(super) enum Standing {
 impl<'a> Judged<'a> {
     pub(super) fn of(unit: &'a Unit, run: &RunRecord, histories: &'a Histories) -> Self {
         match histories.get(&unit.id) {
-            Some(Ok(history)) => Self::examined(unit, &run.id, history),
+            Some(Ok(history)) => Self::examined(unit, run, history),
             Some(Err(why)) => Self::without(unit, torso(run, why)),
             None => Self::without(unit, absent(unit, run)),
         }
@@ -51,12 +57,20 @@ impl<'a> Judged<'a> {
 
     fn without(unit: &'a Unit, problem: Problem) -> Self {
         let (findings, faults) = (Vec::new(), Vec::new());
-        Self { unit, history: None, findings, faults, problems: vec![problem] }
+        Self {
+            unit,
+            history: None,
+            findings,
+            faults,
+            problems: vec![problem],
+            late: None,
+            stuck: None,
+        }
     }
 
-    pub(super) fn examined(unit: &'a Unit, run_id: &str, history: &'a History) -> Self {
+    pub(super) fn examined(unit: &'a Unit, run: &RunRecord, history: &'a History) -> Self {
         let faults = receipts(history, &unit.scope);
-        let mut problems = problems(unit, run_id, history, &faults);
+        let mut problems = problems(unit, &run.id, history, &faults);
         let asked = unit.checks.iter().map(|check| check.examine(history, &unit.scope));
         let always = AlwaysOn::ALL.iter().map(|rule| rule.examine(history, &unit.scope));
         let findings: Vec<_> = asked.chain(always).collect();
@@ -65,7 +79,37 @@ impl<'a> Judged<'a> {
             finding.check == AlwaysOn::LinksOnly.name() && finding.result == FindingResult::Violated
         });
         problems.extend(past.map(|finding| Problem::new(Cause::Environment, said(finding))));
-        Self { unit, history: Some(history), findings, faults, problems }
+        let (late, stuck) = (None, None);
+        let mut judged =
+            Self { unit, history: Some(history), findings, faults, problems, late, stuck };
+        judged.allow_for_slowness(history, run.host.cpus);
+        judged
+    }
+
+    fn allow_for_slowness(&mut self, history: &History, cpus: u32) {
+        // A negative control only has to show that the check notices work that was left undone.
+        let is_control = matches!(self.unit.kind, UnitKind::Control(_));
+        let enough = if is_control { State::NotDue } else { State::Stalled };
+        let mut late = overload(self.unit, history, cpus, &self.findings).filter(|_| !is_control);
+        match unfinished(self.unit, history) {
+            Some(Unfinished { mut events, state, why }) if state < enough => {
+                events.extend(late.into_iter().flat_map(|(events, _)| events));
+                late = Some((events, Problem::new(Cause::Deadline, why)));
+            }
+            stuck => self.stuck = stuck.filter(|stuck| stuck.state >= State::Stalled),
+        }
+        let Some((events, problem)) = late else { return };
+        withdraw(self.unit, history, &events, &mut self.findings);
+        // A phase may be meant to time out, with checks that expect the backlog.
+        let is_shown = self.findings.iter().all(|finding| finding.result == FindingResult::Holds);
+        self.late = (self.unit.scope.drained || !is_shown).then_some(problem);
+        // A worker that had no time to start has not reported its version or become ready.
+        if let Some(late) = self.late.clone()
+            && self.problems.iter().all(|problem| problem.is_missing_evidence)
+            && !self.problems.is_empty()
+        {
+            self.problems.insert(0, late);
+        }
     }
 
     /// Violated findings that speak about a guarantee.
@@ -98,11 +142,21 @@ impl<'a> Judged<'a> {
             return Standing::Invalid(problem.clone());
         }
         let violated = self.violated().filter(|f| !excused.contains(f.check.as_str()));
-        let violated: Vec<_> = violated.map(said).collect();
+        let mut violated: Vec<_> = violated.map(said).collect();
+        match &self.stuck {
+            Some(stuck) if stuck.state == State::CrashLoop && self.violated().next().is_none() => {
+                violated.push(stuck.why.clone());
+            }
+            Some(stuck) if !violated.is_empty() => violated.insert(0, stuck.why.clone()),
+            _ => {}
+        }
         if !violated.is_empty() {
             return Standing::Broken(violated.join("; "));
         }
-        if let Some(problem) = self.not_landed().or_else(|| self.problems.first().cloned()) {
+        if let Some(problem) = self.late.clone().or_else(|| self.not_landed()) {
+            return Standing::Open(problem);
+        }
+        if let Some(problem) = self.problems.first().cloned() {
             return Standing::Open(problem);
         }
         let open = self.findings.iter().find(|f| f.result == FindingResult::Indeterminate);
@@ -114,7 +168,13 @@ impl<'a> Judged<'a> {
             };
             return Standing::Open(Problem::new(cause, said(finding)));
         }
-        Standing::Good
+        match &self.stuck {
+            Some(stuck) if self.unit.scope.drained && self.violated().next().is_none() => {
+                let why = format!("{}, and no check covers that; add `drained`", stuck.why);
+                Standing::Open(Problem::new(Cause::Deadline, why))
+            }
+            _ => Standing::Good,
+        }
     }
 }
 

@@ -56,9 +56,7 @@ pub fn fails(plan: &Plan, cell: &Cell, run: &RunRecord, histories: &Histories) -
         .units
         .iter()
         .filter(|unit| cell.subjects().chain([&cell.baseline]).any(|id| *id == unit.id))
-        .filter_map(|unit| {
-            Some((unit.id.as_str(), Judged::examined(unit, &run.id, recorded(unit)?)))
-        })
+        .filter_map(|unit| Some((unit.id.as_str(), Judged::examined(unit, run, recorded(unit)?))))
         .collect();
     units.contains_key(cell.subject.as_str()) && super::cell::fails(cell, &units, run)
 }

@@ -20,11 +20,13 @@ use crate::plan::Unit;
 pub(super) struct Problem {
     pub cause: Cause,
     pub why: String,
+    /// Nothing went wrong, but something was not seen; a timeout can explain that.
+    pub is_missing_evidence: bool,
 }
 
 impl Problem {
     pub(super) fn new(cause: Cause, why: impl Into<String>) -> Self {
-        Self { cause, why: why.into() }
+        Self { cause, why: why.into(), is_missing_evidence: false }
     }
 
     /// Whether the evidence itself is invalid, so that not even a violated check counts.
@@ -39,8 +41,9 @@ impl Problem {
             | Cause::HealNotVerified
             | Cause::BaselineFailed
             | Cause::Deadline
+            | Cause::NothingExamined
             | Cause::Cancelled => true,
-            Cause::FaultNotLanded | Cause::ControlNotCaught | Cause::NothingExamined => false,
+            Cause::FaultNotLanded | Cause::ControlNotCaught => false,
         }
     }
 }
@@ -61,8 +64,9 @@ pub(super) fn problems(
     problems.extend(containers(history));
     problems.extend(processes(unit, history));
     problems.extend(claims::contradicted(unit, history));
-    problems.extend(unhealed(history, faults));
-    problems.extend(unattested(&unit.scope.pins, history));
+    let missing =
+        unhealed(history, faults).into_iter().chain(unattested(&unit.scope.pins, history));
+    problems.extend(missing.map(|problem| Problem { is_missing_evidence: true, ..problem }));
     problems.extend(unsettled(history));
     problems
 }
@@ -285,6 +289,11 @@ fn may_end(unit: &Unit, process: &Process, exit: Exit) -> bool {
     unit.workers.keys().any(|name| process.is_of(name) && unit.may_end(name, code))
 }
 
+/// A program that exits is restarted; `liveness` judges what follows.
+fn is_program(unit: &Unit, process: &Process) -> bool {
+    unit.workers.iter().any(|(name, spec)| process.is_of(name) && spec.program.is_some())
+}
+
 fn processes(unit: &Unit, history: &History) -> Vec<Problem> {
     let mut problems = Vec::new();
     for event in history.events() {
@@ -294,7 +303,8 @@ fn processes(unit: &Unit, history: &History) -> Vec<Problem> {
             }
             Event::WorkerExited { process, exit, signalled_by_us: None }
                 if !matches!(exit, Exit::Code(0) | Exit::Signal(9))
-                    && !may_end(unit, process, *exit) =>
+                    && !may_end(unit, process, *exit)
+                    && !is_program(unit, process) =>
             {
                 let why = match history.byes(process).find_map(|(_, error)| error) {
                     Some(error) => format!("{process} exited with an error: {error}"),

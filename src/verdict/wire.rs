@@ -21,6 +21,7 @@ pub(super) fn wanted(spec: &FrameSpec) -> String {
         Which::Since(Since { event, nth }) => {
             format!("{names}, number {nth} after event {event} was delivered")
         }
+        Which::During(Since { event, nth }) => format!("{names}, number {nth} of event {event}"),
         Which::Every => format!("every {names}"),
     }
 }
@@ -32,7 +33,11 @@ pub(super) fn frame(spec: &FrameSpec, history: &History) -> Landing {
         (1, Some(_)) if !was_killed(history, &spec.id, u64::MAX) => {
             Err(format!("{sentence}, but the worker was not killed"))
         }
-        (1, _) => Ok(format!("{sentence} ({})", action(spec.action))),
+        (1, _) => match super::black_box::confirmed(spec, history) {
+            None => Ok(format!("{sentence} ({})", action(spec.action))),
+            Some(Ok(state)) => Ok(format!("{sentence} ({}); {state}", action(spec.action))),
+            Some(Err(why)) => Err(format!("{sentence}, but {why}")),
+        },
         (more, _) => Ok(format!("{more} frames ({}); the first: {sentence}", action(spec.action))),
     }
 }
@@ -45,7 +50,7 @@ pub(super) fn struck(spec: &FrameSpec, history: &History) -> Result<(u32, String
             let at = (n as usize).checked_sub(1);
             at.and_then(|at| history.planned().nth(at)).map(|planned| planned.event.as_str())
         }
-        Which::Nth(_) | Which::Since(_) | Which::Every => None,
+        Which::Nth(_) | Which::Since(_) | Which::During(_) | Which::Every => None,
     };
     let copies = match spec.action {
         FrameAction::Drop

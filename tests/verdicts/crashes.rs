@@ -111,7 +111,7 @@ fn each_side_of_each_frame_becomes_a_story() {
     let [FaultSpec::Frame(fault)] = unit.faults.as_slice() else { panic!("{:?}", unit.faults) };
     // Its work is done when the answer is there, which the worker never sees.
     assert_eq!(fault.frame[&ServerKind::Postgres], "CommandComplete");
-    assert_eq!(fault.which, Which::Since(Since { event: 1, nth: 2 }));
+    assert_eq!(fault.which, Which::During(Since { event: 1, nth: 2 }));
     assert_eq!((fault.action, fault.then), (FrameAction::DieBefore, Some(AfterFrame::Restart)));
     assert_eq!(unit.scope.faults, unit.faults);
 

@@ -303,7 +303,7 @@ impl Broker for KafkaObserver {
                         &format!("{topic} has no setting {name}"),
                     )
                 })?;
-                values.insert(format!("{name} of the {role} topic"), value);
+                values.insert(crate::evidence::setting_key(name, role), value);
             }
         }
         if topology.is_compacted() {
@@ -326,7 +326,9 @@ impl Broker for KafkaObserver {
                 let text = self.create_topic(&names.dead_letter, partitions, own()).await?;
                 Ok(Answer { text, holds: true })
             }
-            Piece::DeadLetterSubscription => Ok(Answer { text: NO_PIECE.to_owned(), holds: false }),
+            Piece::DeadLetterSubscription | Piece::Subscription => {
+                Ok(Answer { text: NO_PIECE.to_owned(), holds: false })
+            }
         }
     }
 
@@ -341,7 +343,9 @@ impl Broker for KafkaObserver {
                 };
                 Ok(Answer { text, holds: shape == Shape::Absent })
             }
-            Piece::DeadLetterSubscription => Ok(Answer { text: NO_PIECE.to_owned(), holds: false }),
+            Piece::DeadLetterSubscription | Piece::Subscription => {
+                Ok(Answer { text: NO_PIECE.to_owned(), holds: false })
+            }
         }
     }
 

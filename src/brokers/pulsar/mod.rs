@@ -286,6 +286,7 @@ impl Broker for PulsarObserver {
                 let reply = self.create_topic(&names.dead_letter, partitions).await?;
                 (format!("create topic {}", names.dead_letter), reply)
             }
+            Piece::Subscription => return Err(trouble("create a subscription", "its client does")),
             Piece::DeadLetterSubscription => {
                 let reply = self.create_subscription(&names.dead_letter, &names.redriver).await?;
                 (format!("create subscription {} at earliest", names.redriver), reply)
@@ -295,7 +296,10 @@ impl Broker for PulsarObserver {
     }
 
     async fn absent(&self, names: &UnitNames, piece: Piece) -> Result<Answer, BrokerError> {
-        let topic = &names.dead_letter;
+        let (topic, withheld) = match piece {
+            Piece::Subscription => (&names.source, names.destinations.values().collect()),
+            _ => (&names.dead_letter, vec![&names.redriver]),
+        };
         if self.topic(topic).shape().await? == Shape::Absent {
             // What does not exist has no subscription either.
             return Ok(Answer { text: format!("topic {topic}: 404"), holds: true });
@@ -306,7 +310,7 @@ impl Broker for PulsarObserver {
         let all = subscriptions(&self.topic(topic).stats().await?);
         Ok(Answer {
             text: format!("subscriptions of {topic}: [{}]", all.join(" ")),
-            holds: !all.contains(&names.redriver),
+            holds: !withheld.iter().any(|name| all.contains(name)),
         })
     }
 

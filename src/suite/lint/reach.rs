@@ -138,8 +138,8 @@ fn is_wide(fault: &FaultSpec) -> bool {
         | FaultSpec::Stall(_)
         | FaultSpec::Freeze(_)
         | FaultSpec::Barrier(_)
-        | FaultSpec::Withhold(_)
         | FaultSpec::Admin(_) => false,
+        FaultSpec::Withhold(spec) => spec.piece == Piece::Subscription,
     }
 }
 

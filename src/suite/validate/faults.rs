@@ -232,9 +232,12 @@ pub(super) fn frame(scene: &mut Scene, route: &Route, spec: &FrameSpec, brokers:
         }
     }
     let nothing = match (spec.which, spec.action) {
-        (Which::Nth(0) | Which::Since(Since { nth: 0, .. }), _) => {
-            Some(("which", "`nth` must be at least 1"))
-        }
+        (
+            Which::Nth(0)
+            | Which::Since(Since { nth: 0, .. })
+            | Which::During(Since { nth: 0, .. }),
+            _,
+        ) => Some(("which", "`nth` must be at least 1")),
         (_, FrameAction::Delay(Time::Ms(0))) => {
             Some(("action", "`delay` must be greater than zero"))
         }
@@ -373,21 +376,22 @@ fn withhold(scene: &mut Scene, route: &Route, spec: &WithholdSpec) {
         phase(scene, &route.key("heal_in"), name);
     }
     let piece = route.key("piece");
-    let Some(topology) = &scene.scenario.topology.dead_letter else {
-        return scene.report(
-            Rule::NoDeadLetterTopic,
-            &piece,
-            "`withhold` requires a DLQ topic in the topology",
-        );
-    };
-    let (presence, key, refused, why) = match spec.piece {
-        Piece::DeadLetterSubscription => (
-            topology.subscription,
-            "subscription",
-            BrokerKind::Kafka,
-            "cannot withhold a Kafka group: messages are retained whether or not it exists",
-        ),
-        Piece::DeadLetterTopic => (
+    let no_group = "cannot withhold a Kafka group: messages are retained whether or not it exists";
+    let (presence, key, refused, why) = match (spec.piece, &scene.scenario.topology.dead_letter) {
+        (Piece::Subscription, _) if spec.heal_in.is_some() => {
+            let message = "`heal_in` does not apply: the first consumer creates the subscription";
+            let (at, help) = (route.key("heal_in"), String::from("remove `heal_in`"));
+            return scene.report_with_help(Rule::WithheldButCreated, &at, message, help);
+        }
+        (Piece::Subscription, _) => (Presence::Absent, "subscription", BrokerKind::Kafka, no_group),
+        (_, None) => {
+            let message = "`withhold` requires a DLQ topic in the topology";
+            return scene.report(Rule::NoDeadLetterTopic, &piece, message);
+        }
+        (Piece::DeadLetterSubscription, Some(topology)) => {
+            (topology.subscription, "subscription", BrokerKind::Kafka, no_group)
+        }
+        (Piece::DeadLetterTopic, Some(topology)) => (
             topology.topic,
             "topic",
             BrokerKind::Pulsar,

@@ -1,0 +1,73 @@
+//! What the supervisor remembers about the black-box programs of a unit.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::sync::Mutex as AsyncMutex;
+
+use crate::evidence::event::Process;
+use crate::wire::Resource;
+
+/// Topics and groups that are remembered for one program.
+const RESOURCES_MAX: usize = 1 << 10;
+
+#[derive(Debug, Default)]
+pub(super) struct Programs {
+    /// Workers that should be running. Held during a restart, so that a stop cannot miss it.
+    pub supervised: AsyncMutex<BTreeSet<String>>,
+    /// Held while a fault of the current phase is active.
+    pub outage: AsyncMutex<()>,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Exits of each instance since the last progress.
+    exits: BTreeMap<String, u32>,
+    restarting: BTreeSet<Process>,
+    /// By worker: what it has asked the broker for, and when it last asked for something new.
+    asked: BTreeMap<String, (BTreeSet<Resource>, Instant)>,
+}
+
+impl Programs {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns how often this instance has exited since the last progress.
+    pub(super) fn note_exit(&self, process: &Process) -> u32 {
+        let mut state = self.lock();
+        state.restarting.insert(process.clone());
+        let exits = state.exits.entry(process.worker.clone()).or_default();
+        *exits += 1;
+        *exits
+    }
+
+    pub(super) fn forgive_exits(&self) {
+        self.lock().exits.clear();
+    }
+
+    pub(super) fn note_restarted(&self, process: &Process) {
+        self.lock().restarting.remove(process);
+    }
+
+    pub(super) fn is_restarting(&self, worker: &str) -> bool {
+        self.lock().restarting.iter().any(|process| process.is_of(worker))
+    }
+
+    pub(super) fn note_asked(&self, worker: &str, resource: Resource) {
+        let (mut state, now) = (self.lock(), Instant::now());
+        let (asked, since) = state.asked.entry(worker.to_owned()).or_insert((BTreeSet::new(), now));
+        if asked.len() < RESOURCES_MAX && asked.insert(resource) {
+            *since = now;
+        }
+    }
+
+    /// What a worker has asked for, once that has not changed for `settled`.
+    pub(super) fn asked(&self, worker: &str, settled: Duration) -> BTreeSet<Resource> {
+        let state = self.lock();
+        let asked = state.asked.get(worker).filter(|(_, since)| since.elapsed() >= settled);
+        asked.map(|(asked, _)| asked.clone()).unwrap_or_default()
+    }
+}

@@ -1,0 +1,154 @@
+//! Supervises black-box programs: restarts one that exits, records its progress, and stops the
+//! unit when it consumes from the wrong topic or group.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::stage::Stage;
+use super::{nemesis, staff};
+use crate::evidence::event::{Event, Exit, Process};
+use crate::faults::FaultSpec;
+use crate::names::{Cause, TopicRole};
+use crate::suite::model::{Until, WorkerSpec};
+use crate::wait;
+use crate::wire::Resource;
+
+/// Exits in a row without progress after which a program is not restarted.
+const EXITS_MAX: u32 = 10;
+/// The same for a program that exits before it has subscribed.
+const FAILED_STARTS_MAX: u32 = 5;
+/// The delay before a restart grows by this much with each exit.
+const BACKOFF: Duration = Duration::from_millis(300);
+const SAMPLE_EVERY: Duration = Duration::from_millis(250);
+
+/// Records that a program has exited by itself, and restarts it within the bounds.
+pub(super) fn exited(stage: &Arc<Stage>, process: Process, exit: Exit) {
+    let name = stage.spec_name(&process).to_owned();
+    let is_awaited = stage.unit.phases.iter().any(|own| own.until == Until::Exited(name.clone()));
+    if is_awaited && exit == Exit::Code(0) {
+        return;
+    }
+    let Some(worker) = stage.worker(&process) else { return };
+    worker.end_family();
+    let output = worker.log_tail();
+    let exited = Event::ProgramExited { process: process.clone(), exit, output: output.clone() };
+    stage.recorder.record(exited);
+    // Exiting is a valid reaction to an outage, or to having nothing to do.
+    let has_started = stage.board.is_ready(&process);
+    let was_idle = has_started && stage.board.delivered_to(&process).is_empty();
+    if is_outage(stage) || was_idle && exit == Exit::Code(0) {
+        stage.board.programs.forgive_exits();
+    }
+    let exits = stage.board.programs.note_exit(&process);
+    if !has_started && exits >= FAILED_STARTS_MAX {
+        let detail = format!(
+            "`{name}` exited {exits} times in a row, last with {exit} before it had subscribed; \
+             its output ends with: {output}"
+        );
+        return nemesis::trouble(stage, Cause::NothingExamined, "program", detail);
+    }
+    if exits >= EXITS_MAX {
+        return stage.board.halt(format!("`{name}` exited {exits} times without progress"));
+    }
+    stage.beside(|stage| async move {
+        wait::late(Instant::now() + BACKOFF * exits).await;
+        let supervised = stage.board.programs.supervised.lock().await;
+        let next = Process { incarnation: process.incarnation + 1, ..process.clone() };
+        if supervised.contains(&name) && stage.worker(&next).is_none() {
+            stage.deadline.went_forward();
+            if let Err(error) = staff::start_process(&stage, &name, next).await {
+                nemesis::trouble(&stage, Cause::Environment, &error.what, error.detail);
+            }
+        }
+        stage.board.programs.note_restarted(&process);
+    });
+}
+
+/// Whether a fault is keeping a server or topic from the program.
+fn is_outage(stage: &Stage) -> bool {
+    let is_active = |fault: &FaultSpec| match fault {
+        FaultSpec::Withhold(spec) => {
+            spec.heal_in.as_ref().is_some_and(|phase| !stage.board.has_begun(phase))
+        }
+        FaultSpec::Cut(spec) => stage.board.has_fired(&spec.id) && !stage.board.is_done(&spec.id),
+        _ => false,
+    };
+    stage.board.programs.outage.try_lock().is_err() || stage.unit.faults.iter().any(is_active)
+}
+
+/// Samples the database and the broker until the unit ends: a program reports no progress itself.
+pub(super) async fn watch(stage: Arc<Stage>) {
+    let programs = || stage.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
+    if programs().next().is_none() {
+        return;
+    }
+    let mut best = (0, 0);
+    while stage.board.halted().is_none() {
+        wait::late(Instant::now() + SAMPLE_EVERY).await;
+        // A server that a fault has taken down shows no progress.
+        let effects = stage.ledger.effects_in_all().await.unwrap_or(0).max(best.0);
+        let acknowledged = acknowledged(&stage).await.max(best.1);
+        let supervised = stage.board.programs.supervised.lock().await;
+        if supervised.is_empty() {
+            continue;
+        }
+        if (effects, acknowledged) != best {
+            best = (effects, acknowledged);
+            stage.recorder.record(Event::Progressed { effects, acknowledged });
+            stage.deadline.went_forward();
+            stage.board.programs.forgive_exits();
+        }
+        if let Some(detail) = programs().find_map(|(name, spec)| misdirected(&stage, name, spec)) {
+            nemesis::trouble(&stage, Cause::NothingExamined, "program", detail);
+        }
+    }
+}
+
+/// How many of the confirmed events are acknowledged, summed over the destinations.
+async fn acknowledged(stage: &Stage) -> u64 {
+    let events = (1..=stage.unit.workload.events).map(super::workload::event_id);
+    let places: Vec<_> = events.filter_map(|event| stage.board.place(&event)).collect();
+    let mut sum = 0;
+    for group in stage.names.destinations.values() {
+        if let Ok(cursor) = stage.broker.cursor(&stage.names, TopicRole::Source, group).await {
+            sum += places.iter().filter(|place| cursor.acknowledges(place)).count() as u64;
+        }
+    }
+    sum
+}
+
+/// Says which topic or group a program uses in place of the unit's.
+fn misdirected(stage: &Stage, name: &str, spec: &WorkerSpec) -> Option<String> {
+    // A service may set up other consumers first.
+    let patience = Duration::from_secs(stage.unit.limits.deadline_s.into()) / 4;
+    let (mut topics, mut groups) = (Vec::new(), Vec::new());
+    for resource in stage.board.programs.asked(name, patience) {
+        match resource {
+            Resource::Topic(topic) => topics.push(topic),
+            Resource::Group(group) => groups.push(group),
+        }
+    }
+    topics.retain(|topic| !topic.is_empty());
+    let group = stage.names.destinations.get(spec.destination.as_deref()?)?;
+    // Pulsar clients add a scheme and a partition suffix; a pattern subscription names no topic.
+    let source = stage.names.source.rsplit("://").next()?;
+    let is_source = |topic: &String| {
+        let topic = topic.rsplit("://").next().unwrap_or(topic);
+        topic.split("-partition-").next() == Some(source)
+    };
+    let has_topic = topics.iter().any(is_source) || stage.board.events_received() > 0;
+    let wrong = [
+        ("topic", &topics, has_topic, &stage.names.source),
+        ("group", &groups, groups.contains(group), group),
+    ];
+    let wrong = wrong.iter().filter(|(_, used, is_right, _)| !used.is_empty() && !is_right);
+    let wrong = wrong.map(|(what, used, _, expected)| {
+        format!(
+            "`{name}` uses {what} {} instead of {expected}: read the name from ${}, or pass \
+             `{{{what}}}` in an argument or variable",
+            used.join(", "),
+            what.to_uppercase()
+        )
+    });
+    wrong.reduce(|first, second| format!("{first}; {second}"))
+}

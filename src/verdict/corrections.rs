@@ -1,0 +1,54 @@
+//! Names the corrected rules that can change the verdict of a run recorded with revision 1.
+
+use std::collections::BTreeSet;
+
+use super::judged::Histories;
+use super::{black_box, coverage, liveness};
+use crate::checks::aborted::aborted_reads;
+use crate::checks::observed::{Publication, publications};
+use crate::checks::{CheckSpec, FindingResult};
+use crate::evidence::History;
+use crate::faults::FaultSpec;
+use crate::plan::{Cell, Plan, Unit, UnitKind};
+
+/// The corrected rules whose preconditions the evidence of a cell meets.
+pub(crate) fn applied(plan: &Plan, cell: &Cell, histories: &Histories) -> Vec<&'static str> {
+    let history = |id: &String| histories.get(id)?.as_ref().ok();
+    let controls = cell.controls.iter().map(|control| &control.unit);
+    let ids: BTreeSet<_> = cell.subjects().chain(controls).chain([&cell.baseline]).collect();
+    let mut rules = BTreeSet::new();
+    for unit in plan.units.iter().filter(|unit| ids.contains(&unit.id)) {
+        rules.extend(history(&unit.id).into_iter().flat_map(|history| of_unit(unit, history)));
+        let is_swept = cell.crash_point.is_some() && unit.id == cell.subject;
+        let recording = history(&cell.baseline).filter(|_| is_swept);
+        if recording.and_then(|recording| coverage::missed(unit, recording)).is_some() {
+            rules.insert("a sweep must reach the commit and the ACK");
+        }
+    }
+    rules.into_iter().collect()
+}
+
+fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str> {
+    let is_unconfirmed = |fault: &FaultSpec| {
+        matches!(fault, FaultSpec::Frame(spec) if matches!(black_box::confirmed(spec, history), Some(Err(_))))
+    };
+    let is_late = |check: &CheckSpec| {
+        matches!(check, CheckSpec::WithinLimit(_))
+            && !matches!(unit.kind, UnitKind::Control(_))
+            && check.examine(history, &unit.scope).result != FindingResult::Holds
+    };
+    let is_self_reported = |check: &CheckSpec| {
+        matches!(check, CheckSpec::Deliveries(spec) if spec.lacks_support(history, &unit.scope))
+    };
+    let is_refused = publications(history).values().any(|own| *own == Publication::Refused);
+    [
+        (liveness::unfinished(unit, history).is_some(), "a missed deadline alone is not a failure"),
+        (unit.checks.iter().any(is_late), "an overloaded machine does not fail `within_limit`"),
+        (is_refused, "a refused publish is not unknown"),
+        (!aborted_reads(history).is_empty(), "reading an aborted record is a failure"),
+        (unit.faults.iter().any(is_unconfirmed), "the kill of a program must be confirmed"),
+        (unit.checks.iter().any(is_self_reported), "`at_least` accepts the evidence of `exactly`"),
+    ]
+    .into_iter()
+    .filter_map(|(applies, rule)| applies.then_some(rule))
+}

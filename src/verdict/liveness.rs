@@ -1,0 +1,253 @@
+//! Decides what unfinished work means when a unit runs out of time.
+//! A message that is still in the broker is not lost. It counts against the subject only if a
+//! running worker made no progress on it although it was due.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use super::timers;
+use crate::checks::disposition::{Account, Disposition, Fate, accounts};
+use crate::checks::named;
+use crate::checks::observed::{Publication, outbox_rows};
+use crate::evidence::History;
+use crate::evidence::event::{Event, Exit, Process, Record, SettleStep};
+use crate::names::{BrokerKind, CallOutcome, Operation, Role};
+use crate::plan::Unit;
+use crate::suite::model::WorkerSpec;
+
+/// Exits in a row with the same message that make a crash loop.
+const CRASH_LOOP_EXITS: usize = 3;
+/// A program's timers are unknown. It has stalled after this many times its slowest earlier step,
+const SLOWEST_STEPS: u64 = 3;
+/// but not before this, which covers the usual auto-commit interval of 5 s.
+const PROGRAM_STALL_MS: u64 = 10_000;
+/// The same without an earlier step to compare with, or after a possible negative ACK: Pulsar
+/// clients delay that redelivery by 60 s.
+const UNKNOWN_DELAY_MS: u64 = 70_000;
+
+/// The work that a unit had left when its time ran out.
+#[derive(Debug)]
+pub(super) struct Unfinished {
+    pub events: BTreeSet<String>,
+    pub state: State,
+    pub why: String,
+}
+
+/// Why it was left, from the weakest evidence against the subject to the strongest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum State {
+    Advancing,
+    /// The worker was not running, or a timer may not have expired.
+    NotDue,
+    Stalled,
+    CrashLoop,
+}
+
+/// The unfinished work of a unit, if one of its waits timed out.
+pub(super) fn unfinished(unit: &Unit, history: &History) -> Option<Unfinished> {
+    // The delivery cap is a finding of its own.
+    let is_capped = history.events().any(|event| matches!(event, Event::CapReached { .. }));
+    let timeline = Timeline::until_timeout(history)?;
+    let accounts = accounts(history, &unit.scope).ok()?;
+    let outbox = outbox_rows(history);
+    let (mut events, mut worst) = (BTreeSet::new(), None::<(State, String)>);
+    for ((event, destination), account) in &accounts {
+        let row = outbox.get(event.as_str()).and_then(|steps| steps.last());
+        let role = match row.is_some_and(|row| row.status.waits()) {
+            true => Some(Role::Relay),
+            false => responsible(unit, account),
+        };
+        let Some(role) = role else { continue };
+        events.insert(event.clone());
+        let is_overtaken = || {
+            let mut later = accounts.range((event.clone(), destination.clone())..);
+            later.any(|((_, own), later)| own == destination && responsible(unit, later).is_none())
+        };
+        let may_be_nacked = unit.broker == BrokerKind::Pulsar
+            && account.effects == 0
+            && (is_overtaken() || accounts.keys().next_back().is_some_and(|last| last.0 == *event));
+        let found = timeline.state(unit, &Pending { event, destination, role, may_be_nacked });
+        if worst.as_ref().is_none_or(|(state, _)| *state < found.0) {
+            worst = Some(found);
+        }
+    }
+    let (state, why) = worst.filter(|(state, _)| !is_capped || *state == State::CrashLoop)?;
+    let why = match state {
+        State::Advancing | State::NotDue => format!(
+            "time ran out with {} unfinished, but {why}; raise `limits.deadline_s` (now {})",
+            named(&events),
+            unit.limits.deadline_s
+        ),
+        State::Stalled | State::CrashLoop => why,
+    };
+    Some(Unfinished { events, state, why })
+}
+
+/// The role that has to act next on an event; none if the event is done or lost.
+fn responsible(unit: &Unit, account: &Account) -> Option<Role> {
+    let has_redriver = || unit.workers.values().any(|spec| spec.role == Role::Redriver);
+    if account.dispositions.contains(&Disposition::Backlog) {
+        Some(Role::Consumer)
+    } else if account.waits_dead() && has_redriver() {
+        Some(Role::Redriver)
+    } else {
+        let is_unsent =
+            account.fate == Fate::MayExist && account.publication == Publication::Unknown;
+        is_unsent.then_some(Role::Producer)
+    }
+}
+
+struct Pending<'a> {
+    event: &'a str,
+    destination: &'a str,
+    role: Role,
+    may_be_nacked: bool,
+}
+
+/// The state of a unit's workers at its first timeout.
+#[derive(Default)]
+struct Timeline<'a> {
+    /// Time without any progress, less the time in which the runner itself was suspended.
+    quiet_ms: u64,
+    /// The longest wait for one step of a program.
+    slowest_ms: Option<u64>,
+    /// Processes that became ready, and that the runner has not ended.
+    ready: BTreeSet<&'a Process>,
+    delivered: BTreeSet<(&'a Process, &'a str)>,
+    /// Events that had been published.
+    published: BTreeSet<&'a str>,
+    /// Exits of programs since the last progress or fault.
+    exits: Vec<(&'a Process, Exit, &'a str)>,
+}
+
+impl<'a> Timeline<'a> {
+    fn until_timeout(history: &'a History) -> Option<Self> {
+        let records = history.records();
+        let end = records.iter().position(|record| {
+            matches!(
+                record.event,
+                Event::Waited { met: false, .. }
+                    | Event::Settle { step: SettleStep::Expected, done: false, .. }
+            )
+        })?;
+        let (mut timeline, mut reached) = (Self::default(), BTreeSet::new());
+        let (mut last_us, mut steps) = (records.first()?.at_us, HashSet::new());
+        for Record { at_us, event, .. } in &records[..end] {
+            let is_progress = match event {
+                Event::ClaimAt(at) => reached.insert((&at.process.worker, at.point, &at.event)),
+                // A fault on every frame repeats its steps without end.
+                Event::Fault(step) => {
+                    timeline.exits.clear();
+                    steps.insert((&step.fault, std::mem::discriminant(&step.stage)))
+                }
+                other => timeline.note(other, at_us.saturating_sub(last_us) / 1000),
+            };
+            if is_progress {
+                last_us = *at_us;
+            }
+        }
+        let end_us = records[end].at_us;
+        let suspended = history.events().filter_map(|event| match event {
+            Event::Gap { gap_us, ended_us } if (last_us..=end_us).contains(ended_us) => {
+                Some(gap_us)
+            }
+            _ => None,
+        });
+        let quiet_us = end_us.saturating_sub(last_us);
+        timeline.quiet_ms = suspended.fold(quiet_us, |left, gap| left.saturating_sub(*gap)) / 1000;
+        Some(timeline)
+    }
+
+    /// Returns whether the record is progress.
+    fn note(&mut self, event: &'a Event, since_ms: u64) -> bool {
+        match event {
+            Event::WorkerStarted { .. } => return true,
+            Event::ClaimReady { process } | Event::Subscribed { process } => {
+                return self.ready.insert(process);
+            }
+            Event::ClaimResult(result)
+                if result.operation == Operation::Publish && result.outcome == CallOutcome::Ok =>
+            {
+                return self.published.insert(&result.event);
+            }
+            Event::Progressed { .. } => {
+                self.slowest_ms = self.slowest_ms.max(Some(since_ms));
+                self.exits.clear();
+                return true;
+            }
+            Event::Delivered { process, event } => return self.delivered.insert((process, event)),
+            Event::WorkerExited { process, signalled_by_us: Some(_), .. } => {
+                self.ready.remove(process);
+            }
+            Event::ProgramExited { process, exit, output } => {
+                self.ready.remove(process);
+                self.exits.push((process, *exit, output));
+            }
+            _ => {}
+        }
+        false
+    }
+
+    fn state(&self, unit: &Unit, pending: &Pending<'_>) -> (State, String) {
+        let Pending { event, destination, role, .. } = *pending;
+        let workers = unit.workers.iter().filter(|(_, spec)| {
+            spec.role == role && spec.destination.as_deref().is_none_or(|own| own == destination)
+        });
+        let workers: BTreeMap<&String, &WorkerSpec> = workers.collect();
+        if let Some(why) = workers.keys().find_map(|name| self.crash_loop(name, event)) {
+            return (State::CrashLoop, why);
+        }
+        let quiet_s = self.quiet_ms / 1000;
+        // Progress extends the deadline to half its length, so a shorter pause is no standstill.
+        if self.quiet_ms < u64::from(unit.limits.deadline_s) * 1000 / 3 {
+            return (
+                State::Advancing,
+                format!("the workers last made progress {quiet_s} s earlier"),
+            );
+        }
+        if role == Role::Producer || role == Role::Consumer && !self.published.contains(event) {
+            return (State::NotDue, format!("the publish of {event} had not been confirmed"));
+        }
+        let running = self.ready.iter().find_map(|process| {
+            let (_, spec) = workers.iter().find(|(name, _)| process.is_of(name))?;
+            let has_it = spec.program.is_none() || self.delivered.contains(&(process, event));
+            has_it.then_some((process, spec))
+        });
+        let Some((process, spec)) = running else {
+            let exit = self.exits.last().map(|(process, exit, output)| {
+                format!(" ({process} exited with {exit}; its output ends with: {output})")
+            });
+            let exit = exit.unwrap_or_default();
+            return (State::NotDue, format!("no running {role} had received {event}{exit}"));
+        };
+        let (timer, due_ms) = match (&spec.program, self.slowest_ms) {
+            (None, _) => timers::longest(unit, spec),
+            (Some(_), Some(slowest_ms)) if !pending.may_be_nacked => {
+                ("a slow handler".into(), PROGRAM_STALL_MS.max(slowest_ms * SLOWEST_STEPS))
+            }
+            (Some(_), _) => ("a slow handler or a redelivery delay".into(), UNKNOWN_DELAY_MS),
+        };
+        let idle = format!("{process} made no progress on {event} for {quiet_s} s");
+        match self.quiet_ms > due_ms {
+            true => (State::Stalled, idle),
+            false => (
+                State::NotDue,
+                format!(
+                    "{event} may not have been due: {timer} explains up to {due_ms} ms, and the pause was {quiet_s} s"
+                ),
+            ),
+        }
+    }
+
+    fn crash_loop(&self, worker: &str, event: &str) -> Option<String> {
+        let exits = self.exits.iter().filter(|(process, ..)| {
+            process.is_of(worker) && self.delivered.contains(&(process, event))
+        });
+        let (times, (_, exit, output)) = (1..).zip(exits).last()?;
+        (times >= CRASH_LOOP_EXITS).then(|| {
+            format!(
+                "crash loop: `{worker}` exited {times} times in a row with {event} \
+                 unacknowledged, last with {exit}; its output ends with: {output}"
+            )
+        })
+    }
+}

@@ -1,0 +1,54 @@
+//! The configured timers that can hold back a message from a protocol worker.
+
+use crate::faults::FaultSpec;
+use crate::names::BrokerKind;
+use crate::plan::Unit;
+use crate::suite::handler::Behaviour;
+use crate::suite::model::WorkerSpec;
+use crate::suite::waits::{limit, option_ms};
+
+/// Options that delay a delivery, a retry or an ACK. A value may be a list of milliseconds.
+const DELAYS: [&str; 10] = [
+    "ack_group_ms",
+    "attempt_backoff_ms",
+    "auto.commit.interval.ms",
+    "connection_max_backoff_ms",
+    "fetch.max.wait.ms",
+    "fetch.wait.max.ms",
+    "lease_ms",
+    "nack_delay_ms",
+    "outbox_poll_ms",
+    "reconnect.backoff.max.ms",
+];
+const SESSION: &str = "session.timeout.ms";
+
+/// The name of the longest timer, and the milliseconds after which it has certainly expired.
+pub(super) fn longest(unit: &Unit, spec: &WorkerSpec) -> (String, u64) {
+    let mut timers: Vec<_> = unit.waits.iter().map(|wait| (wait.what.clone(), wait.ms)).collect();
+    let mut add =
+        |name: &str, ms: Option<u64>| timers.extend(ms.map(|ms| (format!("`{name}`"), ms)));
+    let options = spec.options.get(&unit.broker).into_iter().flatten();
+    for (name, value) in options.filter(|(name, _)| DELAYS.contains(&name.as_str())) {
+        add(name, value.split(',').filter_map(|ms| ms.trim().parse().ok()).max());
+    }
+    if let Some((name, ms)) = limit(&unit.topology, spec, unit.broker) {
+        add(name, Some(ms));
+    }
+    for rule in &spec.handler {
+        if let Behaviour::ReconsumeLater(time) = rule.does {
+            add("reconsume_later", time.ms(unit.scope.ack_timeout_ms));
+        }
+    }
+    for fault in &unit.faults {
+        if let FaultSpec::Frame(frame) = fault {
+            add("delay", frame.delay(unit.scope.ack_timeout_ms).map(crate::wait::millis));
+        }
+    }
+    let kills = |fault: &FaultSpec| matches!(fault, FaultSpec::Frame(own) if own.then.is_some());
+    if unit.broker == BrokerKind::Kafka && (spec.may_crash() || unit.faults.iter().any(kills)) {
+        add(SESSION, option_ms(spec, unit.broker, SESSION));
+    }
+    let (name, ms) = timers.into_iter().max_by_key(|(_, ms)| *ms).unwrap_or_default();
+    // Clients check their timers in ticks of up to a third of the delay.
+    (name, ms.saturating_add(ms / 2))
+}
