@@ -1,37 +1,106 @@
-//! `ackproof` proves, on real servers, what happens to an event around its ACK.
-//! Suites come in, verdicts that can be recomputed from recorded evidence come out.
-//! Start reading at `ARCHITECTURE.md` in this folder; the modules below stand in data-flow order.
+//! A chaos and conformance test runner for Apache Kafka and Apache Pulsar.
+//!
+//! Use [`load()`] to read suites, [`plan()`] to resolve them into cells, and [`judge()`] to
+//! recompute the verdicts of a saved run. None of them needs a server or the `servers` feature.
+//!
+//! ```
+//! use ackproof::{Outcome, Request};
+//!
+//! // This directory contains suites, version pins and a worker manifest.
+//! let loaded = ackproof::load(&["fixtures/suites/valid"]);
+//! let request = Request {
+//!     sets: vec!["current".to_owned()],
+//!     manifests: loaded.manifests.iter().flat_map(|read| read.file.variants()).collect(),
+//!     ..Request::default()
+//! };
+//! let plan = ackproof::plan(&loaded, &request).expect("valid suites");
+//! assert!(!plan.cells.is_empty());
+//!
+//! # let runs = tempfile::tempdir()?;
+//! # let mut tar = std::process::Command::new("tar");
+//! # tar.args(["-xzf", "fixtures/saved-runs-4119861.tar.gz", "-C"]).arg(runs.path());
+//! # assert!(tar.status()?.success());
+//! # let out = runs.path().join("pass");
+//! // `out` is the output directory of an earlier `ackproof run`.
+//! let report = ackproof::judge(&out)?;
+//! assert_eq!(report.cells[0].outcome, Outcome::Pass);
+//! assert_eq!(report.exit_code(), 0);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
+#[doc(hidden)]
 pub mod names;
+#[doc(hidden)]
 pub mod wait;
 
+#[doc(hidden)]
 pub mod suite;
 
+#[doc(hidden)]
 pub mod plan;
 
+#[doc(hidden)]
 pub mod wire;
 
+#[doc(hidden)]
 pub mod env;
 
+#[doc(hidden)]
 pub mod brokers;
 
 #[cfg(feature = "servers")]
+#[doc(hidden)]
 pub mod workers;
 
+#[doc(hidden)]
 pub mod faults;
 
 #[cfg(feature = "servers")]
+#[doc(hidden)]
 pub mod run;
 
+#[doc(hidden)]
 pub mod evidence;
 
+#[doc(hidden)]
 pub mod crash;
 
+#[doc(hidden)]
 pub mod checks;
 
+#[doc(hidden)]
 pub mod verdict;
 
+#[doc(hidden)]
+pub mod saved;
+
+#[doc(hidden)]
 pub mod reports;
 
 #[cfg(feature = "servers")]
+#[doc(hidden)]
 pub mod cli;
+
+#[doc(inline)]
+pub use crate::{
+    names::{Cause, Outcome},
+    plan::{Plan, Request},
+    saved::{EvidenceError, judge},
+    suite::{Loaded, Problem},
+    verdict::{CellReport, RunReport, Summary},
+};
+
+/// Reads the suites, pins, profiles and worker manifests in these files and directories.
+///
+/// Unreadable files are listed in [`Loaded::problems`] and rejected by [`plan()`].
+pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> Loaded {
+    suite::load(paths)
+}
+
+/// Validates the loaded files and resolves the request into cells and units.
+///
+/// # Errors
+/// Returns every problem in the files or, if they are valid, in the request.
+pub fn plan(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
+    plan::build(loaded, request)
+}

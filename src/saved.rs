@@ -1,0 +1,141 @@
+//! Loads a saved run from its output directory: the plan, the run record and the histories.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use serde::de::DeserializeOwned;
+
+use crate::evidence::History;
+use crate::evidence::seal::{root_hash, sha256_of_file};
+use crate::plan::{PLAN_VERSION, Plan};
+use crate::verdict::{self, RunRecord, RunReport};
+
+/// Name of the plan below the output directory.
+pub const PLAN: &str = "plan.json";
+/// Name of the run's own record below the output directory.
+pub const RUN: &str = "run.json";
+/// Why something is no part of the evidence.
+const NOT_HERE: &str = "no regular file of this directory";
+/// Version of `run.json`.
+pub const RUN_VERSION: u32 = 3;
+
+/// Evidence that cannot be judged at all.
+#[derive(Debug, thiserror::Error)]
+#[error("{path}: {why}")]
+pub struct EvidenceError {
+    path: String,
+    why: String,
+}
+
+pub(crate) fn error(path: &Path, why: impl std::fmt::Display) -> EvidenceError {
+    EvidenceError { path: path.display().to_string(), why: why.to_string() }
+}
+
+/// Everything that a verdict rests on.
+#[derive(Debug)]
+pub struct Evidence {
+    pub plan: Plan,
+    pub run: RunRecord,
+    /// By unit: its history, or why it cannot be used.
+    pub histories: BTreeMap<String, Result<History, String>>,
+    pub root_hash: String,
+}
+
+/// Reads the evidence below `dir` and judges it.
+///
+/// # Errors
+/// When plan or run record cannot be read; a bad history only spoils its own unit.
+pub fn judge(dir: &Path) -> Result<RunReport, EvidenceError> {
+    let Evidence { plan, run, histories, root_hash } = gather(dir)?;
+    Ok(verdict::judge(&plan, &run, &histories, &root_hash))
+}
+
+/// Reads the evidence below `dir`.
+///
+/// # Errors
+/// When plan or run record cannot be read; a bad history only spoils its own unit.
+pub fn gather(dir: &Path) -> Result<Evidence, EvidenceError> {
+    let (plan, run) = (plan(dir)?, record(dir)?);
+    let mut hashes = Vec::new();
+    for name in [PLAN, RUN] {
+        let path = dir.join(name);
+        hashes.push((name.to_owned(), sha256_of_file(&path).map_err(|e| error(&path, e))?));
+    }
+    // Every cell rests on it: its checks, its controls, and that it is there at all.
+    if hashes[0].1 != run.plan_sha256 {
+        return Err(error(&dir.join(PLAN), altered("it", &hashes[0].1)));
+    }
+    let mut histories = BTreeMap::new();
+    for (unit, ran) in &run.units {
+        let path = part(dir, &ran.history);
+        let found = path.as_ref().ok().and_then(|path| sha256_of_file(path).ok());
+        let found = found.unwrap_or_default();
+        let history = match path {
+            Ok(path) if found == ran.sha256 => History::read(&path).map_err(|e| e.to_string()),
+            Err(error) if error.why == NOT_HERE => Err(format!("{} is {NOT_HERE}", ran.history)),
+            _ => Err(altered(&ran.history, &found)),
+        };
+        hashes.push((ran.history.clone(), found));
+        histories.insert(unit.clone(), history);
+    }
+    Ok(Evidence { plan, run, histories, root_hash: root_hash(&hashes) })
+}
+
+/// The path of a part of the evidence, which lies in the directory itself: what a link leads to can
+/// be something else tomorrow, and a pipe or device would never end.
+fn part(dir: &Path, name: &str) -> Result<PathBuf, EvidenceError> {
+    let path = dir.join(name);
+    let real = |path: &Path| path.canonicalize().map_err(|e| error(path, e));
+    let (home, found) = (real(dir)?, real(&path)?);
+    let is_here = found == home.join(name) && found.starts_with(&home) && found.is_file();
+    if is_here { Ok(path) } else { Err(error(&path, NOT_HERE)) }
+}
+
+/// The plan of a run.
+///
+/// # Errors
+/// When it cannot be read, or has another version than this program reads.
+pub fn plan(dir: &Path) -> Result<Plan, EvidenceError> {
+    versioned(&part(dir, PLAN)?, PLAN_VERSION)
+}
+
+/// What the runner recorded of the run itself.
+///
+/// # Errors
+/// When it cannot be read, or has another version than this program reads.
+pub fn record(dir: &Path) -> Result<RunRecord, EvidenceError> {
+    versioned(&part(dir, RUN)?, RUN_VERSION)
+}
+
+/// A document, once it says that it has the version that is known: another one may look otherwise.
+///
+/// # Errors
+/// When it cannot be read, or has another version.
+pub fn versioned<T: DeserializeOwned>(path: &Path, known: u32) -> Result<T, EvidenceError> {
+    let value: serde_json::Value = read(path)?;
+    match value["version"].as_u64() {
+        Some(found) if found == u64::from(known) => {
+            serde_json::from_value(value).map_err(|e| error(path, e))
+        }
+        Some(found) => {
+            let why = format!("it has version {found}, this program reads version {known}");
+            Err(error(path, why))
+        }
+        None => Err(error(path, "it has no version: it is no document of a run")),
+    }
+}
+
+fn altered(name: &str, found: &str) -> String {
+    if found.is_empty() {
+        return format!("{name} is missing or cannot be read");
+    }
+    format!("{name} was changed after the run: its SHA-256 differs")
+}
+
+pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<T, EvidenceError> {
+    if path.exists() && !path.is_file() {
+        return Err(error(path, "it is no regular file"));
+    }
+    let bytes = std::fs::read(path).map_err(|e| error(path, e))?;
+    serde_json::from_slice(&bytes).map_err(|e| error(path, e))
+}
