@@ -40,6 +40,10 @@ pub use judgement::{fails, judge};
 /// Version of the report document.
 pub const REPORT_VERSION: u32 = 2;
 
+/// Revision of the report wording, the verdict rules and the official scenario set. Increase it
+/// when any of them changes after a release, so that `verify` still accepts earlier runs.
+pub(crate) const REVISION: u32 = 2;
+
 /// What the runner recorded about the run itself (`run.json`): part of the evidence.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

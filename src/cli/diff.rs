@@ -9,12 +9,17 @@ use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
 
-use super::{exit, output};
+use super::{evidence, exit, output};
 use crate::plan::Plan;
+use crate::plan::fingerprint::{Fingerprints, Key};
 use crate::reports::console::Style;
 use crate::reports::diff::{Aspect, Budget, Budgets, Diff, Report, Terms, Verdict};
 use crate::reports::{self, json};
+use crate::saved;
 use crate::verdict::RunReport;
+
+const NEEDS_PLAN: &str =
+    "to compare edited suites scenario by scenario, keep plan.json next to each report.json";
 
 #[derive(Debug, Args)]
 pub struct Arguments {
@@ -60,7 +65,7 @@ pub fn diff(arguments: &Arguments) -> u8 {
             return exit::USAGE;
         }
     };
-    if let Err(problem) = refuse_unknown(&arguments.budgets, &[&old, &new]) {
+    if let Err(problem) = refuse_unknown(&arguments.budgets, &[&old.report, &new.report]) {
         output::message(&problem);
         return exit::USAGE;
     }
@@ -68,7 +73,7 @@ pub fn diff(arguments: &Arguments) -> u8 {
         budgets: Budgets::with(&arguments.budgets),
         accepted: arguments.accept.iter().copied().collect(),
     };
-    let diff = Diff::of(&old, &new, &terms);
+    let diff = old.diff(&new, &terms);
     let here = if io::stdout().is_terminal() { Format::Text } else { Format::Markdown };
     let text = match arguments.format.unwrap_or(here) {
         Format::Text => Ok(diff.text(Style::of(&io::stdout()))),
@@ -93,10 +98,50 @@ fn code(verdict: Verdict) -> u8 {
     }
 }
 
-fn read(path: &Path) -> Result<Report, String> {
+/// One side of a comparison.
+#[derive(Debug, Clone)]
+struct Compared {
+    report: Report,
+    fingerprints: Option<Fingerprints>,
+}
+
+impl Compared {
+    fn new(report: Report, plan: Option<&Plan>) -> Self {
+        let hash = &report.run.suite_hash;
+        // A copied report can lie next to the plan of another run.
+        let plan = plan.filter(|plan| {
+            let planned: BTreeSet<&String> = plan.cells.iter().map(|cell| &cell.id).collect();
+            plan.suite_hash == *hash && report.cells.iter().all(|cell| planned.contains(&cell.id))
+        });
+        let fingerprints = plan.map(Fingerprints::of).or_else(|| Fingerprints::of_suites(hash));
+        Self { report, fingerprints }
+    }
+
+    fn diff(&self, new: &Self, terms: &Terms) -> Diff {
+        let fingerprints = self.fingerprints.as_ref().zip(new.fingerprints.as_ref());
+        if fingerprints.is_none() && self.report.run.suite_hash != new.report.run.suite_hash {
+            output::message(NEEDS_PLAN);
+        }
+        Diff::with_fingerprints(&self.report, &new.report, terms, fingerprints)
+    }
+
+    fn shares_a_scenario(&self, plan: &Plan) -> bool {
+        let Some(before) = &self.fingerprints else { return false };
+        let now = Fingerprints::of(plan);
+        let cells = self.report.cells.iter();
+        let old = cells.map(|c| Key::of(&c.id, &c.broker.name, &c.client.family));
+        let new =
+            plan.cells.iter().map(|c| Key::of(&c.id, &c.broker.to_string(), &c.client.library));
+        old.chain(new).any(|key| before.agree(&now, &key))
+    }
+}
+
+fn read(path: &Path) -> Result<Compared, String> {
     let path = if path.is_dir() { path.join(reports::JSON) } else { path.to_owned() };
-    let text = std::fs::read_to_string(&path).map_err(|error| error.to_string());
-    text.and_then(|text| text.parse()).map_err(|why: String| format!("{}: {why}", path.display()))
+    let named = |why: String| format!("{}: {why}", path.display());
+    let text = std::fs::read_to_string(&path).map_err(|error| named(error.to_string()))?;
+    let report = text.parse::<Report>().map_err(named)?;
+    Ok(Compared::new(report, saved::plan(evidence::directory_of(&path)).ok().as_ref()))
 }
 
 /// A budget for a number that no report has would never be exceeded.
@@ -115,7 +160,7 @@ fn refuse_unknown(budgets: &[Budget], reports: &[&Report]) -> Result<(), String>
 /// The earlier run that a new one is held against: read as soon as it is named, for the new one may
 /// write to the same folder.
 #[derive(Debug, Clone)]
-pub struct Baseline(Box<Report>);
+pub struct Baseline(Box<Compared>);
 
 impl FromStr for Baseline {
     type Err = String;
@@ -136,13 +181,17 @@ impl Baseline {
             (Aspect::Profile, plan.profile.clone()),
             (Aspect::Seed, plan.seed.to_string()),
         ];
-        let differences = self.0.run.differs_from(basis, &BTreeSet::new());
+        let mut differences = self.0.report.run.differs_from(basis, &BTreeSet::new());
+        differences.retain(|own| own.what != Aspect::Suites || !self.0.shares_a_scenario(plan));
         if differences.is_empty() {
             return Ok(());
         }
         let mut lines: Vec<_> = differences.iter().map(|d| d.sentence()).collect();
+        if self.0.fingerprints.is_none() && self.0.report.run.suite_hash != plan.suite_hash {
+            lines.push(NEEDS_PLAN.to_owned());
+        }
         lines.push(String::from(
-            "nothing is run; without --baseline, `ackproof diff` can accept it",
+            "nothing was run; run without --baseline, then use `ackproof diff --accept`",
         ));
         Err(lines.join("\n"))
     }
@@ -150,6 +199,11 @@ impl Baseline {
     /// Shows how a run that has ended differs, and gives the worse of both exit codes. Cells that
     /// the run was not asked for are not missing.
     pub fn compare(&self, report: &RunReport, ended: u8) -> u8 {
+        self.compare_planned(report, None, ended)
+    }
+
+    /// Like [`Self::compare`], using the run's plan to recognise unchanged scenarios.
+    pub(crate) fn compare_planned(&self, report: &RunReport, plan: Option<&Plan>, ended: u8) -> u8 {
         let new = json::render(report).map_err(|error| error.to_string());
         let new: Report = match new.and_then(|text| text.parse()) {
             Ok(new) => new,
@@ -159,7 +213,9 @@ impl Baseline {
             }
         };
         let accepted = BTreeSet::from([Aspect::Missing]);
-        let diff = Diff::of(&self.0, &new, &Terms { budgets: Budgets::with(&[]), accepted });
+        let diff = self
+            .0
+            .diff(&Compared::new(new, plan), &Terms { budgets: Budgets::with(&[]), accepted });
         let text = format!("\n{}", diff.text(Style::of(&io::stdout())));
         output::result(&text, worse(ended, code(diff.verdict)))
     }

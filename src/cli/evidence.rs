@@ -110,3 +110,8 @@ fn is_output(dir: &Path) -> bool {
     let plan = read::<serde_json::Value>(&dir.join(PLAN));
     plan.is_ok_and(|plan| plan["suite_hash"].is_string() && plan["units"].is_array())
 }
+
+/// The output directory that contains a report.
+pub(crate) fn directory_of(report: &Path) -> &Path {
+    report.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}

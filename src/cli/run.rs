@@ -223,7 +223,9 @@ fn finish(out: &Path, baseline: Option<&Baseline>) -> Result<u8, String> {
     let report = evidence::judge(out).map_err(|e| format!("cannot judge: {e}"))?;
     reports::write_all(out, &report).map_err(|e| format!("cannot write reports: {e}"))?;
     let code = output::report(&report, out);
-    Ok(baseline.map_or(code, |baseline| baseline.compare(&report, code)))
+    let Some(baseline) = baseline else { return Ok(code) };
+    let plan = evidence::plan(out).map_err(|e| format!("cannot compare with the baseline: {e}"))?;
+    Ok(baseline.compare_planned(&report, Some(&plan), code))
 }
 
 async fn sweep_dead_runs(engine: &Engine, notices: &Notices) {

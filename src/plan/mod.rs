@@ -7,6 +7,10 @@ mod build;
 mod clients;
 mod deviation;
 mod filter;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod fingerprint;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod official;
 mod request;
 mod shard;
 mod slot;

@@ -3,6 +3,7 @@
 //! It must never take what is missing, or was not decided, for as good as before.
 
 mod budget;
+mod edited;
 mod people;
 mod read;
 
@@ -13,6 +14,7 @@ use serde::Serialize;
 use super::json::FindingPart;
 use crate::checks::FindingResult;
 use crate::names::{Cause, Outcome};
+use crate::plan::fingerprint::Fingerprints;
 
 pub use budget::{Budget, Budgets};
 pub use read::{Cell, Report, Run};
@@ -167,9 +169,26 @@ impl Run {
 impl Diff {
     /// Holds a new run against an old one.
     pub fn of(old: &Report, new: &Report, terms: &Terms) -> Self {
-        let differs_in = old.run.differs_from(new.run.basis(), &terms.accepted);
+        let [before, now] = [old, new].map(|own| Fingerprints::of_suites(&own.run.suite_hash));
+        Self::with_fingerprints(old, new, terms, before.as_ref().zip(now.as_ref()))
+    }
+
+    /// With the fingerprints of both runs, edited suites exclude only the scenarios that changed.
+    pub(crate) fn with_fingerprints(
+        old: &Report,
+        new: &Report,
+        terms: &Terms,
+        fingerprints: Option<(&Fingerprints, &Fingerprints)>,
+    ) -> Self {
+        let fingerprints = fingerprints.filter(|_| old.run.suite_hash != new.run.suite_hash);
+        let mut differs_in = old.run.differs_from(new.run.basis(), &terms.accepted);
+        differs_in.retain(|own| own.what != Aspect::Suites || fingerprints.is_none());
         let is_same = differs_in.iter().all(|difference| difference.is_accepted);
-        let cells = if is_same { changes(old, new, terms) } else { Vec::new() };
+        let mut cells = if is_same { changes(old, new, terms) } else { Vec::new() };
+        if let Some((before, now)) = fingerprints {
+            differs_in.extend(edited::exclude(&mut cells, before, now, terms));
+        }
+        cells.sort_by_key(|change| (change.verdict, change.transition));
         let worst = cells.iter().map(|change| change.verdict).min();
         let is_compared = cells.iter().any(Change::is_compared);
         let verdict = match worst {
@@ -196,7 +215,6 @@ fn changes(old: &Report, new: &Report, terms: &Terms) -> Vec<Change> {
     }
     let missing = old.cells.iter().filter(|cell| !found.contains(&cell.id));
     changes.extend(missing.map(|cell| Change::of(Some(cell), None, terms)));
-    changes.sort_by_key(|change| (change.verdict, change.transition));
     changes
 }
 

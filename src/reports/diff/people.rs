@@ -144,6 +144,8 @@ impl Change {
     fn label(&self) -> String {
         match (self.transition, self.verdict) {
             (Transition::StablePass, Verdict::Regression) => String::from("beyond budget"),
+            (way @ (Transition::NewlyInconclusive | Transition::Vanished), _) => label(&way),
+            (_, Verdict::NotComparable) => String::from("scenario changed"),
             (way, _) => label(&way),
         }
     }

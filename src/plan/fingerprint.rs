@@ -1,0 +1,150 @@
+//! Fingerprints of what a scenario does, independent of its wording, seed and version pins.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use super::official::Official;
+use super::{Plan, Unit, UnitKind};
+use crate::evidence::seal::sha256_of;
+
+/// A scenario, or one of its controls, with the client libraries that run it.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Key {
+    /// `property/scenario@broker`, followed by `~control` for a control.
+    pub(crate) name: String,
+    pub(super) client: String,
+    pub(super) producer: String,
+}
+
+impl Key {
+    /// The key of a cell's subject. Reports have the producer and the control only in the cell id:
+    /// `scenario@server+client[+by-library-version][~control][#repetition]`.
+    pub(crate) fn of(cell: &str, broker: &str, client: &str) -> Self {
+        let cell = cell.split_once('#').map_or(cell, |(first, _)| first);
+        let (scenario, place) = cell.split_once('@').unwrap_or((cell, ""));
+        let (place, control) = place.split_at(place.find('~').unwrap_or(place.len()));
+        let producer = place.split_once("+by-").and_then(|(_, pin)| {
+            let is_version = |at: &usize| pin[at + 1..].starts_with(|c: char| c.is_ascii_digit());
+            pin.match_indices('-').map(|(at, _)| at).find(is_version).map(|at| &pin[..at])
+        });
+        Self {
+            name: format!("{scenario}@{broker}{control}"),
+            client: client.to_owned(),
+            producer: producer.unwrap_or(client).to_owned(),
+        }
+    }
+
+    pub(crate) fn control(&self, id: &str) -> Self {
+        Self { name: format!("{}~{id}", self.name), ..self.clone() }
+    }
+}
+
+/// The fingerprints of a run's scenarios and controls.
+#[derive(Debug, Clone)]
+pub(crate) enum Fingerprints {
+    /// A key has several if `expect_for` gives its versions different checks.
+    Planned(BTreeMap<Key, BTreeSet<String>>),
+    /// The run used the shipped suites unchanged.
+    Official(Official),
+}
+
+impl Fingerprints {
+    pub(crate) fn of(plan: &Plan) -> Self {
+        let units: BTreeMap<&String, &Unit> = plan.units.iter().map(|u| (&u.id, u)).collect();
+        let mut all: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
+        for cell in &plan.cells {
+            let key = Key::of(&cell.id, &cell.broker.to_string(), &cell.client.library);
+            let repeat = cell.rate.as_ref().map(|rate| (rate.others.len() + 1, rate.at_least));
+            let criteria = Criteria { hazard: cell.hazard, repeat };
+            let subjects = cell.subjects().map(|unit| (key.clone(), unit));
+            let controls = cell.controls.iter().map(|c| (key.control(&c.id), &c.unit));
+            for (key, unit) in subjects.chain(controls) {
+                if let Some(unit) = units.get(unit) {
+                    all.entry(key).or_default().insert(hashes(unit, criteria).concat());
+                }
+            }
+        }
+        Self::Planned(all)
+    }
+
+    /// For a report without its plan. Only the shipped suites are known by their hash.
+    pub(crate) fn of_suites(suite_hash: &str) -> Option<Self> {
+        Official::with_hash(suite_hash).map(Self::Official)
+    }
+
+    pub(crate) fn get(&self, key: &Key) -> Option<String> {
+        match self {
+            Self::Planned(all) => all.get(key).map(|own| own.iter().map(String::as_str).collect()),
+            Self::Official(official) => official.fingerprint(key),
+        }
+    }
+
+    /// Whether both know this scenario and it does the same in both.
+    pub(crate) fn agree(&self, other: &Self, key: &Key) -> bool {
+        self.get(key).is_some_and(|own| Some(own) == other.get(key))
+    }
+}
+
+/// What a subject must meet in addition to its checks.
+#[derive(Clone, Copy)]
+pub(super) struct Criteria {
+    pub(super) hazard: bool,
+    /// The number of repetitions, and how many must pass.
+    pub(super) repeat: Option<(usize, u32)>,
+}
+
+/// Hashes the publishing workers (second) apart from the rest (first), because they can use
+/// another client library. Released lists store these hashes, so a new field of a unit must be
+/// null or omitted by default.
+pub(super) fn hashes(unit: &Unit, criteria: Criteria) -> [String; 2] {
+    let mut topology = unit.topology.clone();
+    let mut workers = unit.workers.clone();
+    let options = workers.values_mut().map(|worker| &mut worker.options);
+    for settings in options.chain([&mut topology.server, &mut topology.settings]) {
+        settings.retain(|broker, own| *broker == unit.broker && !own.is_empty());
+    }
+    let (publishers, others): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        workers.into_iter().partition(|(_, worker)| worker.role.publishes());
+    let criteria = (unit.kind == UnitKind::Subject).then_some((criteria.hazard, criteria.repeat));
+    let rest = json!({
+        "topology": topology,
+        "workload": unit.workload,
+        "workers": others,
+        "phases": unit.phases,
+        "faults": unit.faults,
+        "checks": unit.checks,
+        "limits": unit.limits,
+        "criteria": criteria,
+    });
+    [rest, json!(publishers)].map(|mut value| {
+        normalize(&mut value);
+        sha256_of(value.to_string().as_bytes())[..16].to_owned()
+    })
+}
+
+fn normalize(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|_, field| !field.is_null());
+            fields.sort_keys();
+            fields.values_mut().for_each(normalize);
+        }
+        Value::Array(items) => items.iter_mut().for_each(normalize),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Key;
+
+    #[test]
+    fn a_key_has_the_control_and_the_producer_but_no_versions() {
+        let cell = "a/b@kafka-4.3.1+kafkajs-2.2.4+by-franz-go-1.22.4~no-inbox#2";
+        let key = Key::of(cell, "kafka", "kafkajs");
+        assert_eq!((key.name.as_str(), key.producer.as_str()), ("a/b@kafka~no-inbox", "franz-go"));
+        let key = Key::of("a/b@kafka-4.3.1+kafkajs-2.2.4", "kafka", "kafkajs");
+        assert_eq!((key.name.as_str(), key.producer.as_str()), ("a/b@kafka", "kafkajs"));
+    }
+}
