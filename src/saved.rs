@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
 
 use crate::evidence::History;
 use crate::evidence::seal::{root_hash, sha256_of_file};
 use crate::plan::{PLAN_VERSION, Plan};
-use crate::verdict::{self, RunRecord, RunReport};
+use crate::verdict::{self, REVISION, RunRecord, RunReport};
 
 /// Name of the plan below the output directory.
 pub const PLAN: &str = "plan.json";
@@ -18,6 +19,8 @@ pub const RUN: &str = "run.json";
 const NOT_HERE: &str = "no regular file of this directory";
 /// Version of `run.json`.
 pub const RUN_VERSION: u32 = 3;
+/// The key of the report revision in `run.json`, where the root hash covers it.
+pub(crate) const REVISION_KEY: &str = "revision";
 
 /// Evidence that cannot be judged at all.
 #[derive(Debug, thiserror::Error)]
@@ -104,7 +107,25 @@ pub fn plan(dir: &Path) -> Result<Plan, EvidenceError> {
 /// # Errors
 /// When it cannot be read, or has another version than this program reads.
 pub fn record(dir: &Path) -> Result<RunRecord, EvidenceError> {
-    versioned(&part(dir, RUN)?, RUN_VERSION)
+    record_and_revision(dir).map(|(record, _)| record)
+}
+
+/// The run record and the revision of the run's reports, which is 1 if none is recorded.
+pub(crate) fn record_and_revision(dir: &Path) -> Result<(RunRecord, u32), EvidenceError> {
+    let path = part(dir, RUN)?;
+    let mut fields: Map<String, Value> = versioned(&path, RUN_VERSION)?;
+    let found = fields.remove(REVISION_KEY).unwrap_or_else(|| Value::from(1));
+    let Some(revision) = (1..=REVISION).find(|known| found == *known) else {
+        let why = format!("unsupported revision {found} (expected 1 to {REVISION})");
+        return Err(error(&path, format!("{why}; use the ackproof version that wrote it")));
+    };
+    let record: RunRecord =
+        serde_json::from_value(Value::Object(fields.clone())).map_err(|e| error(&path, e))?;
+    let known = serde_json::to_value(&record).map_err(|e| error(&path, e))?;
+    if let Some(key) = fields.keys().find(|key| known.get(key.as_str()).is_none()) {
+        return Err(error(&path, format!("unknown field `{key}`")));
+    }
+    Ok((record, revision))
 }
 
 /// A document, once it says that it has the version that is known: another one may look otherwise.
@@ -112,7 +133,7 @@ pub fn record(dir: &Path) -> Result<RunRecord, EvidenceError> {
 /// # Errors
 /// When it cannot be read, or has another version.
 pub fn versioned<T: DeserializeOwned>(path: &Path, known: u32) -> Result<T, EvidenceError> {
-    let value: serde_json::Value = read(path)?;
+    let value: Value = read(path)?;
     match value["version"].as_u64() {
         Some(found) if found == u64::from(known) => {
             serde_json::from_value(value).map_err(|e| error(path, e))

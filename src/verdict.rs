@@ -22,6 +22,8 @@ mod cell;
 mod claims;
 pub mod command;
 mod control;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod corrections;
 pub mod course;
 pub mod crash_map;
 mod judged;
@@ -35,6 +37,8 @@ pub mod shown;
 mod validity;
 mod wire;
 
+#[cfg(feature = "servers")]
+pub(crate) use judgement::summary;
 pub use judgement::{fails, judge};
 
 /// Version of the report document.
@@ -45,8 +49,8 @@ pub const REPORT_VERSION: u32 = 2;
 pub(crate) const REVISION: u32 = 2;
 
 /// What the runner recorded about the run itself (`run.json`): part of the evidence.
+/// The file also has a `revision`. The loader reads it and rejects any other extra key.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct RunRecord {
     pub version: u32,
     pub id: String,

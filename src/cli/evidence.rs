@@ -10,7 +10,8 @@ use serde::de::DeserializeOwned;
 use super::hidden::HIDE;
 use crate::evidence::seal::sha256_of;
 use crate::evidence::secrets;
-use crate::saved::{error, read};
+use crate::saved::{REVISION_KEY, error, read};
+use crate::verdict::{REVISION, RunRecord};
 
 pub use crate::saved::{
     Evidence, EvidenceError, PLAN, RUN, RUN_VERSION, gather, judge, plan, record, versioned,
@@ -28,17 +29,34 @@ pub fn write<T: Serialize + DeserializeOwned>(
     name: &str,
     value: &T,
 ) -> Result<String, EvidenceError> {
+    let redacted = redacted(&dir.join(name), value)?;
+    store(dir, name, redacted.as_ref().unwrap_or(value))
+}
+
+/// Writes `run.json` with the current report revision.
+pub(crate) fn write_record(dir: &Path, run: &RunRecord) -> Result<String, EvidenceError> {
+    let path = dir.join(RUN);
+    let redacted = redacted(&path, run)?;
+    let mut value =
+        serde_json::to_value(redacted.as_ref().unwrap_or(run)).map_err(|e| error(&path, e))?;
+    value[REVISION_KEY] = REVISION.into();
+    store(dir, RUN, &value)
+}
+
+/// Applies the user's redaction patterns, if there are any.
+fn redacted<T: Serialize + DeserializeOwned>(
+    path: &Path,
+    value: &T,
+) -> Result<Option<T>, EvidenceError> {
+    let whole = serde_json::to_value(value).map_err(|e| error(path, e))?;
+    secrets::without_own(&whole).map(serde_json::from_value::<T>).transpose().map_err(|e| {
+        error(path, format!("a pattern in {HIDE} redacts a required value: {e}; narrow it"))
+    })
+}
+
+fn store(dir: &Path, name: &str, value: &impl Serialize) -> Result<String, EvidenceError> {
     let path = dir.join(name);
-    let whole = serde_json::to_value(value).map_err(|e| error(&path, e))?;
-    let text = match secrets::without_own(&whole) {
-        None => serde_json::to_string_pretty(value),
-        Some(less) => {
-            let needed = |e| format!("a pattern of {HIDE} fits a word that it needs: {e}");
-            let less: T = serde_json::from_value(less).map_err(|e| error(&path, needed(e)))?;
-            serde_json::to_string_pretty(&less)
-        }
-    };
-    let text = text.map_err(|e| error(&path, e))? + "\n";
+    let text = serde_json::to_string_pretty(value).map_err(|e| error(&path, e))? + "\n";
     crate::reports::write_atomically(dir, name, &text).map_err(|e| error(&path, e))?;
     Ok(sha256_of(text.as_bytes()))
 }

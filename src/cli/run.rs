@@ -190,7 +190,7 @@ async fn run_plan(
     let (duration_ms, stopped_after) = (millis(epoch.elapsed()), first_failure.cell());
     let ended =
         RunRecord { duration_ms, cancelled, stopped_after, servers, workers, units, ..record };
-    evidence::write(out, evidence::RUN, &ended).map_err(|e| {
+    evidence::write_record(out, &ended).map_err(|e| {
         format!("the run has ended and cannot be judged: {e}; free what is lacking and run again")
     })?;
     drop(run_lock);

@@ -63,7 +63,7 @@ pub fn fails(plan: &Plan, cell: &Cell, run: &RunRecord, histories: &Histories) -
     units.contains_key(cell.subject.as_str()) && super::cell::fails(cell, &units, run)
 }
 
-fn summary(plan: &Plan, cells: &[CellReport]) -> Summary {
+pub(crate) fn summary(plan: &Plan, cells: &[CellReport]) -> Summary {
     let count = |outcome: Outcome| cells.iter().filter(|cell| cell.outcome == outcome).count();
     // Cells share controls: each is counted once, by the unit that ran it.
     let mut controls: BTreeMap<&str, bool> = BTreeMap::new();
