@@ -9,11 +9,14 @@ use clap::Subcommand;
 
 use super::{evidence, exit, merge, output};
 use crate::names::wire_name;
+use crate::reports::conformance::coverage::Coverage;
+use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::conformance::{
     CONFORMANCE, Conformance, Implementation, LevelCounts, side_by_side,
 };
 use crate::reports::write_atomically;
-use crate::suite::parse::{document, yaml};
+use crate::saved;
+use crate::suite::parse::document;
 use crate::verdict::RunReport;
 
 /// What is to be made.
@@ -67,8 +70,8 @@ fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
     let own: Implementation = document(&text).map_err(named)?;
     own.check().map_err(named)?;
     let report = evidence::judge(dir).map_err(|e| format!("cannot judge: {e}"))?;
-    let shown = shown(dir, &report, own)?;
-    let text = yaml(&shown)?;
+    let file = measured(dir, &report, own)?;
+    let (shown, text) = (&file.results, file.text()?);
     write_atomically(dir, CONFORMANCE, &text).map_err(|e| format!("cannot write it: {e}"))?;
     let levels = shown.levels.iter().map(|(level, own)| {
         let LevelCounts { passed, failed, skipped, unsupported } = own.counts;
@@ -77,7 +80,25 @@ fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
     });
     let partial = shown.run.partial.iter().map(|why| format!("partial: {why}"));
     let place = format!("written: {}", dir.join(CONFORMANCE).display());
-    Ok(levels.chain(partial).chain([place]).collect::<Vec<_>>().join("\n"))
+    let gaps = file.coverage.iter().flat_map(gaps);
+    Ok(levels.chain(partial).chain(gaps).chain([place]).collect::<Vec<_>>().join("\n"))
+}
+
+/// Lists the missing scenarios and the cells that do not count.
+fn gaps(coverage: &Coverage) -> Vec<String> {
+    const LISTED: usize = 10;
+    let missing = coverage.missing.iter();
+    let missing = missing.map(|(level, ids)| (format!("missing official {level} scenarios"), ids));
+    let unofficial = ("unofficial or modified cells".to_owned(), &coverage.unofficial);
+    let mut lines = Vec::new();
+    for (heading, ids) in missing.chain([unofficial]).filter(|(_, ids)| !ids.is_empty()) {
+        lines.push(format!("{heading}: {}", ids.len()));
+        lines.extend(ids.iter().take(LISTED).map(|id| format!("  {}", id.escape_debug())));
+        if ids.len() > LISTED {
+            lines.push(format!("  and {} more, listed under `coverage`", ids.len() - LISTED));
+        }
+    }
+    lines
 }
 
 /// The document of a run that was judged from the evidence in this directory.
@@ -85,15 +106,24 @@ fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
 /// # Errors
 /// When the run's own record cannot be read.
 pub fn shown(dir: &Path, report: &RunReport, own: Implementation) -> Result<Conformance, String> {
-    let record = evidence::record(dir).map_err(|e| e.to_string())?;
-    Ok(Conformance::of(report, &record.plan_sha256, own))
+    measured(dir, report, own).map(|file| file.results)
+}
+
+fn measured(
+    dir: &Path,
+    report: &RunReport,
+    own: Implementation,
+) -> Result<ConformanceFile, String> {
+    let (record, revision) = saved::record_and_revision(dir).map_err(|e| e.to_string())?;
+    let plan = saved::plan(dir).map_err(|e| e.to_string())?;
+    Ok(ConformanceFile::of(report, &plan, &record.plan_sha256, revision, own))
 }
 
 fn compare(paths: &[PathBuf]) -> Result<String, String> {
     let read = |path: &PathBuf| {
         let named = |why: String| format!("{}: {why}", path.display());
         let text = fs::read_to_string(path).map_err(|e| named(e.to_string()))?;
-        document::<Conformance>(&text).map_err(named)
+        ConformanceFile::parse(&text).map(|file| file.results).map_err(named)
     };
     let documents: Vec<Conformance> = paths.iter().map(read).collect::<Result<_, _>>()?;
     Ok(side_by_side(&documents))

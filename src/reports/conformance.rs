@@ -3,16 +3,22 @@
 //! out.
 //! It must never call a level a success of which a scenario was skipped.
 
+pub(crate) mod coverage;
+#[cfg(feature = "servers")]
+pub(crate) mod file;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::coverage::Coverage;
 use super::markdown::words;
 use super::text::line;
 use crate::names::{Level, Outcome};
+use crate::plan::fingerprint::Fingerprints;
 use crate::suite::vocabulary::CONTRACT_VERSION;
-use crate::verdict::{CellReport, KnownReport, RateReport, RunReport};
+use crate::verdict::{CellReport, KnownReport, REVISION, RateReport, RunReport};
 
 /// Name of the document below the output directory.
 pub const CONFORMANCE: &str = "conformance.yaml";
@@ -25,7 +31,7 @@ const WHOLE: [&str; 3] = ["core", "extended", "all"];
 
 /// The whole document.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[schemars(deny_unknown_fields, transform = coverage::add_to_schema)]
 pub struct Conformance {
     pub version: u32,
     pub implementation: Implementation,
@@ -137,7 +143,19 @@ impl Implementation {
 
 impl Conformance {
     /// The document of a run whose `plan.json` has this SHA-256.
+    /// Without the plan itself, only a run of the unchanged shipped suites can be a success.
     pub fn of(report: &RunReport, plan_sha256: &str, implementation: Implementation) -> Self {
+        let ran = Fingerprints::of_suites(&report.run.suite_hash);
+        let coverage = Coverage::of(report, ran.as_ref(), REVISION);
+        coverage.apply(Self::unmeasured(report, plan_sha256, implementation))
+    }
+
+    /// The results of the cells that ran, regardless of the official scenario set.
+    pub(crate) fn unmeasured(
+        report: &RunReport,
+        plan_sha256: &str,
+        implementation: Implementation,
+    ) -> Self {
         let partial = partial(report);
         let mut levels: BTreeMap<Level, Vec<&CellReport>> = BTreeMap::new();
         for cell in &report.cells {

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use ackproof::evidence::event::Event;
 use ackproof::evidence::seal::sha256_of;
+use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::program::{Ended, run, run_with};
@@ -25,7 +26,9 @@ pub fn write(mut world: World, dir: &Path) {
     let plan = serde_json::to_string(&world.plan).unwrap();
     world.run.plan_sha256 = sha256_of(plan.as_bytes());
     json("plan.json", plan);
-    json("run.json", serde_json::to_string(&world.run).unwrap());
+    let mut record = serde_json::to_value(&world.run).unwrap();
+    record["revision"] = 2.into();
+    json("run.json", record.to_string());
 }
 
 /// The evidence of a world, and its reports; `judge` must have ended with this code.
@@ -39,4 +42,30 @@ pub fn judged(world: World, code: i32) -> TempDir {
 /// Runs the program where no engine answers.
 pub fn without_engine(arguments: &[&str]) -> Ended {
     run_with(arguments, &[("DOCKER_HOST", "unix:///nonexistent/ackproof-test.sock")])
+}
+
+pub fn read_json(path: &Path) -> Value {
+    serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
+}
+
+pub fn edit_json(path: &Path, edit: impl FnOnce(&mut Value)) {
+    let mut value = read_json(path);
+    edit(&mut value);
+    std::fs::write(path, value.to_string()).unwrap();
+}
+
+/// Makes a saved run look like a run of edited suites.
+pub fn edit_plan(dir: &Path, edit: impl FnOnce(&mut Value)) {
+    let path = dir.join("plan.json");
+    edit_json(&path, |plan| {
+        plan["suite_hash"] = "edited".into();
+        edit(plan);
+    });
+    let hash = sha256_of(&std::fs::read(path).unwrap());
+    edit_json(&dir.join("run.json"), |record| record["plan_sha256"] = hash.into());
+}
+
+/// The unit of a plan that has this id.
+pub fn unit_of<'a>(plan: &'a mut Value, id: &Value) -> &'a mut Value {
+    plan["units"].as_array_mut().unwrap().iter_mut().find(|unit| unit["id"] == *id).unwrap()
 }

@@ -12,14 +12,14 @@ use crate::program::{Ended, run};
 use crate::world::outcome::doubled;
 use crate::world::{SUBJECT, World};
 
-const OWN: &str = "organization: Example\nproject: client\nurl: https://example.org\n\
+pub const OWN: &str = "organization: Example\nproject: client\nurl: https://example.org\n\
                    version: 1.2.0\ncontact: team@example.org\n";
 
 fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-fn conformance(dir: &TempDir, own: &str) -> Ended {
+pub fn conformance(dir: &TempDir, own: &str) -> Ended {
     let implementation = dir.path().join("implementation.yaml");
     fs::write(&implementation, own).unwrap();
     let words = ["report", "conformance", text(dir.path()), "--implementation"];
@@ -46,9 +46,10 @@ fn a_level_is_a_success_only_if_nothing_of_it_was_skipped() {
     let dir = judged(world(|_| {}), 0);
     let ended = conformance(&dir, OWN);
     ended.expect_code(0);
-    assert!(ended.stdout.contains("core: success, 1 of 1 cells pass"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("core: partial, 1 of 1 cells pass"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("missing official core scenarios: "), "{}", ended.stdout);
     let document = fs::read_to_string(dir.path().join("conformance.yaml")).unwrap();
-    for told in ["organization: Example", "result: success", "ACK-3", "client rdkafka", "root_hash"]
+    for told in ["organization: Example", "result: partial", "ACK-3", "client rdkafka", "root_hash"]
     {
         assert!(document.contains(told), "{told} is missing in {document}");
     }
@@ -71,7 +72,8 @@ fn a_document_is_verified_line_by_line() {
     let written = fs::read_to_string(&document).unwrap();
     for (from, to, says) in [
         ("profile: core", "profile: all", "run.profile"),
-        ("result: success", "result: partial", "levels.core.result"),
+        ("result: partial", "result: success", "levels.core.result"),
+        ("- redrive/interrupted@kafka", "- redrive/other@kafka", "coverage.missing.core"),
         ("ACK-3", "ACK-4", "clauses"),
     ] {
         assert!(written.contains(from), "{from} is not in {written}");
@@ -129,7 +131,7 @@ fn documents_stand_side_by_side() {
     ended.expect_code(0);
     for row in [
         "|  | Example client 1.2.0 | Example other 1.2.0 |",
-        "| **core** | **success** | **failure** |",
+        "| **core** | **partial** | **failure** |",
         "| at-least-once/kill | pass | **fail** |",
     ] {
         assert!(ended.stdout.lines().any(|line| line == row), "{row} is not in {}", ended.stdout);

@@ -1,0 +1,105 @@
+//! Measures a run against the official scenario set.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, Schema};
+use serde::{Deserialize, Serialize};
+
+use super::{Conformance, LevelResult};
+use crate::names::{Level, Outcome};
+use crate::plan::fingerprint::{Fingerprints, Key};
+use crate::plan::official::Official;
+use crate::suite::change::Defect;
+use crate::verdict::{CellReport, RunReport};
+
+/// How much of the official scenario set was run, and with which negative controls.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Coverage {
+    /// Official scenarios that were not run unchanged, by level, as `scenario@broker+library`.
+    pub(crate) missing: BTreeMap<String, BTreeSet<String>>,
+    /// Cells that do not count: their scenario is not official, or differs from the official one.
+    pub(crate) unofficial: BTreeSet<String>,
+    /// The negative controls that were caught, by cell.
+    controls: BTreeMap<String, Controls>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct Controls {
+    /// Controls with a faulty worker, setting or server.
+    break_system: BTreeSet<String>,
+    /// Controls that leave the system intact and only change what a check expects.
+    change_expectation: BTreeSet<String>,
+}
+
+impl Coverage {
+    /// Every client library in the run must cover its broker's scenarios at each level in the run.
+    pub(crate) fn of(report: &RunReport, ran: Option<&Fingerprints>, revision: u32) -> Self {
+        let official = Official::of_run(&report.run.suite_hash, revision);
+        let mut coverage = Self::default();
+        let mut covered = BTreeSet::new();
+        for cell in &report.cells {
+            let key = Key::of(&cell.id, &cell.broker.to_string(), &cell.client.library);
+            if ran.is_some_and(|ran| is_official(cell, &key, ran, &official)) {
+                covered.insert(format!("{}+{}", key.name, cell.client.library));
+            } else {
+                coverage.unofficial.insert(cell.id.clone());
+            }
+            for control in cell.controls.iter().filter(|control| control.caught) {
+                let own = coverage.controls.entry(cell.id.clone()).or_default();
+                let list = match control.defect {
+                    Defect::WrongExpectation => &mut own.change_expectation,
+                    Defect::WrongWorker | Defect::WrongSetting | Defect::WrongServer => {
+                        &mut own.break_system
+                    }
+                };
+                list.insert(control.id.clone());
+            }
+        }
+        let levels: BTreeSet<Level> = report.cells.iter().map(|cell| cell.level).collect();
+        let clients: BTreeSet<_> =
+            report.cells.iter().map(|cell| (cell.broker, &cell.client.library)).collect();
+        for level in levels {
+            let missing = coverage.missing.entry(level.to_string()).or_default();
+            for (broker, library) in &clients {
+                let scenarios = official.scenarios(level, *broker).into_iter();
+                let required = scenarios.map(|name| format!("{name}+{library}"));
+                missing.extend(required.filter(|name| !covered.contains(name)));
+            }
+        }
+        coverage
+    }
+
+    /// Downgrades each successful level that is not fully covered to `partial`.
+    pub(crate) fn apply(&self, mut document: Conformance) -> Conformance {
+        for (level, shown) in &mut document.levels {
+            let is_covered = self.missing.get(&level.to_string()).is_some_and(BTreeSet::is_empty)
+                && !shown.passed.is_subset(&self.unofficial);
+            if shown.result == LevelResult::Success && !is_covered {
+                shown.result = LevelResult::Partial;
+            }
+        }
+        document
+    }
+}
+
+fn is_official(cell: &CellReport, key: &Key, ran: &Fingerprints, official: &Official) -> bool {
+    let is_unchanged = |key: &Key| ran.get(key) == official.fingerprint(key);
+    // An unsupported cell runs nothing; the document lists it with the missing capability.
+    let is_unsupported = cell.outcome == Outcome::Unsupported;
+    let scenarios: Vec<&str> = official.scenarios(cell.level, cell.broker);
+    scenarios.contains(&key.name.as_str())
+        && (is_unsupported
+            || (is_unchanged(key) && official.controls(key).iter().all(is_unchanged)))
+}
+
+/// Adds the optional `coverage` section to the schema of the document.
+pub(super) fn add_to_schema(schema: &mut Schema) {
+    let settings = SchemaSettings::default().with(|settings| settings.inline_subschemas = true);
+    let section = settings.into_generator().subschema_for::<Coverage>().to_value();
+    if let Some(properties) = schema.get_mut("properties") {
+        properties["coverage"] = section;
+    }
+}

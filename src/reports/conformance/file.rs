@@ -1,0 +1,63 @@
+//! Reads and writes `conformance.yaml`: the results, followed by the `coverage` section.
+
+use std::collections::BTreeMap;
+
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::coverage::Coverage;
+use super::{Conformance, Implementation};
+use crate::plan::Plan;
+use crate::plan::fingerprint::Fingerprints;
+use crate::suite::parse::{document, yaml};
+use crate::verdict::RunReport;
+
+pub(crate) struct ConformanceFile {
+    pub(crate) results: Conformance,
+    /// Absent in documents of revision 1.
+    pub(crate) coverage: Option<Coverage>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Section {
+    coverage: Option<Coverage>,
+}
+
+impl ConformanceFile {
+    pub(crate) fn of(
+        report: &RunReport,
+        plan: &Plan,
+        plan_sha256: &str,
+        revision: u32,
+        implementation: Implementation,
+    ) -> Self {
+        let coverage = Coverage::of(report, Some(&Fingerprints::of(plan)), revision);
+        let results = coverage.apply(Conformance::unmeasured(report, plan_sha256, implementation));
+        Self { results, coverage: Some(coverage) }
+    }
+
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        let file = Self { results: document(text)?, coverage: document::<Section>(text)?.coverage };
+        let keys: BTreeMap<String, IgnoredAny> = document(text)?;
+        let known = file.value();
+        if let Some(key) = keys.keys().find(|key| known.get(key.as_str()).is_none()) {
+            return Err(format!("unknown field `{key}`"));
+        }
+        Ok(file)
+    }
+
+    pub(crate) fn text(&self) -> Result<String, String> {
+        let mut text = yaml(&self.results)?;
+        if self.coverage.is_some() {
+            text.push_str(&yaml(&Section { coverage: self.coverage.clone() })?);
+        }
+        Ok(text)
+    }
+
+    pub(crate) fn value(&self) -> Value {
+        let mut value = json!(self.results);
+        value["coverage"] = json!(self.coverage);
+        value
+    }
+}
