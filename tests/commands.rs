@@ -22,5 +22,6 @@ mod commands {
     mod options;
     mod report;
     mod rerun;
+    mod saved;
     mod verify;
 }

@@ -4,7 +4,9 @@
 
 use std::path::Path;
 
-use super::{evidence, exit, output};
+use super::verify::audit::Audit;
+use super::verify::{Stored, listed};
+use super::{exit, output};
 use crate::reports;
 
 /// Where a report goes that the evidence does not bear out; the next one is `….former.2`.
@@ -12,54 +14,67 @@ const FORMER: &str = "report.json.former";
 
 /// Judges a run again and says whether `report.json` held the same.
 pub fn judge(dir: &Path) -> u8 {
-    let report = match evidence::judge(dir) {
-        Ok(report) => report,
+    let audit = match Audit::of(dir) {
+        Ok(audit) => audit,
         Err(error) => {
             output::message(&format!("cannot judge: {error}"));
             return exit::USAGE;
         }
     };
-    let code = output::report(&report, dir);
+    let report = &audit.report;
+    let code = output::report(report, dir);
     let document = dir.join(reports::JSON);
     // A pipe would never end.
     let before = document.is_file().then(|| std::fs::read(&document).ok()).flatten();
-    let now = match reports::json::render(&report) {
+    let now = match reports::json::render(report) {
         Ok(text) => text.into_bytes(),
         Err(error) => {
             output::message(&format!("cannot render the report: {error}"));
             return exit::INCONCLUSIVE;
         }
     };
-    let differs = before.as_ref().is_some_and(|before| *before != now);
-    // The report that was there is evidence of its own: somebody has changed something.
-    let kept = before.as_ref().filter(|_| differs).map(|before| keep(dir, before));
-    if let Err(error) = reports::write_all(dir, &report) {
-        let message = format!("the verdicts stand above; not all reports were written: {error}");
-        output::message(&message);
+    let (message, compared) = match before {
+        None => (String::from("judged from the evidence; there was no previous report"), exit::OK),
+        Some(before) if before == now => {
+            (String::from("judged again: the report is the same, byte for byte"), exit::OK)
+        }
+        Some(before) => superseded(dir, &audit, &before),
+    };
+    if let Err(error) = reports::write_all(dir, report) {
+        output::message(&format!("the verdicts above are valid, but a report is missing: {error}"));
         return if code == exit::OK { exit::INCONCLUSIVE } else { code };
     }
-    output::message(&match (before, kept) {
-        (None, _) => String::from("judged from the evidence; there was no report before"),
-        (Some(_), None) => String::from("judged again: the report is the same, byte for byte"),
-        (Some(_), Some(kept)) => {
-            format!("judged again: the report DIFFERS from the one that was there, {kept}")
-        }
-    });
-    if differs && code == exit::OK { exit::INCONCLUSIVE } else { code }
+    output::message(&message);
+    if code == exit::OK { compared } else { code }
+}
+
+/// Saves a report that differs from the new one. Returns the explanation and an exit code.
+fn superseded(dir: &Path, audit: &Audit, before: &[u8]) -> (String, u8) {
+    let found = Stored::read(&dir.join(reports::JSON)).ok().map(|stored| stored.check(audit));
+    let Some(found) = found.filter(|found| audit.is_old() && found.unexplained.is_empty()) else {
+        let kept = keep(dir, FORMER, before);
+        return (format!("judged again: the report DIFFERS; {kept}"), exit::INCONCLUSIVE);
+    };
+    let kept = keep(dir, &format!("{}.revision-{}", reports::JSON, audit.revision), before);
+    if found.corrected.is_empty() {
+        return (format!("judged again: same results in the current wording; {kept}"), exit::OK);
+    }
+    let heading = "judged again: rules corrected since this run change results";
+    (format!("{}\n{kept}", listed(heading, &found.corrected)), exit::INCONCLUSIVE)
 }
 
 /// Keeps a report under a name that none has yet, and says which.
-fn keep(dir: &Path, report: &[u8]) -> String {
-    let later = (2_u32..).map(|number| format!("{FORMER}.{number}"));
-    let mut names = std::iter::once(FORMER.to_owned()).chain(later);
+fn keep(dir: &Path, base: &str, report: &[u8]) -> String {
+    let later = (2_u32..).map(|number| format!("{base}.{number}"));
+    let mut names = std::iter::once(base.to_owned()).chain(later);
     // One that was kept before is the same evidence.
     let is_free = |name: &String| match std::fs::read(dir.join(name)) {
         Ok(kept) => kept == report,
         Err(_) => true,
     };
-    let name = names.find(is_free).unwrap_or_else(|| FORMER.to_owned());
+    let name = names.find(is_free).unwrap_or_else(|| base.to_owned());
     match std::fs::write(dir.join(&name), report) {
-        Ok(()) => format!("now {name}"),
-        Err(error) => format!("which could not be kept as {name}: {error}"),
+        Ok(()) => format!("the previous report is now {name}"),
+        Err(error) => format!("cannot save the previous report as {name}: {error}"),
     }
 }

@@ -1,0 +1,151 @@
+//! Runs saved by the first release must keep working with every command that reads a run.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::evidence::{edit_plan, read_json, unit_of, without_engine};
+use crate::program::{Ended, run};
+
+/// The unpacked runs `pass`, `fail` and `sweep`.
+struct Saved(TempDir);
+
+impl Saved {
+    fn unpack() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let mut tar = Command::new("tar");
+        tar.args(["-xzf", "fixtures/saved-runs-4119861.tar.gz", "-C"]).arg(dir.path());
+        assert!(tar.status().unwrap().success());
+        Self(dir)
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.path().join(name).display().to_string()
+    }
+
+    /// Copies the passing run's report away from its evidence.
+    fn lone_report(&self) -> String {
+        let copy = self.path("baseline.json");
+        fs::copy(self.path("pass/report.json"), &copy).unwrap();
+        copy
+    }
+}
+
+#[track_caller]
+fn expect(ended: &Ended, code: i32, says: &str) {
+    ended.expect_code(code);
+    assert!(ended.stdout.contains(says), "no `{says}` in:\n{}{}", ended.stdout, ended.stderr);
+}
+
+#[test]
+fn saved_runs_verify() {
+    let saved = Saved::unpack();
+    for name in ["pass", "fail", "sweep", "pass/conformance.yaml"] {
+        expect(&run(&["verify", &saved.path(name)]), 0, "text was not compared");
+    }
+    let hash = "45ef20e22cf3b647fa05e2490d4b62893de312738a460dea1186ecae33275f2a";
+    expect(&run(&["verify", &saved.path("pass"), "--expect", hash]), 0, "11 verdicts");
+}
+
+#[test]
+fn a_changed_outcome_or_count_does_not_verify() {
+    let saved = Saved::unpack();
+    let (report, conformance) = ("pass/report.json", "pass/conformance.yaml");
+    for (name, from, to, says) in [
+        ("fail/report.json", r#""outcome": "fail""#, r#""outcome": "pass""#, ".outcome"),
+        ("sweep/report.json", r#""outcome": "fail""#, r#""outcome": "pass""#, ".outcome"),
+        (report, r#""value": 20"#, r#""value": 21"#, ".counts."),
+        (report, r#""landed": true"#, r#""landed": false"#, ".landed"),
+        (report, r#""pass": 11"#, r#""pass": 12"#, "summary.pass"),
+        (report, r#""pass": 11"#, r#""pass": 0, "pass": 11"#, "duplicate key"),
+        (report, "shown: 3 events", "shown: 2 events", ".hazard_shown"),
+        (conformance, "result: partial", "result: success", "levels.core.result"),
+        (conformance, "passed: 11", "passed: 12", "counts.passed"),
+        (conformance, "shown: 3 events", "shown: 2 events", "hazards."),
+    ] {
+        let path = saved.path(name);
+        let original = fs::read_to_string(&path).unwrap();
+        fs::write(&path, original.replace(from, to)).unwrap();
+        expect(&run(&["verify", &path]), 1, says);
+        fs::write(&path, original).unwrap();
+    }
+}
+
+#[test]
+fn judge_gives_saved_runs_their_original_exit_codes() {
+    let saved = Saved::unpack();
+    for (name, code) in [("pass", 0), ("fail", 1), ("sweep", 1)] {
+        let dir = saved.path(name);
+        run(&["judge", &dir]).expect_code(code);
+        assert!(!Path::new(&dir).join("report.json.former").exists(), "{name}");
+        run(&["verify", &dir]).expect_code(0);
+    }
+    let path = saved.path("pass/report.json");
+    let edited = fs::read_to_string(&path).unwrap().replace(r#""pass": 11"#, r#""pass": 12"#);
+    fs::write(path, edited).unwrap();
+    run(&["judge", &saved.path("pass")]).expect_code(3);
+}
+
+#[test]
+fn saved_runs_can_be_compared() {
+    let saved = Saved::unpack();
+    let [pass, fail, sweep] = ["pass", "fail", "sweep"].map(|name| saved.path(name));
+    expect(&run(&["diff", &sweep, &sweep]), 0, "6 stable fail");
+    expect(&run(&["diff", &pass, &fail, "--accept", "profile,missing"]), 1, "4 regressed");
+    expect(&run(&["compare", &pass, &fail, &sweep]), 0, "| outcome | pass | fail | fail |");
+    expect(&run(&["report", "compare", &saved.path("pass/conformance.yaml")]), 0, "**partial**");
+}
+
+#[test]
+fn rerun_plans_the_failed_cells_in_the_current_revision() {
+    let saved = Saved::unpack();
+    for (name, cells) in [("fail", 4), ("sweep", 6)] {
+        let out = saved.path(&format!("{name}-again"));
+        without_engine(&["rerun", &saved.path(name), "--out", &out]).expect_code(3);
+        let written = |file: &str| read_json(&Path::new(&out).join(file));
+        assert_eq!(written("plan.json")["cells"].as_array().unwrap().len(), cells);
+        assert_eq!(written("run.json")["revision"], 2);
+    }
+}
+
+#[test]
+fn diff_ignores_rewording_and_excludes_only_changed_scenarios() {
+    let (saved, edited) = (Saved::unpack(), Saved::unpack());
+    let (baselines, new) = ([saved.path("pass"), saved.lone_report()], edited.path("pass"));
+    let judge = || {
+        fs::remove_file(edited.path("pass/report.json")).unwrap();
+        run(&["judge", &new]).expect_code(0);
+    };
+    let subject = json!("ack-timeout.inside-limit@pulsar-4.2.4+pulsar");
+    edit_plan(Path::new(&new), |plan| {
+        plan["cells"][0]["title"] = json!("Reworded");
+        unit_of(plan, &subject)["waits"][0]["what"] = json!("reworded");
+    });
+    judge();
+    for old in &baselines {
+        expect(&run(&["diff", old, &new]), 0, "11 stable pass");
+    }
+    edit_plan(Path::new(&new), |plan| {
+        unit_of(plan, &subject)["checks"][2]["effects"]["count"] = json!({"at_least": 1});
+    });
+    judge();
+    for old in &baselines {
+        let ended = run(&["diff", old, &new, "--format", "text"]);
+        expect(&ended, 3, "ack-timeout/inside-limit@pulsar");
+        assert_eq!(ended.stdout.matches("scenario changed").count(), 1, "{}", ended.stdout);
+        run(&["diff", old, &new, "--accept", "suites"]).expect_code(0);
+    }
+}
+
+#[test]
+fn a_saved_report_is_a_baseline_for_the_shipped_suites() {
+    let saved = Saved::unpack();
+    for baseline in [saved.path("pass"), saved.lone_report()] {
+        let ended = without_engine(&["run", "suites", "--quiet", "--baseline", &baseline]);
+        expect(&ended, 3, "newly inconclusive");
+        assert!(!ended.stdout.contains("--accept suites"), "{}", ended.stdout);
+    }
+}
