@@ -15,6 +15,8 @@ use crate::names::{CallOutcome, TopicRole, wire_name};
 const ERROR: usize = 160;
 /// Different errors of one unit that are kept.
 const ERRORS: usize = 8;
+/// Effective options in which workers report the limit of their client's dead letter policy.
+const CLIENT_LIMITS: [&str; 2] = ["max_redeliver_count", "max_deliveries"];
 
 /// By event.
 type HandedOvers<'a> = BTreeMap<&'a str, Vec<HandedOver<'a>>>;
@@ -24,7 +26,7 @@ type HandedOvers<'a> = BTreeMap<&'a str, Vec<HandedOver<'a>>>;
 pub struct Shown {
     /// `19 × 1, 1 × 2`: events by the number of their handings-over, as workers claim them.
     pub deliveries: String,
-    /// Counts that the client gave the handler, in the order of their values.
+    /// Each distinct sequence of counts that the client reported for an event, in delivery order.
     pub redelivery_counts: String,
     /// Milliseconds from the first to the second handing-over of an event, the least and the most.
     pub first_gap_ms: String,
@@ -32,7 +34,7 @@ pub struct Shown {
     pub dead_letters: String,
     /// Properties of letters beside those of the producer.
     pub letter_properties_added: String,
-    /// Properties of the producer that letters lack or have otherwise.
+    /// Producer properties, and the event time, that dead letters lost or changed.
     pub letter_properties_lost: String,
     /// What calls of client and database gave that failed, or may have, without repetitions.
     pub errors: Vec<String>,
@@ -45,7 +47,7 @@ impl Shown {
         let letters: Vec<_> = entries(history, TopicRole::DeadLetter).collect();
         let planned: BTreeMap<&str, &PlannedEvent> =
             history.planned().map(|planned| (planned.event.as_str(), planned)).collect();
-        let (mut added, mut lost) = (BTreeSet::new(), BTreeSet::new());
+        let (mut added, mut lost) = (BTreeSet::new(), lost_event_times(history));
         let mut positions = BTreeSet::new();
         for letter in &letters {
             positions.insert(&letter.position);
@@ -58,7 +60,7 @@ impl Shown {
             lost.extend(own.properties.iter().filter(is_other).map(|(name, _)| name.clone()));
         }
         Self {
-            deliveries: histogram(&handed),
+            deliveries: deliveries(history, &handed),
             redelivery_counts: redelivery_counts(&handed),
             first_gap_ms: first_gap(&handed),
             dead_letters: match positions.len() {
@@ -94,10 +96,49 @@ fn histogram(handed: &HandedOvers) -> String {
     events.into_iter().map(part).collect::<Vec<_>>().join(", ")
 }
 
+/// Adds the limit that workers gave their client's dead letter policy. Clients count attempts
+/// differently and workers compensate, so equal delivery counts can come from different settings.
+fn deliveries(history: &History, handed: &HandedOvers) -> String {
+    let mut limits = BTreeSet::new();
+    for event in history.events() {
+        if let Event::ClaimOptions { effective, .. } = event {
+            let set = effective.iter().filter(|(name, _)| CLIENT_LIMITS.contains(&name.as_str()));
+            limits.extend(set.map(|(name, value)| format!("{name}={value}")));
+        }
+    }
+    let counts = histogram(handed);
+    if limits.is_empty() { counts } else { format!("{counts} (client set to {})", joined(limits)) }
+}
+
 fn redelivery_counts(handed: &HandedOvers) -> String {
-    let counts = handed.values().flatten().filter_map(|one| one.at.redelivery_count);
-    let counts: BTreeSet<u32> = counts.collect();
-    joined(counts.iter().map(ToString::to_string))
+    let all: BTreeSet<Vec<u32>> = handed
+        .values()
+        .map(|times| times.iter().filter_map(|one| one.at.redelivery_count).collect())
+        .collect();
+    let is_prefix = |own: &[u32]| all.iter().any(|s| s.len() > own.len() && s.starts_with(own));
+    let mut sequences: Vec<&Vec<u32>> = all.iter().filter(|own| !is_prefix(own)).collect();
+    // Resets come first, because reports truncate long values.
+    sequences.sort_by_key(|counts| counts.is_sorted());
+    let texts = sequences.iter().map(|counts| joined(counts.iter().map(ToString::to_string)));
+    texts.collect::<Vec<_>>().join("; ")
+}
+
+/// How dead letters differ from their source messages in event time.
+fn lost_event_times(history: &History) -> BTreeSet<String> {
+    let mut source: BTreeMap<&Option<String>, BTreeSet<Option<i64>>> = BTreeMap::new();
+    for entry in entries(history, TopicRole::Source) {
+        source.entry(&entry.event).or_default().insert(entry.event_time_ms);
+    }
+    let lost = entries(history, TopicRole::DeadLetter).filter_map(|letter| {
+        match (source.get(&letter.event), letter.event_time_ms) {
+            (Some(times), time) if times.contains(&time) => None,
+            // The protocol requires producers to set one, so the source message is not needed.
+            (_, None) => Some("(event time)"),
+            (Some(_), Some(_)) => Some("(event time replaced)"),
+            (None, Some(_)) => None,
+        }
+    });
+    lost.map(str::to_owned).collect()
 }
 
 fn first_gap(handed: &HandedOvers) -> String {

@@ -62,7 +62,7 @@ fn errors_are_those_of_consumers() {
 
 #[test]
 fn letters_are_compared_with_what_was_published() {
-    let letters = || log(TopicRole::DeadLetter, &[(1, "0@0"), (2, "0@1")]);
+    let letters = || timed(TopicRole::DeadLetter, Some(5));
     let shown = Shown::of(&story().all(letters()).history());
     let differences = [shown.letter_properties_added, shown.letter_properties_lost];
     assert_eq!((shown.dead_letters.as_str(), differences), ("2", [String::new(), String::new()]));
@@ -123,4 +123,41 @@ fn clients_stand_side_by_side_and_their_differences_are_named() {
     assert!(page.contains("(before) | one\\@1.0.0 on kafka\\@4.3.1 (after) |"), "{page}");
     let alone = Divergence::of([row("one", once())]).text();
     assert!(alone.starts_with("No scenario has several cells"), "{alone}");
+}
+
+/// Both events in a topic, with this event time.
+fn timed(topic: TopicRole, time: Option<i64>) -> Vec<Event> {
+    let mut events = log(topic, &[(1, "0@0"), (2, "0@1")]);
+    for event in &mut events {
+        if let Event::LogEntry(entry) = event {
+            entry.event_time_ms = time;
+        }
+    }
+    events
+}
+
+#[test]
+fn a_lost_or_replaced_event_time_is_shown() {
+    for (time, lost) in [(Some(5), ""), (None, "(event time)"), (Some(6), "(event time replaced)")]
+    {
+        let story = story().all(timed(TopicRole::Source, Some(5)));
+        let history = story.all(timed(TopicRole::DeadLetter, time)).history();
+        assert_eq!(Shown::of(&history).letter_properties_lost, lost);
+    }
+}
+
+#[test]
+fn a_counter_reset_is_shown() {
+    let story = story()
+        .all([0, 1, 2, 3].map(|count| counted("consumer/1", 1, count)))
+        .all([0, 1, 2, 0, 1].map(|count| counted("consumer/1", 2, count)));
+    assert_eq!(Shown::of(&story.history()).redelivery_counts, "0, 1, 2, 0, 1; 0, 1, 2, 3");
+}
+
+#[test]
+fn deliveries_name_the_limit_that_the_client_was_given() {
+    let effective = [("max_redeliver_count".to_owned(), "3".to_owned())].into();
+    let options = Event::ClaimOptions { process: process("consumer/1"), effective };
+    let history = story().and(options).and(received("consumer/1", 1)).history();
+    assert_eq!(Shown::of(&history).deliveries, "1 × 1 (client set to max_redeliver_count=3)");
 }
