@@ -1,19 +1,22 @@
 //! A chaos and conformance test runner for Apache Kafka and Apache Pulsar.
 //!
-//! Use [`load()`] to read suites, [`plan()`] to resolve them into cells, and [`judge()`] to
+//! Use [`load`] to read suites, [`build_plan`] to resolve them into cells, and [`judge`] to
 //! recompute the verdicts of a saved run. None of them needs a server or the `servers` feature.
 //!
 //! ```
 //! use ackproof::{Outcome, Request};
 //!
-//! // This directory contains suites, version pins and a worker manifest.
-//! let loaded = ackproof::load(&["fixtures/suites/valid"]);
+//! let loaded = ackproof::load(&[
+//!     "fixtures/suites/valid/smallest.yaml",
+//!     "fixtures/suites/valid/pins.yaml",
+//!     "fixtures/suites/valid/worker.yaml",
+//! ]);
 //! let request = Request {
 //!     sets: vec!["current".to_owned()],
 //!     manifests: loaded.manifests.iter().flat_map(|read| read.file.variants()).collect(),
 //!     ..Request::default()
 //! };
-//! let plan = ackproof::plan(&loaded, &request).expect("valid suites");
+//! let plan = ackproof::build_plan(&loaded, &request).expect("valid suites");
 //! assert!(!plan.cells.is_empty());
 //!
 //! # let runs = tempfile::tempdir()?;
@@ -92,7 +95,7 @@ pub use crate::{
 
 /// Reads the suites, pins, profiles and worker manifests in these files and directories.
 ///
-/// Unreadable files are listed in [`Loaded::problems`] and rejected by [`plan()`].
+/// Unreadable files are listed in [`Loaded::problems`] and rejected by [`build_plan`].
 pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> Loaded {
     suite::load(paths)
 }
@@ -101,6 +104,6 @@ pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> Loaded {
 ///
 /// # Errors
 /// Returns every problem in the files or, if they are valid, in the request.
-pub fn plan(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
+pub fn build_plan(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
     plan::build(loaded, request)
 }
