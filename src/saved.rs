@@ -15,8 +15,8 @@ use crate::verdict::{self, REVISION, RunRecord, RunReport};
 pub const PLAN: &str = "plan.json";
 /// Name of the run's own record below the output directory.
 pub const RUN: &str = "run.json";
-/// Why something is no part of the evidence.
-const NOT_HERE: &str = "no regular file of this directory";
+/// Why a path is not accepted as evidence.
+const NOT_HERE: &str = "not a regular file in the output directory";
 /// Version of `run.json`.
 pub const RUN_VERSION: u32 = 3;
 /// The key of the report revision in `run.json`, where the root hash covers it.
@@ -34,7 +34,7 @@ pub(crate) fn error(path: &Path, why: impl std::fmt::Display) -> EvidenceError {
     EvidenceError { path: path.display().to_string(), why: why.to_string() }
 }
 
-/// Everything that a verdict rests on.
+/// All the evidence of a run.
 #[derive(Debug)]
 pub struct Evidence {
     pub plan: Plan,
@@ -47,7 +47,7 @@ pub struct Evidence {
 /// Reads the evidence below `dir` and judges it.
 ///
 /// # Errors
-/// When plan or run record cannot be read; a bad history only spoils its own unit.
+/// When plan or run record cannot be read; a damaged history affects only its own unit.
 pub fn judge(dir: &Path) -> Result<RunReport, EvidenceError> {
     let Evidence { plan, run, histories, root_hash } = gather(dir)?;
     Ok(verdict::judge(&plan, &run, &histories, &root_hash))
@@ -56,7 +56,7 @@ pub fn judge(dir: &Path) -> Result<RunReport, EvidenceError> {
 /// Reads the evidence below `dir`.
 ///
 /// # Errors
-/// When plan or run record cannot be read; a bad history only spoils its own unit.
+/// When plan or run record cannot be read; a damaged history affects only its own unit.
 pub fn gather(dir: &Path) -> Result<Evidence, EvidenceError> {
     let (plan, run) = (plan(dir)?, record(dir)?);
     let mut hashes = Vec::new();
@@ -64,7 +64,7 @@ pub fn gather(dir: &Path) -> Result<Evidence, EvidenceError> {
         let path = dir.join(name);
         hashes.push((name.to_owned(), sha256_of_file(&path).map_err(|e| error(&path, e))?));
     }
-    // Every cell rests on it: its checks, its controls, and that it is there at all.
+    // The plan defines every cell, so nothing can be judged if it was changed.
     if hashes[0].1 != run.plan_sha256 {
         return Err(error(&dir.join(PLAN), altered("it", &hashes[0].1)));
     }
@@ -84,8 +84,8 @@ pub fn gather(dir: &Path) -> Result<Evidence, EvidenceError> {
     Ok(Evidence { plan, run, histories, root_hash: root_hash(&hashes) })
 }
 
-/// The path of a part of the evidence, which lies in the directory itself: what a link leads to can
-/// be something else tomorrow, and a pipe or device would never end.
+/// The path of an evidence file, which must be a regular file inside the directory: the target of
+/// a symlink can change, and reading a pipe or device can block.
 fn part(dir: &Path, name: &str) -> Result<PathBuf, EvidenceError> {
     let path = dir.join(name);
     let real = |path: &Path| path.canonicalize().map_err(|e| error(path, e));
@@ -102,7 +102,7 @@ pub fn plan(dir: &Path) -> Result<Plan, EvidenceError> {
     versioned(&part(dir, PLAN)?, PLAN_VERSION)
 }
 
-/// What the runner recorded of the run itself.
+/// The run record, `run.json`.
 ///
 /// # Errors
 /// When it cannot be read, or has another version than this program reads.
@@ -128,7 +128,7 @@ pub(crate) fn record_and_revision(dir: &Path) -> Result<(RunRecord, u32), Eviden
     Ok((record, revision))
 }
 
-/// A document, once it says that it has the version that is known: another one may look otherwise.
+/// Reads a JSON document after checking its format version.
 ///
 /// # Errors
 /// When it cannot be read, or has another version.
@@ -139,10 +139,10 @@ pub fn versioned<T: DeserializeOwned>(path: &Path, known: u32) -> Result<T, Evid
             serde_json::from_value(value).map_err(|e| error(path, e))
         }
         Some(found) => {
-            let why = format!("it has version {found}, this program reads version {known}");
+            let why = format!("unsupported format version {found}: expected {known}");
             Err(error(path, why))
         }
-        None => Err(error(path, "it has no version: it is no document of a run")),
+        None => Err(error(path, "missing `version`: expected a file written by an ackproof run")),
     }
 }
 
@@ -155,7 +155,7 @@ fn altered(name: &str, found: &str) -> String {
 
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<T, EvidenceError> {
     if path.exists() && !path.is_file() {
-        return Err(error(path, "it is no regular file"));
+        return Err(error(path, "not a regular file"));
     }
     let bytes = std::fs::read(path).map_err(|e| error(path, e))?;
     serde_json::from_slice(&bytes).map_err(|e| error(path, e))

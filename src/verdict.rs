@@ -225,20 +225,20 @@ pub struct CellReport {
     pub reproduce: String,
 }
 
-/// A story that was told several times: what its runs came to, and what that proves.
+/// The results of a repeated scenario, and the pass rate that they establish.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RateReport {
     pub runs: u32,
-    /// Runs in which every check holds.
+    /// Repetitions in which every check passed.
     pub held: u32,
-    /// Runs in which a check is violated; the rest was not decided.
+    /// Repetitions in which a check failed. The remaining ones were inconclusive.
     pub broken: u32,
     pub at_least: u32,
-    /// With 95 percent confidence the story holds at least this often, in thousandths of all runs
+    /// Lower bound of the pass rate at 95 percent confidence, in thousandths
     /// (one-sided Clopper-Pearson bound, rounded down).
     pub proven_per_mille: u32,
-    /// The run that counts, deliveries and findings of the cell are from.
+    /// The repetition from which the cell's counts, deliveries and findings are taken.
     pub shown: String,
 }
 
@@ -345,33 +345,33 @@ pub struct ControlReport {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KnownReport {
-    /// Wire name of the check that it is about.
+    /// Name of the affected check.
     pub check: String,
     /// `client pulsar`, `server kafka`.
     pub of: String,
-    /// The range, as it is declared.
+    /// The declared version range.
     pub versions: String,
-    /// The version that is inside it: the attested one where it is known.
+    /// The version in that range: the one reported at run time, if available.
     pub version: String,
     pub reason: String,
     pub url: String,
-    /// The last day, UTC, on which it is accepted.
+    /// Expiry date (UTC, inclusive).
     pub expires: String,
     pub occurs: Occurs,
     pub status: KnownStatus,
 }
 
-/// What became of a known issue.
+/// Whether a known issue occurred.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum KnownStatus {
-    /// The check is violated, as declared.
+    /// The check failed, as declared.
     Shown,
-    /// The check is violated, and the run was started after the last day.
+    /// The check failed, and the run started after the expiry date.
     Expired,
-    /// The check holds.
+    /// The check passed.
     NotShown,
-    /// The evidence says neither.
+    /// The evidence is inconclusive.
     Undecided,
 }
 
@@ -383,7 +383,7 @@ pub struct ExpectationReport {
     pub check: String,
     /// `client pulsar`, `server kafka`.
     pub of: String,
-    /// The range, as it is declared.
+    /// The declared version range.
     pub versions: String,
 }
 

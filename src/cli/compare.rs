@@ -35,14 +35,14 @@ pub fn compare(dirs: &[PathBuf], form: Form) -> u8 {
     let mut seen = BTreeSet::new();
     for dir in dirs {
         if !seen.insert(dir.canonicalize().unwrap_or_else(|_| dir.clone())) {
-            output::message(&format!("cannot compare: {} is named twice", dir.display()));
+            output::message(&format!("cannot compare: {} is specified twice", dir.display()));
             return exit::USAGE;
         }
         match evidence::gather(dir) {
             Ok(evidence) => {
                 for (unit, history) in &evidence.histories {
                     if let Err(why) = history {
-                        output::message(&format!("left out: {unit}: {why}"));
+                        output::message(&format!("skipped {unit}: {why}"));
                         code = exit::INCONCLUSIVE;
                     }
                 }

@@ -23,35 +23,35 @@ const NEEDS_PLAN: &str =
 
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// The earlier run: its `report.json`, or the folder with it.
+    /// The earlier run: its `report.json`, or its output directory.
     old: PathBuf,
-    /// The later one.
+    /// The later run.
     #[arg(default_value = "ackproof-out")]
     new: PathBuf,
-    /// How the changes are written; `text` on a terminal, `markdown` elsewhere.
+    /// Set the output format (default: `text` on a terminal, otherwise `markdown`).
     #[arg(long, value_enum)]
     format: Option<Format>,
-    /// How much a number may grow, as `deliveries=+20%`; may be given more than once.
+    /// Limit how much a metric may grow, for example `deliveries=+20%` (repeatable).
     ///
-    /// Also as `retry_ms=+500`, or the most that it may be, as `deliveries=30`: any number of
-    /// `report.json` by its name there, in cells that hold in both runs. `duplicates` and `lost`
-    /// may not grow at all unless a budget says so.
+    /// `retry_ms=+500` allows an absolute increase and `deliveries=30` sets a maximum. Use any
+    /// metric name from `report.json`. Budgets apply to cells that pass in both runs.
+    /// `duplicates` and `lost` may not grow unless a budget allows it.
     #[arg(long = "budget", value_name = "NUMBER=MOST", value_delimiter = ',')]
     budgets: Vec<Budget>,
-    /// In what the runs may differ; may be given more than once.
+    /// Compare the runs even if they differ in this respect (repeatable).
     #[arg(long, value_enum, value_name = "WHAT", value_delimiter = ',')]
     accept: Vec<Aspect>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// What changed.
+    /// Only the cells that changed.
     Text,
     /// A table of all cells.
     Markdown,
-    /// A document for programs.
+    /// Machine-readable JSON.
     Json,
-    /// For CI systems.
+    /// JUnit XML for CI systems.
     Junit,
 }
 
@@ -151,7 +151,7 @@ fn refuse_unknown(budgets: &[Budget], reports: &[&Report]) -> Result<(), String>
     match budgets.iter().find(|budget| !known.contains(&budget.number)) {
         Some(Budget { number, .. }) if !known.is_empty() => {
             let known: Vec<_> = known.into_iter().map(String::as_str).collect();
-            Err(format!("no number `{number}` in these reports; they have {}", known.join(", ")))
+            Err(format!("unknown metric `{number}` in --budget; use one of: {}", known.join(", ")))
         }
         _ => Ok(()),
     }

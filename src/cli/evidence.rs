@@ -74,17 +74,17 @@ pub struct OutputDirectory {
 /// When it cannot be created, holds anything but a run's output, or is in use.
 pub fn claim(dir: &Path) -> Result<OutputDirectory, EvidenceError> {
     if dir.exists() && !dir.is_dir() {
-        return Err(error(dir, "it is a file; name a folder"));
+        return Err(error(dir, "it is a file; specify a directory"));
     }
     std::fs::create_dir_all(dir).map_err(|e| error(dir, e))?;
     let dir = dir.canonicalize().map_err(|e| error(dir, e))?;
     if !holds_nothing_else(&dir, LOCK).map_err(|e| error(&dir, e))? && !is_output(&dir) {
-        let why = "it holds files that are no run's output; name an empty or a new folder";
+        let why = "it contains files that are not ackproof output; use a new or empty directory";
         return Err(error(&dir, why));
     }
     let lock = File::create(dir.join(LOCK)).map_err(|e| error(&dir, e))?;
     let lock = Flock::lock(lock, FlockArg::LockExclusiveNonblock)
-        .map_err(|_| error(&dir, "another run writes into it; name another folder"))?;
+        .map_err(|_| error(&dir, "it is in use by another run; use a different directory"))?;
     Ok(OutputDirectory { path: dir, _lock: lock })
 }
 

@@ -22,7 +22,7 @@ pub fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
             if missing.is_empty() {
                 return code;
             }
-            output::message(&format!("parts are missing: {}", missing.join(", ")));
+            output::message(&format!("incomplete run, missing: {}", missing.join(", ")));
             if code == exit::OK { exit::INCONCLUSIVE } else { code }
         }
         Err(why) => {
@@ -34,7 +34,7 @@ pub fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
 
 fn merged(dirs: &[PathBuf], out: &Path) -> Result<(RunReport, Vec<String>), String> {
     if out.join(evidence::PLAN).exists() {
-        return Err(format!("{} has the evidence of a run; name another folder", out.display()));
+        return Err(format!("{} already contains a run; use a different --out", out.display()));
     }
     std::fs::create_dir_all(out).map_err(|e| format!("{}: {e}", out.display()))?;
     let mut parts = Vec::new();
@@ -102,7 +102,7 @@ fn without_overlap(parts: &[(String, RunReport)]) -> Result<(), String> {
     for (way, report) in parts {
         for cell in &report.cells {
             if let Some(first) = seen.insert(&cell.id, way) {
-                twice.push(format!("{} is in {first} and in {way}", cell.id));
+                twice.push(format!("{} is in both {first} and {way}", cell.id));
             }
         }
     }

@@ -22,7 +22,7 @@ use crate::verdict::RunReport;
 /// What is to be made.
 #[derive(Debug, Subcommand)]
 pub enum Wanted {
-    /// Write `conformance.yaml`: what an implementation has shown in a run, for others to check.
+    /// Write `conformance.yaml`, a verifiable statement of an implementation's results.
     Conformance {
         /// Output directory of the run.
         #[arg(default_value = "ackproof-out")]
@@ -31,18 +31,18 @@ pub enum Wanted {
         #[arg(long, value_name = "FILE")]
         implementation: PathBuf,
     },
-    /// Show conformance documents side by side, as Markdown.
+    /// Compare conformance documents in a Markdown table.
     Compare {
-        /// The documents.
+        /// The `conformance.yaml` files to compare.
         #[arg(required = true)]
         documents: Vec<PathBuf>,
     },
-    /// Write one report of the parts of a run that was spread with `--shard`.
+    /// Merge the results of `--shard` runs into one report.
     Merge {
-        /// Output directories of the parts.
+        /// Output directories of the shards.
         #[arg(required = true)]
         dirs: Vec<PathBuf>,
-        /// Where the reports go; the evidence stays where it is.
+        /// Write the merged reports to this directory; the evidence is not copied.
         #[arg(long, default_value = "ackproof-merged")]
         out: PathBuf,
     },
@@ -72,14 +72,15 @@ fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
     let report = evidence::judge(dir).map_err(|e| format!("cannot judge: {e}"))?;
     let file = measured(dir, &report, own)?;
     let (shown, text) = (&file.results, file.text()?);
-    write_atomically(dir, CONFORMANCE, &text).map_err(|e| format!("cannot write it: {e}"))?;
+    write_atomically(dir, CONFORMANCE, &text)
+        .map_err(|e| format!("cannot write {CONFORMANCE}: {e}"))?;
     let levels = shown.levels.iter().map(|(level, own)| {
         let LevelCounts { passed, failed, skipped, unsupported } = own.counts;
         let cells = passed + failed + skipped + unsupported;
         format!("{level}: {}, {passed} of {cells} cells pass", wire_name(&own.result))
     });
     let partial = shown.run.partial.iter().map(|why| format!("partial: {why}"));
-    let place = format!("written: {}", dir.join(CONFORMANCE).display());
+    let place = format!("wrote {}", dir.join(CONFORMANCE).display());
     let gaps = file.coverage.iter().flat_map(gaps);
     Ok(levels.chain(partial).chain(gaps).chain([place]).collect::<Vec<_>>().join("\n"))
 }

@@ -7,137 +7,140 @@ use schemars::JsonSchema;
 use crate::checks::{AlwaysOn, FindingResult};
 use crate::names::{CallOutcome, Cause, Grade, Operation, Outcome};
 
-/// The words of `report.json`.
+/// Keys and values of `report.json`.
 #[derive(Debug, JsonSchema)]
 pub struct ReportWords {
-    /// What became of the cells of the plan.
+    /// The result of each planned cell.
     pub cells: Vec<Cell>,
 }
 
 /// One cell: a scenario with the versions that it was run on.
 #[derive(Debug, JsonSchema)]
 pub struct Cell {
-    /// What it came to, the worst first.
+    /// The cell's outcome. Values are listed from worst to best.
     pub outcome: Outcome,
     /// Why it is inconclusive.
     #[serde(default)]
     pub cause: Option<Cause>,
-    /// What its checks say, those of the scenario and those that always apply.
+    /// The results of the scenario's checks and of the checks that always run.
     pub findings: Vec<Finding>,
 }
 
-/// What a check says.
+/// The result of one check.
 #[derive(Debug, JsonSchema)]
 pub struct Finding {
-    /// The check: one of the scenario's, or a rule that always applies.
+    /// The name of a scenario check, or of a check that always runs.
     pub check: AlwaysOn,
-    /// The answer.
+    /// The result of the check.
     pub outcome: FindingResult,
-    /// How many things were looked at; nothing holds on zero.
+    /// The number of items checked. A check cannot pass on zero items.
     pub examined: u64,
-    /// The weakest evidence that it rests on.
+    /// The weakest evidence source that the result relies on.
     pub grade: Grade,
 }
 
-/// The words of the worker protocol.
+/// Keys and values of the worker protocol.
 #[derive(Debug, JsonSchema)]
 pub struct ProtocolWords {
-    /// A worker's claim about one call of its client or database.
+    /// The self-reported result of one client or database call by a worker.
     pub result: CallResult,
 }
 
-/// A claim of a worker.
+/// A result reported by a worker.
 #[derive(Debug, JsonSchema)]
 pub struct CallResult {
-    /// What was called.
+    /// The operation that the worker called.
     pub operation: Operation,
-    /// How it ended.
+    /// The result of the call.
     pub outcome: CallOutcome,
 }
 
-/// The words of this project's texts.
+/// The glossary.
 #[derive(Debug, JsonSchema)]
 pub struct Texts {
-    /// A word that README, plans and reports use in one sense only.
+    /// A glossary term used in the manual, plans and reports.
     pub term: Term,
 }
 
-/// Words with one sense in README, plans and reports.
+/// Terms used in the manual, plans and reports.
 #[derive(Debug, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Term {
-    /// A folder's files of `kind: suite`, with their pins and profiles.
+    /// The `kind: suite` files in a directory, with their pins and profiles.
     Suite,
-    /// A story in a suite: topology, workload, workers, phases, faults and checks.
+    /// One test in a suite: topology, workload, workers, phases, faults and checks.
     Scenario,
     /// A scenario on one server version with one client version; it has one outcome.
     Cell,
-    /// A thing to run: the subject of a cell, one of its controls, or a baseline. Each has a
-    /// topology and a history of its own.
+    /// One execution: a cell's subject, one of its negative controls, or a baseline. Each has its
+    /// own topology and history.
     Unit,
-    /// The unit of a cell whose story is told as the scenario says, with the real worker.
+    /// The unit that runs a cell's scenario as written, with the worker under test.
     Subject,
-    /// The same story without any fault: a check that fails there says nothing about the fault.
+    /// A fault-free unit on the same server and client. If it fails, a failure of the cell cannot
+    /// be attributed to the fault. Also the earlier report passed to `--baseline`.
     Baseline,
-    /// The same story with a deliberate defect, which a named check must catch on the events that
-    /// were struck; otherwise the cell is inconclusive.
+    /// A negative control: the scenario with a deliberate defect. A named check must fail on the
+    /// affected events; otherwise the cell is inconclusive.
     Control,
-    /// Proof, from ledger or broker and not from a worker's claim alone, that a fault struck where
-    /// and when it should.
+    /// Confirmation that a fault was injected at the intended place and time. It comes from the
+    /// database or broker, not only from the worker.
     Receipt,
-    /// What is on disk of a run: plan, record and histories, all under one root hash.
+    /// The saved plan, run record and histories of a run, covered by one root hash.
     Evidence,
-    /// Everything that was seen of one unit, a line each, in the order in which it was recorded.
+    /// The log of all observations of one unit, one per line, in recording order.
     History,
-    /// What became of an event at one destination: effect, dead letter, a place in the backlog.
+    /// The final state of an event for one consumer group or subscription: processed, in the DLQ,
+    /// or in the backlog.
     Disposition,
-    /// What a check says of a unit: holds, violated or undecided, on how many things.
+    /// The result of one check on one unit (passed, failed or undecided), with the number of items
+    /// checked.
     Finding,
-    /// How many of several tellings of a story held, with the lowest rate that this proves.
+    /// The number of repetitions of a scenario that passed, with a lower bound for its pass rate.
     Rate,
     /// A named set of versions.
     Pins,
-    /// A run that leaves out cells which its profile has.
+    /// A run that omits some cells of its profile.
     Partial,
-    /// A TCP relay between a worker and a server, through which every connection of a worker goes.
+    /// The TCP proxy that carries all connections between a worker and a server.
     Link,
-    /// Tables that a worker writes and a trigger audits, where effects are counted.
+    /// The effects database: tables that a worker writes and a trigger audits.
     Ledger,
-    /// What the runner itself reads of broker and database, without consuming anything.
+    /// The part of the runner that reads broker and database state without consuming messages.
     Observer,
-    /// All cells and units of a run, with nothing left open: `plan.json`.
+    /// The fully resolved cells and units of a run, saved as `plan.json`.
     Plan,
-    /// What a unit lives through, from its first phase to its last reads.
+    /// An older name for a scenario as one unit runs it, from the first phase to the final reads.
     Story,
-    /// What findings, receipts and controls of a cell come to: one of the outcomes, and why.
+    /// A cell's outcome and its reason, derived from findings, receipts and negative controls.
     Verdict,
-    /// Said of a fault that has its receipt.
+    /// The injection of a fault was confirmed by a receipt.
     Landed,
-    /// Said of a fault when what it took away was seen to be back.
+    /// Recovery from a fault was observed.
     Healed,
-    /// Said of a control when the named check fails on the very events that were struck.
+    /// A negative control made its named check fail on exactly the affected events.
     Caught,
-    /// Said of a version that a server or client stated itself, or that its files show.
+    /// A version was reported by the server or client itself, or read from its files.
     Attested,
-    /// A message in the dead letter topic, where it waits for a redrive.
+    /// A dead letter: a message in the dead letter queue (DLQ), awaiting a redrive.
     Letter,
-    /// One handing-over of an event to a handler, by its number from 1.
+    /// One delivery of an event to a handler, numbered from 1.
     Attempt,
-    /// Messages of a destination that are not acknowledged and will be handed out.
+    /// Unacknowledged messages that a consumer group or subscription will still receive.
     Backlog,
-    /// Said of a message that a consumer has and has neither acknowledged nor given back.
+    /// A message was delivered, and the consumer has neither acknowledged nor nacked it.
     InFlight,
-    /// Said of an event that has more than one effect at a destination.
+    /// An event was processed more than once by the same consumer group or subscription.
     Doubled,
-    /// Said of an event whose effect or delivery came after that of a later one of its key.
+    /// An event was delivered or processed after a later event with the same key.
     Reordered,
-    /// Time that a configured timer takes, however fast the machine is.
+    /// A delay caused by a configured timer, regardless of machine speed.
     Wait,
-    /// SHA-256 over the paths and hashes of plan, record and histories: who notes it down can tell
-    /// later whether any of them was changed.
+    /// SHA-256 over the paths and hashes of the plan, run record and histories. Store it separately
+    /// to detect later changes to them.
     RootHash,
-    /// What `worker.yaml` says of a worker: how it is built, its client libraries, their powers.
+    /// A worker's `worker.yaml`: its build steps, client libraries and their capabilities.
     Manifest,
-    /// The sentences about delivery that scenarios show, each with a number such as `ACK-3`.
+    /// The delivery guarantees that scenarios test, each with a clause id such as `ACK-3`.
     Contract,
 }

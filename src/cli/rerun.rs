@@ -19,14 +19,14 @@ use crate::verdict::command::{quoted, unchosen};
 /// Runs again what is not decided or broken in `dir`.
 pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
     if same(dir, &manner.out) {
-        output::message("--out is the folder of the earlier run; name another one");
+        output::message("--out would overwrite the earlier run; use a different directory");
         return exit::USAGE;
     }
     let (report, plan, record) =
         match (evidence::judge(dir), evidence::plan(dir), evidence::record(dir)) {
             (Ok(report), Ok(plan), Ok(record)) => (report, plan, record),
             (Err(error), ..) | (_, Err(error), _) | (.., Err(error)) => {
-                output::message(&format!("cannot run again: {error}"));
+                output::message(&format!("cannot rerun: {error}"));
                 return exit::USAGE;
             }
         };
@@ -59,8 +59,8 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
         if let Some(found) = select::of_this_project(is_hired) {
             manifests.push(found);
         } else {
-            let message = format!("worker `{worker}` of the earlier run is not here");
-            let help = "name its folder with --workers".to_owned();
+            let message = format!("worker `{worker}` from the earlier run was not found");
+            let help = "specify its directory with --workers".to_owned();
             problems.push(Problem::of_request(Rule::NoWorker, Words::new(message).help(help)));
         }
     }
@@ -70,7 +70,7 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
     let command = command(&record.command, &wanted, &manner);
     let words: Vec<String> = command.iter().map(|word| quoted(word)).collect();
     output::message(&format!(
-        "running {} of {} cells again, as: {}",
+        "rerunning {} of {} cells; equivalent command: {}",
         wanted.len(),
         report.cells.len(),
         words.join(" ")

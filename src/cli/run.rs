@@ -147,7 +147,7 @@ async fn run_plan(
     let (notices, showing) = show_progress(manner.progress);
     let _ =
         notices.send(ProgressEvent::PlanReady { cells: plan.cells.len(), units: plan.units.len() });
-    let mut cancel = interrupt::on_signal("ending units, removing servers, writing reports");
+    let mut cancel = interrupt::on_signal("stopping units, removing servers, writing reports");
     let engine = Engine::connect().await;
     match &engine {
         Ok(engine) => tokio::select! {
@@ -191,7 +191,7 @@ async fn run_plan(
     let ended =
         RunRecord { duration_ms, cancelled, stopped_after, servers, workers, units, ..record };
     evidence::write_record(out, &ended).map_err(|e| {
-        format!("the run has ended and cannot be judged: {e}; free what is lacking and run again")
+        format!("cannot save the run record, so there is no verdict: {e}; fix this and run again")
     })?;
     drop(run_lock);
     finish(out, manner.baseline.as_ref())
@@ -233,7 +233,7 @@ async fn sweep_dead_runs(engine: &Engine, notices: &Notices) {
         Ok(swept) if swept.runs.is_empty() => {}
         Ok(swept) => {
             let text = format!(
-                "removed what {} earlier runs had left ({} containers, {} volumes)",
+                "cleaned up after {} earlier runs ({} containers, {} volumes)",
                 swept.runs.len(),
                 swept.containers,
                 swept.volumes
@@ -282,7 +282,7 @@ async fn build_workers(
                     built.map(|built| ready(manifest, built, millis(begun.elapsed())))
                 }
                 _ = cancel.wait_for(|cancelled| *cancelled) => {
-                    Err(EnvError::new(&worker, "its build was interrupted"))
+                    Err(EnvError::new(&worker, "the build was interrupted"))
                 }
             },
             Err(error) => Err(EnvError::new(folder.display().to_string(), error)),

@@ -29,57 +29,57 @@ const CHOOSING: [&str; 4] = ["--filter", "--shard", "--without", "--only-control
 /// Profiles that have every core scenario.
 const WHOLE: [&str; 3] = ["core", "extended", "all"];
 
-/// The whole document.
+/// The conformance results of one implementation.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(deny_unknown_fields, transform = coverage::add_to_schema)]
 pub struct Conformance {
     pub version: u32,
     pub implementation: Implementation,
     pub run: Tested,
-    /// What answered, as `server kafka` or `client rdkafka`, and the images that ran.
+    /// Reported versions, keyed as `server kafka` or `client rdkafka`, and the images used.
     pub versions: BTreeMap<String, BTreeSet<String>>,
     /// Version of the delivery contract.
     pub contract: u32,
-    /// Clauses of the delivery contract that a passing cell shows.
+    /// Clauses of the delivery contract that a passing cell covers.
     pub clauses: BTreeSet<String>,
     pub levels: BTreeMap<Level, Shown>,
-    /// Losses that are to be expected, and were seen; by cell.
+    /// Expected losses that were observed, by cell.
     pub hazards: BTreeMap<String, String>,
     pub known: Vec<KnownReport>,
-    /// Stories that were told several times, with what that proves; by cell.
+    /// Pass rates of repeated scenarios, by cell.
     pub rates: BTreeMap<String, RateReport>,
     pub evidence: Evidence,
 }
 
-/// Who answers for what was tested; written by them.
+/// The implementation under test, as described by its maintainer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Implementation {
     pub organization: String,
     pub project: String,
     pub url: String,
-    /// A release, never a branch: what it names must not change.
+    /// A release version. A branch name is not accepted, because its content changes.
     pub version: String,
     pub contact: String,
 }
 
-/// What was run.
+/// The run that produced the results.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Tested {
     pub ackproof: String,
     pub started: String,
     pub profile: String,
-    /// Why not all scenarios of the suites were run; empty if they were.
+    /// Why the run skipped part of its suites; empty if it did not.
     pub partial: Vec<String>,
     pub seed: u64,
     pub suite_hash: String,
-    /// SHA-256 of `plan.json`: topologies, settings of servers and options of clients, resolved.
+    /// SHA-256 of `plan.json`: the resolved topologies, server settings and client options.
     pub plan_sha256: String,
     pub reproduce: String,
 }
 
-/// One level of scenarios; cells by id, those that did not pass with the reason.
+/// The results of one level: cell ids, with a reason for each cell that did not pass.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Shown {
@@ -87,12 +87,12 @@ pub struct Shown {
     pub counts: LevelCounts,
     pub passed: BTreeSet<String>,
     pub failed: BTreeMap<String, String>,
-    /// Nothing was decided, or a declared deviation showed.
+    /// Cells that were inconclusive or had a known deviation.
     pub skipped: BTreeMap<String, String>,
     pub unsupported: BTreeMap<String, String>,
 }
 
-/// Cells of a level by what became of them.
+/// The number of cells with each result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LevelCounts {
@@ -105,14 +105,14 @@ pub struct LevelCounts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LevelResult {
-    /// Every scenario passed.
+    /// Every official scenario passed. Outside the core level, unsupported ones are allowed.
     Success,
-    /// Nothing failed, and something was skipped.
+    /// Nothing failed, but a scenario was skipped, missing or modified.
     Partial,
     Failure,
 }
 
-/// What the verdicts can be recomputed from.
+/// Hashes of the evidence from which the verdicts can be recomputed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Evidence {
@@ -132,10 +132,10 @@ impl Implementation {
             return Err("organization, project and contact must not be empty".to_owned());
         }
         if !url.starts_with("https://") && !url.starts_with("http://") {
-            return Err(format!("url: '{url}' is no address of a page"));
+            return Err(format!("invalid url `{url}`: expected an http:// or https:// URL"));
         }
         if !version.contains(|c: char| c.is_ascii_digit()) {
-            return Err(format!("version: '{version}' is no release; a branch changes"));
+            return Err(format!("invalid version `{version}`: expected a release, such as 1.2.0"));
         }
         Ok(())
     }
@@ -204,7 +204,7 @@ fn partial(report: &RunReport) -> Vec<String> {
     let is_given =
         |option: &&str| run.command.iter().any(|word| word.split('=').next() == Some(*option));
     let chosen = CHOOSING.iter().filter(|option| is_given(option));
-    let mut why: Vec<String> = chosen.map(|option| format!("{option} chose a part")).collect();
+    let mut why: Vec<String> = chosen.map(|option| format!("{option} selected a subset")).collect();
     if !WHOLE.contains(&run.profile.as_str()) {
         why.push(format!("profile {} has only some core scenarios", run.profile));
     }

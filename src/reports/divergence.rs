@@ -94,7 +94,7 @@ impl Divergence {
 
     /// As a page of Markdown: facts in rows, clients in columns, what differs in bold.
     pub fn markdown(&self) -> String {
-        let mut page = format!("# What clients showed\n\n{}\n", self.sum());
+        let mut page = format!("# Client comparison\n\n{}\n", self.sum());
         for scenario in &self.scenarios {
             scenario.write(&mut page);
         }
@@ -113,12 +113,12 @@ impl Divergence {
     fn sum(&self) -> String {
         let shared = self.scenarios.iter().filter(|scenario| scenario.rows.len() > 1).count();
         let differ = self.scenarios.iter().filter(|s| !s.differs_in.is_empty()).count();
-        let begin = format!("Scenarios with several cells side by side: {shared}");
+        let begin = format!("Scenarios compared: {shared}");
         match (shared, differ) {
-            (0, _) => "No scenario has several cells here, so nothing is compared: run it with \
-                       several workers, or name the output directories of several runs."
+            (0, _) => "Nothing to compare: no scenario has more than one cell. Run with \
+                       several workers, or pass the output directories of several runs."
                 .to_owned(),
-            (_, 0) => format!("{begin}; what their cells show is the same."),
+            (_, 0) => format!("{begin}; no differences."),
             _ => format!("{begin}; cells differ in {differ} of them."),
         }
     }
@@ -139,7 +139,8 @@ impl Scenario {
                 continue;
             }
             let is_other = self.differs_in.contains(name);
-            let name = if is_other { format!("**{name}**") } else { (*name).to_owned() };
+            let name = label(name);
+            let name = if is_other { format!("**{name}**") } else { name.to_owned() };
             let cells = cells.iter().map(|cell| match cell.is_empty() {
                 true => "–".to_owned(),
                 false => words(cell),
@@ -177,11 +178,20 @@ impl Scenario {
         let width = distinct.iter().map(|(v, _)| shown(v).chars().count()).max().unwrap_or(0);
         let star = if self.differs_in.contains(&name) { '*' } else { ' ' };
         for (index, (value, who)) in distinct.iter().enumerate() {
-            let head = if index == 0 { format!("{star} {name}") } else { String::new() };
+            let head = if index == 0 { format!("{star} {}", label(name)) } else { String::new() };
             let who = if distinct.len() > 1 { line(&who.join(", "), LINE) } else { String::new() };
-            let text = format!("{head:<19}{:<width$}  {who}", shown(value));
+            let text = format!("{head:<20}{:<width$}  {who}", shown(value));
             let _ = writeln!(page, "{}", text.trim_end());
         }
+    }
+}
+
+/// The printed name of a fact. The JSON document keeps the original names in `differs_in`.
+fn label(name: &str) -> &str {
+    match name {
+        "letters: added" => "added in DLQ",
+        "letters: lost" => "lost in DLQ",
+        other => other,
     }
 }
 

@@ -150,7 +150,7 @@ fn runs_that_tell_other_stories_are_not_compared_unless_that_is_accepted() {
         let ended = diff(&old, &new, &[]);
         ended.expect_code(3);
         let found = value.as_str().map_or(value.to_string(), str::to_owned);
-        assert!(ended.stdout.contains(&format!("other {aspect}: ")), "{}", ended.stdout);
+        assert!(ended.stdout.contains(&format!("different {aspect}: ")), "{}", ended.stdout);
         assert!(ended.stdout.contains(&found), "{}", ended.stdout);
         diff(&old, &new, &["--accept", aspect]).expect_code(0);
     }
@@ -199,6 +199,6 @@ fn a_run_is_held_against_its_baseline() {
     assert!(second.stdout.contains(sum), "{}", second.stdout);
     let other = without_engine(&[&story[..], &["--baseline", baseline, "--seed", "2"]].concat());
     other.expect_code(3);
-    assert!(other.stderr.contains("other seed: 1, then 2"), "{}", other.stderr);
+    assert!(other.stderr.contains("different seed: was 1, now 2"), "{}", other.stderr);
     assert!(!other.path("plan.json").exists(), "nothing was run");
 }

@@ -56,7 +56,7 @@ fn a_level_is_a_success_only_if_nothing_of_it_was_skipped() {
     let partial = judged(world(|world| world.run.command.push("--filter=all()".into())), 0);
     let ended = conformance(&partial, OWN);
     assert!(ended.stdout.contains("core: partial"), "{}", ended.stdout);
-    assert!(ended.stdout.contains("partial: --filter chose a part"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("partial: --filter selected a subset"), "{}", ended.stdout);
     let broken = judged(world(|world| world.tell(SUBJECT, doubled)), 1);
     assert!(conformance(&broken, OWN).stdout.contains("core: failure, 0 of 1"));
 }
@@ -108,8 +108,8 @@ fn the_example_is_what_the_program_writes() {
 fn an_implementation_is_a_release_that_others_find() {
     let dir = judged(world(|_| {}), 0);
     for (from, to, complaint) in [
-        ("1.2.0", "main", "is no release"),
-        ("https://", "see ", "is no address"),
+        ("1.2.0", "main", "invalid version `main`"),
+        ("https://", "see ", "invalid url"),
         ("Example", "''", "must not be empty"),
         ("contact", "phone", "contact"),
     ] {
@@ -162,7 +162,7 @@ fn shards_become_one_report_and_a_missing_one_is_named() {
     }
     let ended = merge(&[one, three]);
     ended.expect_code(3);
-    assert!(ended.stderr.contains("parts are missing: shard 2/3"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("incomplete run, missing: shard 2/3"), "{}", ended.stderr);
     assert!(ended.stdout.contains("is partial: without shard 2/3"), "{}", ended.stdout);
     let ended = merge(&[one, one]);
     ended.expect_code(2);

@@ -70,7 +70,7 @@ fn only_what_failed_or_was_inconclusive_is_run_again() {
     };
     let gone = before["cells"][0]["subject"].to_string();
     assert!(!ids("id").contains(&gone), "{:?}", ids("id"));
-    assert!(ended.stderr.contains("of 2 cells again"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("rerunning 1 of 2 cells"), "{}", ended.stderr);
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn the_evidence_of_the_earlier_run_is_not_overwritten() {
     let stranger = ["rerun", dir, "--workers", "fixtures/suites/valid", "--out", "target/never"];
     let ended = without_engine(&stranger);
     ended.expect_code(2);
-    assert!(ended.stderr.contains("of the earlier run is not here"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("from the earlier run was not found"), "{}", ended.stderr);
 }
 
 fn name(ended: &Ended) -> String {

@@ -150,7 +150,7 @@ fn every_report_that_judge_writes_over_is_kept() {
 /// Whatever a link leads to can be something else tomorrow.
 #[test]
 fn only_what_lies_in_the_directory_is_evidence() {
-    let says = "no regular file of this directory";
+    let says = "not a regular file in the output directory";
     let dir = judged(World::new(), 0);
     let elsewhere = tempfile::tempdir().unwrap();
     let moved = |name: &str| {

@@ -101,15 +101,15 @@ fn clients_stand_side_by_side_and_their_differences_are_named() {
     let differ = Divergence::of([row("one", slow()), row("t|wo", once())]);
     assert_eq!(differ.scenarios[0].differs_in, ["deliveries"]);
     let page = differ.markdown();
-    assert!(page.contains("side by side: 1; cells differ in 1 of them."), "{page}");
+    assert!(page.contains("compared: 1; cells differ in 1 of them."), "{page}");
     assert!(page.contains("| **deliveries** | 1 × 2 | 1 × 1 |"), "{page}");
     assert!(page.contains("t\\|wo"), "what stands in a cell cannot end it: {page}");
     let text = differ.text();
     let lines = [
         "a/b on kafka",
-        "  outcome          pass",
-        "* deliveries       1 × 2  one@1.0.0 on kafka@4.3.1",
-        "                   1 × 1  t|wo@1.0.0 on kafka@4.3.1",
+        "  outcome           pass",
+        "* deliveries        1 × 2  one@1.0.0 on kafka@4.3.1",
+        "                    1 × 1  t|wo@1.0.0 on kafka@4.3.1",
     ];
     assert!(text.contains(&lines.join("\n")), "people read no markup: {text}");
     let of_run = |run: &str, story: Story| {
@@ -122,7 +122,7 @@ fn clients_stand_side_by_side_and_their_differences_are_named() {
     let page = runs.markdown();
     assert!(page.contains("(before) | one\\@1.0.0 on kafka\\@4.3.1 (after) |"), "{page}");
     let alone = Divergence::of([row("one", once())]).text();
-    assert!(alone.starts_with("No scenario has several cells"), "{alone}");
+    assert!(alone.starts_with("Nothing to compare"), "{alone}");
 }
 
 /// Both events in a topic, with this event time.

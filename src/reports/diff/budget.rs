@@ -45,7 +45,9 @@ impl FromStr for Budget {
         });
         let most = most.ok_or("expected NUMBER=+5, NUMBER=+20% or NUMBER=5")?;
         if WELCOME.contains(&number) {
-            return Err(format!("more of `{number}` is not worse; a check looks at it"));
+            return Err(format!(
+                "`{number}` cannot have a budget, as more is not worse; use a check"
+            ));
         }
         Ok(Self { number: number.to_owned(), most })
     }

@@ -35,13 +35,13 @@ pub struct Terms {
 #[serde(rename_all = "snake_case")]
 #[cfg_attr(feature = "servers", derive(clap::ValueEnum))]
 pub enum Aspect {
-    /// The files of the suites, with pins, profiles and deviations.
+    /// Edited suites, including scenarios whose behaviour changed.
     Suites,
-    /// The profile: which scenarios were asked for.
+    /// A different profile.
     Profile,
-    /// The seed: payloads, and everything else that varies.
+    /// A different seed, which changes payloads and other generated values.
     Seed,
-    /// Cells that the new run does not have.
+    /// Cells that are missing from the new run.
     Missing,
 }
 

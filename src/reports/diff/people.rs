@@ -45,7 +45,7 @@ impl Diff {
         let mut lines = vec![format!("# ackproof diff: {}\n", self.sum())];
         lines.extend(notes);
         if !self.cells.is_empty() {
-            lines.push(String::from("\n| change | cell | outcome | numbers | why |"));
+            lines.push(String::from("\n| change | cell | outcome | metrics | reason |"));
             lines.push(String::from("|---|---|---|---|---|"));
         }
         for change in &self.cells {
@@ -100,16 +100,16 @@ impl Diff {
         };
         match count(Transition::NewlyInconclusive) {
             0 => {}
-            n => gaps.push(format!("not compared, because inconclusive now: {n}")),
+            n => gaps.push(format!("cells not compared (now inconclusive): {n}")),
         }
         match count(Transition::Vanished) {
             0 => {}
             n => gaps.push(format!(
-                "not compared, because the new run does not have them: {n} (--accept missing)"
+                "cells not compared (missing from the new run): {n} (--accept missing)"
             )),
         }
         if !self.cells.iter().any(Change::is_compared) && !self.is_barred() {
-            gaps.push(String::from("no cell was decided in both runs"));
+            gaps.push(String::from("no cell has a conclusive result in both runs"));
         }
         gaps
     }
@@ -123,10 +123,10 @@ impl Difference {
     /// In what the runs differ, and what can be done about it.
     pub fn sentence(&self) -> String {
         let what = wire_name(&self.what);
-        let values = format!("{}, then {}", short(&self.old), short(&self.new));
+        let values = format!("was {}, now {}", short(&self.old), short(&self.new));
         match self.is_accepted {
-            true => format!("other {what}, as accepted: {values}; cells may tell other stories"),
-            false => format!("not compared, because of other {what}: {values} (--accept {what})"),
+            true => format!("accepted different {what}: {values}; cells may not be equivalent"),
+            false => format!("not compared due to different {what}: {values} (--accept {what})"),
         }
     }
 }
@@ -143,7 +143,7 @@ impl Change {
 
     fn label(&self) -> String {
         match (self.transition, self.verdict) {
-            (Transition::StablePass, Verdict::Regression) => String::from("beyond budget"),
+            (Transition::StablePass, Verdict::Regression) => String::from("over budget"),
             (way @ (Transition::NewlyInconclusive | Transition::Vanished), _) => label(&way),
             (_, Verdict::NotComparable) => String::from("scenario changed"),
             (way, _) => label(&way),
@@ -218,7 +218,7 @@ impl Change {
             lines.push(format!("next: {}", story::next_step(cause)));
         }
         lines.extend(
-            Some(self.numbers()).filter(|n| !n.is_empty()).map(|n| format!("numbers: {n}")),
+            Some(self.numbers()).filter(|n| !n.is_empty()).map(|n| format!("metrics: {n}")),
         );
         lines.push(format!("reproduce: {}", line(&new.reproduce, LINE)));
         lines

@@ -76,13 +76,13 @@ impl FromStr for Report {
         struct Versioned {
             version: Option<u32>,
         }
-        let broken = |error: serde_json::Error| format!("it is no report: {error}");
+        let broken = |error: serde_json::Error| format!("not a valid report: {error}");
         match serde_json::from_str::<Versioned>(text).map_err(broken)?.version {
             Some(OLDEST..=REPORT_VERSION) => serde_json::from_str(text).map_err(broken),
             Some(other) => Err(format!(
-                "it has version {other}, this program compares {OLDEST} to {REPORT_VERSION}"
+                "unsupported report version {other}: expected {OLDEST} to {REPORT_VERSION}"
             )),
-            None => Err(String::from("it has no version: it is no document of a run")),
+            None => Err(String::from("missing `version`: expected the report.json of a run")),
         }
     }
 }
