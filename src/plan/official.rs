@@ -141,6 +141,10 @@ mod tests {
         assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
         let mut all = Vec::new();
         for subject in &subjects(&loaded) {
+            // No client can be required to pass a scenario that ackproof cannot run.
+            if crate::suite::machinery::missing(subject.scenario, None).is_some() {
+                continue;
+            }
             all.extend(subject.scenario.brokers.iter().flat_map(|broker| lines(subject, *broker)));
         }
         all.sort();
