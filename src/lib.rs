@@ -12,7 +12,7 @@
 //!     "fixtures/suites/valid/worker.yaml",
 //! ]);
 //! let request = Request {
-//!     sets: vec!["current".to_owned()],
+//!     sets: vec!["new".to_owned()],
 //!     manifests: loaded.manifests.iter().flat_map(|read| read.file.variants()).collect(),
 //!     ..Request::default()
 //! };

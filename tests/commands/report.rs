@@ -150,7 +150,7 @@ fn shards_become_one_report_and_a_missing_one_is_named() {
     let [one, two, three] = &parts;
     let ended = merge(&[one, two, three]);
     ended.expect_code(0);
-    assert!(ended.stdout.contains("nothing broken; cells: 3, 3 pass"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("no failures; cells: 3, 3 pass"), "{}", ended.stdout);
     let page = fs::read_to_string(out.path().join("index.html")).unwrap();
     let link = page.split("href=\"./..").nth(1).unwrap().split('"').next().unwrap();
     assert!(out.path().join(format!("..{link}")).is_file(), "{link} leads nowhere");
