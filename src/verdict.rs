@@ -23,6 +23,8 @@ mod cell;
 mod claims;
 pub mod command;
 mod control;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod corrections;
 pub mod course;
 mod coverage;
 pub mod crash_map;
@@ -40,14 +42,20 @@ mod timers;
 mod validity;
 mod wire;
 
+#[cfg(feature = "servers")]
+pub(crate) use judgement::summary;
 pub use judgement::{fails, judge};
 
 /// Version of the report document.
 pub const REPORT_VERSION: u32 = 2;
 
+/// Revision of the report wording, the verdict rules and the official scenario set. Increase it
+/// when any of them changes after a release, so that `verify` still accepts earlier runs.
+pub(crate) const REVISION: u32 = 2;
+
 /// What the runner recorded about the run itself (`run.json`): part of the evidence.
+/// The file also has a `revision`. The loader reads it and rejects any other extra key.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct RunRecord {
     pub version: u32,
     pub id: String,
@@ -222,20 +230,20 @@ pub struct CellReport {
     pub reproduce: String,
 }
 
-/// A story that was told several times: what its runs came to, and what that proves.
+/// The results of a repeated scenario, and the pass rate that they establish.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RateReport {
     pub runs: u32,
-    /// Runs in which every check holds.
+    /// Repetitions in which every check passed.
     pub held: u32,
-    /// Runs in which a check is violated; the rest was not decided.
+    /// Repetitions in which a check failed. The remaining ones were inconclusive.
     pub broken: u32,
     pub at_least: u32,
-    /// With 95 percent confidence the story holds at least this often, in thousandths of all runs
+    /// Lower bound of the pass rate at 95 percent confidence, in thousandths
     /// (one-sided Clopper-Pearson bound, rounded down).
     pub proven_per_mille: u32,
-    /// The run that counts, deliveries and findings of the cell are from.
+    /// The repetition from which the cell's counts, deliveries and findings are taken.
     pub shown: String,
 }
 
@@ -342,33 +350,33 @@ pub struct ControlReport {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KnownReport {
-    /// Wire name of the check that it is about.
+    /// Name of the affected check.
     pub check: String,
     /// `client pulsar`, `server kafka`.
     pub of: String,
-    /// The range, as it is declared.
+    /// The declared version range.
     pub versions: String,
-    /// The version that is inside it: the attested one where it is known.
+    /// The version in that range: the one reported at run time, if available.
     pub version: String,
     pub reason: String,
     pub url: String,
-    /// The last day, UTC, on which it is accepted.
+    /// Expiry date (UTC, inclusive).
     pub expires: String,
     pub occurs: Occurs,
     pub status: KnownStatus,
 }
 
-/// What became of a known issue.
+/// Whether a known issue occurred.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum KnownStatus {
-    /// The check is violated, as declared.
+    /// The check failed, as declared.
     Shown,
-    /// The check is violated, and the run was started after the last day.
+    /// The check failed, and the run started after the expiry date.
     Expired,
-    /// The check holds.
+    /// The check passed.
     NotShown,
-    /// The evidence says neither.
+    /// The evidence is inconclusive.
     Undecided,
 }
 
@@ -380,7 +388,7 @@ pub struct ExpectationReport {
     pub check: String,
     /// `client pulsar`, `server kafka`.
     pub of: String,
-    /// The range, as it is declared.
+    /// The declared version range.
     pub versions: String,
 }
 

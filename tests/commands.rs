@@ -13,6 +13,7 @@ mod world;
 mod commands {
     pub mod evidence;
 
+    mod coverage;
     mod diff;
     mod first_failure;
     mod help;
@@ -21,5 +22,6 @@ mod commands {
     mod options;
     mod report;
     mod rerun;
+    mod saved;
     mod verify;
 }

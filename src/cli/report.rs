@@ -9,17 +9,20 @@ use clap::Subcommand;
 
 use super::{evidence, exit, merge, output};
 use crate::names::wire_name;
+use crate::reports::conformance::coverage::Coverage;
+use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::conformance::{
     CONFORMANCE, Conformance, Implementation, LevelCounts, side_by_side,
 };
 use crate::reports::write_atomically;
-use crate::suite::parse::{document, yaml};
+use crate::saved;
+use crate::suite::parse::document;
 use crate::verdict::RunReport;
 
 /// What is to be made.
 #[derive(Debug, Subcommand)]
 pub enum Wanted {
-    /// Write `conformance.yaml`: what an implementation has shown in a run, for others to check.
+    /// Write `conformance.yaml`, a verifiable statement of an implementation's results.
     Conformance {
         /// Output directory of the run.
         #[arg(default_value = "ackproof-out")]
@@ -28,18 +31,18 @@ pub enum Wanted {
         #[arg(long, value_name = "FILE")]
         implementation: PathBuf,
     },
-    /// Show conformance documents side by side, as Markdown.
+    /// Compare conformance documents in a Markdown table.
     Compare {
-        /// The documents.
+        /// The `conformance.yaml` files to compare.
         #[arg(required = true)]
         documents: Vec<PathBuf>,
     },
-    /// Write one report of the parts of a run that was spread with `--shard`.
+    /// Merge the results of `--shard` runs into one report.
     Merge {
-        /// Output directories of the parts.
+        /// Output directories of the shards.
         #[arg(required = true)]
         dirs: Vec<PathBuf>,
-        /// Where the reports go; the evidence stays where it is.
+        /// Write the merged reports to this directory; the evidence is not copied.
         #[arg(long, default_value = "ackproof-merged")]
         out: PathBuf,
     },
@@ -67,17 +70,36 @@ fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
     let own: Implementation = document(&text).map_err(named)?;
     own.check().map_err(named)?;
     let report = evidence::judge(dir).map_err(|e| format!("cannot judge: {e}"))?;
-    let shown = shown(dir, &report, own)?;
-    let text = yaml(&shown)?;
-    write_atomically(dir, CONFORMANCE, &text).map_err(|e| format!("cannot write it: {e}"))?;
+    let file = measured(dir, &report, own)?;
+    let (shown, text) = (&file.results, file.text()?);
+    write_atomically(dir, CONFORMANCE, &text)
+        .map_err(|e| format!("cannot write {CONFORMANCE}: {e}"))?;
     let levels = shown.levels.iter().map(|(level, own)| {
         let LevelCounts { passed, failed, skipped, unsupported } = own.counts;
         let cells = passed + failed + skipped + unsupported;
         format!("{level}: {}, {passed} of {cells} cells pass", wire_name(&own.result))
     });
     let partial = shown.run.partial.iter().map(|why| format!("partial: {why}"));
-    let place = format!("written: {}", dir.join(CONFORMANCE).display());
-    Ok(levels.chain(partial).chain([place]).collect::<Vec<_>>().join("\n"))
+    let place = format!("wrote {}", dir.join(CONFORMANCE).display());
+    let gaps = file.coverage.iter().flat_map(gaps);
+    Ok(levels.chain(partial).chain(gaps).chain([place]).collect::<Vec<_>>().join("\n"))
+}
+
+/// Lists the missing scenarios and the cells that do not count.
+fn gaps(coverage: &Coverage) -> Vec<String> {
+    const LISTED: usize = 10;
+    let missing = coverage.missing.iter();
+    let missing = missing.map(|(level, ids)| (format!("missing official {level} scenarios"), ids));
+    let unofficial = ("unofficial or modified cells".to_owned(), &coverage.unofficial);
+    let mut lines = Vec::new();
+    for (heading, ids) in missing.chain([unofficial]).filter(|(_, ids)| !ids.is_empty()) {
+        lines.push(format!("{heading}: {}", ids.len()));
+        lines.extend(ids.iter().take(LISTED).map(|id| format!("  {}", id.escape_debug())));
+        if ids.len() > LISTED {
+            lines.push(format!("  and {} more, listed under `coverage`", ids.len() - LISTED));
+        }
+    }
+    lines
 }
 
 /// The document of a run that was judged from the evidence in this directory.
@@ -85,15 +107,24 @@ fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
 /// # Errors
 /// When the run's own record cannot be read.
 pub fn shown(dir: &Path, report: &RunReport, own: Implementation) -> Result<Conformance, String> {
-    let record = evidence::record(dir).map_err(|e| e.to_string())?;
-    Ok(Conformance::of(report, &record.plan_sha256, own))
+    measured(dir, report, own).map(|file| file.results)
+}
+
+fn measured(
+    dir: &Path,
+    report: &RunReport,
+    own: Implementation,
+) -> Result<ConformanceFile, String> {
+    let (record, revision) = saved::record_and_revision(dir).map_err(|e| e.to_string())?;
+    let plan = saved::plan(dir).map_err(|e| e.to_string())?;
+    Ok(ConformanceFile::of(report, &plan, &record.plan_sha256, revision, own))
 }
 
 fn compare(paths: &[PathBuf]) -> Result<String, String> {
     let read = |path: &PathBuf| {
         let named = |why: String| format!("{}: {why}", path.display());
         let text = fs::read_to_string(path).map_err(|e| named(e.to_string()))?;
-        document::<Conformance>(&text).map_err(named)
+        ConformanceFile::parse(&text).map(|file| file.results).map_err(named)
     };
     let documents: Vec<Conformance> = paths.iter().map(read).collect::<Result<_, _>>()?;
     Ok(side_by_side(&documents))

@@ -147,7 +147,7 @@ async fn run_plan(
     let (notices, showing) = show_progress(manner.progress);
     let _ =
         notices.send(ProgressEvent::PlanReady { cells: plan.cells.len(), units: plan.units.len() });
-    let mut cancel = interrupt::on_signal("ending units, removing servers, writing reports");
+    let mut cancel = interrupt::on_signal("stopping units, removing servers, writing reports");
     let engine = Engine::connect().await;
     match &engine {
         Ok(engine) => tokio::select! {
@@ -190,8 +190,8 @@ async fn run_plan(
     let (duration_ms, stopped_after) = (millis(epoch.elapsed()), first_failure.cell());
     let ended =
         RunRecord { duration_ms, cancelled, stopped_after, servers, workers, units, ..record };
-    evidence::write(out, evidence::RUN, &ended).map_err(|e| {
-        format!("the run has ended and cannot be judged: {e}; free what is lacking and run again")
+    evidence::write_record(out, &ended).map_err(|e| {
+        format!("cannot save the run record, so there is no verdict: {e}; fix this and run again")
     })?;
     drop(run_lock);
     finish(out, manner.baseline.as_ref())
@@ -223,7 +223,9 @@ fn finish(out: &Path, baseline: Option<&Baseline>) -> Result<u8, String> {
     let report = evidence::judge(out).map_err(|e| format!("cannot judge: {e}"))?;
     reports::write_all(out, &report).map_err(|e| format!("cannot write reports: {e}"))?;
     let code = output::report(&report, out);
-    Ok(baseline.map_or(code, |baseline| baseline.compare(&report, code)))
+    let Some(baseline) = baseline else { return Ok(code) };
+    let plan = evidence::plan(out).map_err(|e| format!("cannot compare with the baseline: {e}"))?;
+    Ok(baseline.compare_planned(&report, Some(&plan), code))
 }
 
 async fn sweep_dead_runs(engine: &Engine, notices: &Notices) {
@@ -231,7 +233,7 @@ async fn sweep_dead_runs(engine: &Engine, notices: &Notices) {
         Ok(swept) if swept.runs.is_empty() => {}
         Ok(swept) => {
             let text = format!(
-                "removed what {} earlier runs had left ({} containers, {} volumes)",
+                "cleaned up after {} earlier runs ({} containers, {} volumes)",
                 swept.runs.len(),
                 swept.containers,
                 swept.volumes
@@ -280,7 +282,7 @@ async fn build_workers(
                     built.map(|built| ready(manifest, built, millis(begun.elapsed())))
                 }
                 _ = cancel.wait_for(|cancelled| *cancelled) => {
-                    Err(EnvError::new(&worker, "its build was interrupted"))
+                    Err(EnvError::new(&worker, "the build was interrupted"))
                 }
             },
             Err(error) => Err(EnvError::new(folder.display().to_string(), error)),

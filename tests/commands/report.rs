@@ -12,14 +12,14 @@ use crate::program::{Ended, run};
 use crate::world::outcome::doubled;
 use crate::world::{SUBJECT, World};
 
-const OWN: &str = "organization: Example\nproject: client\nurl: https://example.org\n\
+pub const OWN: &str = "organization: Example\nproject: client\nurl: https://example.org\n\
                    version: 1.2.0\ncontact: team@example.org\n";
 
 fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-fn conformance(dir: &TempDir, own: &str) -> Ended {
+pub fn conformance(dir: &TempDir, own: &str) -> Ended {
     let implementation = dir.path().join("implementation.yaml");
     fs::write(&implementation, own).unwrap();
     let words = ["report", "conformance", text(dir.path()), "--implementation"];
@@ -46,16 +46,17 @@ fn a_level_is_a_success_only_if_nothing_of_it_was_skipped() {
     let dir = judged(world(|_| {}), 0);
     let ended = conformance(&dir, OWN);
     ended.expect_code(0);
-    assert!(ended.stdout.contains("core: success, 1 of 1 cells pass"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("core: partial, 1 of 1 cells pass"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("missing official core scenarios: "), "{}", ended.stdout);
     let document = fs::read_to_string(dir.path().join("conformance.yaml")).unwrap();
-    for told in ["organization: Example", "result: success", "ACK-3", "client rdkafka", "root_hash"]
+    for told in ["organization: Example", "result: partial", "ACK-3", "client rdkafka", "root_hash"]
     {
         assert!(document.contains(told), "{told} is missing in {document}");
     }
     let partial = judged(world(|world| world.run.command.push("--filter=all()".into())), 0);
     let ended = conformance(&partial, OWN);
     assert!(ended.stdout.contains("core: partial"), "{}", ended.stdout);
-    assert!(ended.stdout.contains("partial: --filter chose a part"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("partial: --filter selected a subset"), "{}", ended.stdout);
     let broken = judged(world(|world| world.tell(SUBJECT, doubled)), 1);
     assert!(conformance(&broken, OWN).stdout.contains("core: failure, 0 of 1"));
 }
@@ -71,7 +72,8 @@ fn a_document_is_verified_line_by_line() {
     let written = fs::read_to_string(&document).unwrap();
     for (from, to, says) in [
         ("profile: core", "profile: all", "run.profile"),
-        ("result: success", "result: partial", "levels.core.result"),
+        ("result: partial", "result: success", "levels.core.result"),
+        ("- redrive/interrupted@kafka", "- redrive/other@kafka", "coverage.missing.core"),
         ("ACK-3", "ACK-4", "clauses"),
     ] {
         assert!(written.contains(from), "{from} is not in {written}");
@@ -106,8 +108,8 @@ fn the_example_is_what_the_program_writes() {
 fn an_implementation_is_a_release_that_others_find() {
     let dir = judged(world(|_| {}), 0);
     for (from, to, complaint) in [
-        ("1.2.0", "main", "is no release"),
-        ("https://", "see ", "is no address"),
+        ("1.2.0", "main", "invalid version `main`"),
+        ("https://", "see ", "invalid url"),
         ("Example", "''", "must not be empty"),
         ("contact", "phone", "contact"),
     ] {
@@ -129,7 +131,7 @@ fn documents_stand_side_by_side() {
     ended.expect_code(0);
     for row in [
         "|  | Example client 1.2.0 | Example other 1.2.0 |",
-        "| **core** | **success** | **failure** |",
+        "| **core** | **partial** | **failure** |",
         "| at-least-once/kill | pass | **fail** |",
     ] {
         assert!(ended.stdout.lines().any(|line| line == row), "{row} is not in {}", ended.stdout);
@@ -148,7 +150,7 @@ fn shards_become_one_report_and_a_missing_one_is_named() {
     let [one, two, three] = &parts;
     let ended = merge(&[one, two, three]);
     ended.expect_code(0);
-    assert!(ended.stdout.contains("nothing broken; cells: 3, 3 pass"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("no failures; cells: 3, 3 pass"), "{}", ended.stdout);
     let page = fs::read_to_string(out.path().join("index.html")).unwrap();
     let link = page.split("href=\"./..").nth(1).unwrap().split('"').next().unwrap();
     assert!(out.path().join(format!("..{link}")).is_file(), "{link} leads nowhere");
@@ -160,7 +162,7 @@ fn shards_become_one_report_and_a_missing_one_is_named() {
     }
     let ended = merge(&[one, three]);
     ended.expect_code(3);
-    assert!(ended.stderr.contains("parts are missing: shard 2/3"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("incomplete run, missing: shard 2/3"), "{}", ended.stderr);
     assert!(ended.stdout.contains("is partial: without shard 2/3"), "{}", ended.stdout);
     let ended = merge(&[one, one]);
     ended.expect_code(2);

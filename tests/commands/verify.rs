@@ -65,7 +65,11 @@ fn each_change_is_found_and_named() {
         ("report.json", "\"outcome\": \"pass\"", "\"outcome\": \"fail\"", ".outcome"),
         ("report.json", "\"lost\": []", "\"lost\": [\"e-0001\"]", ".marks.lost"),
         ("report.json", "\"pass\": 1", "\"pass\": 2", "summary.pass"),
-        ("report.json", "\"pass\": 1", "\"pass\": 0, \"pass\": 1", "a key may stand twice"),
+        ("report.json", "\"pass\": 1", "\"pass\": 0, \"pass\": 1", "duplicate key"),
+        ("report.json", "\"reason\": \"", "\"reason\": \"edited ", ".reason"),
+        ("run.json", "\"revision\":2,", "", "run.root_hash"),
+        ("run.json", "\"revision\":2", "\"revision\":99", "unsupported revision 99"),
+        ("run.json", "\"revision\":2", "\"revised\":2", "unknown field `revised`"),
         (history, "payload-1", "payload-2", "changed after the run"),
         ("plan.json", "\"seed\":7", "\"seed\":8", "plan.json: it was changed after the run"),
         ("run.json", "\"duration_ms\":9", "\"duration_ms\":8", "run.root_hash"),
@@ -146,7 +150,7 @@ fn every_report_that_judge_writes_over_is_kept() {
 /// Whatever a link leads to can be something else tomorrow.
 #[test]
 fn only_what_lies_in_the_directory_is_evidence() {
-    let says = "no regular file of this directory";
+    let says = "not a regular file in the output directory";
     let dir = judged(World::new(), 0);
     let elsewhere = tempfile::tempdir().unwrap();
     let moved = |name: &str| {
