@@ -79,8 +79,10 @@ fn libraries_are_told_apart(request: &Request, problems: &mut Vec<Problem>) {
         for (broker, client) in &manifest.clients {
             if !seen.insert((*broker, &client.library, &client.version)) {
                 let ClientManifest { library, version, .. } = client;
-                let message =
-                    format!("two workers use {library} {version} for {broker}: plan one of them");
+                let message = format!(
+                    "two workers use {library} {version} for {broker}: select one with \
+                         --workers"
+                );
                 problems.push(Problem::of_request(Rule::SameLibrary, Words::new(message)));
             }
         }
@@ -111,8 +113,8 @@ fn without_path(subjects: &[Subject<'_>], choice: &Choice) -> Vec<Problem> {
         for broker in &subject.scenario.brokers {
             let Some(server) = exchanged(subject.scenario, *broker) else { continue };
             if !choice.paths.iter().any(|path| path.server == server) {
-                let message = format!("no path leads from one {server} to another one");
-                let help = "give a file of `kind: pins` with `paths` along with the suites";
+                let message = format!("no upgrade path is defined for {server}");
+                let help = "add a `kind: pins` file that defines `paths`";
                 let route = subject.route.key("brokers");
                 let help = Some(help.to_owned());
                 let problem = subject.source.problem_with_help(Rule::NoPins, &route, message, help);
@@ -181,16 +183,16 @@ impl Choice {
         if taken.is_empty() {
             let ids: Vec<String> = ids.into_iter().collect();
             let help = match fits {
-                true => format!("profile `{}` has none of these cells", self.profile.name),
+                true => format!("profile `{}` excludes all matching cells", self.profile.name),
                 false => format!("scenarios: {}", ids.join(", ")),
             };
-            return nothing("this takes no cell at all".to_owned(), help);
+            return nothing("no cells selected".to_owned(), help);
         }
         let all = taken.len();
         taken.retain(|slot| self.shard.is_none_or(|shard| shard.takes(&slot.cell.id)));
         if taken.is_empty() {
-            let message = format!("no cell of {all} falls into this part");
-            let help = Some("take fewer parts: a run without a cell shows nothing".to_owned());
+            let message = format!("this shard contains none of the {all} selected cells");
+            let help = Some("use fewer shards: an empty run tests nothing".to_owned());
             let (place, text) = (shard::WHERE, &self.shard_text);
             return Err(vec![Problem::at(
                 Rule::NoCell,
@@ -212,8 +214,8 @@ impl Choice {
         });
         if taken.is_empty() {
             let words: Vec<String> = left_out.into_keys().collect();
-            let message = format!("this takes no cell at all without {}", words.join(" and "));
-            return nothing(message, "leave out less".to_owned());
+            let message = format!("no cells remain after excluding {}", words.join(" and "));
+            return nothing(message, "remove a --without value".to_owned());
         }
         let note = |(word, cells)| LeftOut { word, cells };
         builder.plan.left_out = left_out.into_iter().map(note).collect();
@@ -257,7 +259,7 @@ impl Builder {
                     return Some(lack.clone());
                 }
                 let message = format!(
-                    "worker `{}` does not say whether {} can do `{name}`",
+                    "worker `{}` does not declare whether {} supports `{name}`",
                     manifest.name, client.library
                 );
                 let problem = subject.source.problem(Rule::UndecidedCapability, &route, message);

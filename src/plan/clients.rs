@@ -134,7 +134,7 @@ impl Clients {
             let Some(read) = named else {
                 let known = loaded.pins.iter().flat_map(|read| read.file.clients.keys());
                 let help = suggest(name, known.map(String::as_str));
-                let words = Words::new(format!("there is no set of clients `{name}`")).help(help);
+                let words = Words::new(format!("unknown client set `{name}`")).help(help);
                 problems.push(Problem::of_request(Rule::UnknownSet, words));
                 continue;
             };
@@ -201,6 +201,9 @@ pub(super) fn unknown(
     }
     let versions: Vec<&str> = of_library.iter().map(|client| client.version.as_str()).collect();
     let message = format!("no worker can be built with {library} {version}");
-    let help = format!("its manifest has: {}; others go under `others`", versions.join(", "));
+    let help = format!(
+        "available versions: {}; add more under `others` in worker.yaml",
+        versions.join(", ")
+    );
     Some((message, Some(help)))
 }

@@ -84,8 +84,9 @@ pub(super) fn spot(
             Coverage::Nothing => {}
             Coverage::Part => {
                 let pin = pin(place, &of).unwrap_or_default();
-                let message = format!("the pin {pin} may be inside or outside of `{versions}`");
-                let help = "pin a full version, or write a range of whole majors".to_owned();
+                let message =
+                    format!("cannot determine whether the pin {pin} is in the range `{versions}`");
+                let help = "pin a full version, or use only major versions in the range".to_owned();
                 let route = route.key("versions");
                 let problem =
                     at.0.problem_with_help(Rule::UnclearRange, &route, message, Some(help));
@@ -118,8 +119,10 @@ impl Entry<'_> {
             let kind = check.name();
             let twin = spot.expectations.iter().find(|earlier| earlier.check == kind);
             if let Some(twin) = twin {
-                let message = format!("`{kind}` is expected twice on {}", spot.place.long());
-                let help = format!("the other one is for {} {}", twin.of, twin.versions);
+                let message =
+                    format!("duplicate expectation for `{kind}` on {}", spot.place.long());
+                let help =
+                    format!("it overlaps with the expectation for {} {}", twin.of, twin.versions);
                 let route = self.route.key("checks").item(n).key(kind);
                 problems.push(source.problem_with_help(
                     Rule::DuplicateItem,

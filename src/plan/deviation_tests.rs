@@ -224,14 +224,14 @@ fn what_cannot_be_told_or_is_expected_twice_is_a_problem_at_its_place() {
         (expect.server, expect.versions) = (Some(ServerKind::Postgres), String::from("<17.5"));
     });
     assert_eq!(part.len(), 1, "{part:?}");
-    let said = "the pin 17 may be inside or outside of `<17.5` (\"pin a full version";
+    let said = "cannot determine whether the pin 17 is in the range `<17.5` (\"pin a full version";
     assert!(part[0].contains(said), "{part:?}");
     let twice = wrong(|scenario| {
         let check = scenario.expect_for[0].checks[0].clone();
         scenario.expect_for[1].checks.push(check);
     });
-    let said = "`deliveries` is expected twice on kafka-4.1.2+rdkafka-0.39.0 (\"the other \
-                one is for server kafka >=4.1, <4.3\")";
+    let said = "duplicate expectation for `deliveries` on kafka-4.1.2+rdkafka-0.39.0 (\"it \
+                overlaps with the expectation for server kafka >=4.1, <4.3\")";
     assert_eq!(twice.len(), 1, "{twice:?}");
     assert!(twice[0].contains(said), "{twice:?}");
 }

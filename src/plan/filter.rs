@@ -138,7 +138,7 @@ impl Filter {
                     return;
                 }
                 let (field, pattern) = (predicate.field, &predicate.pattern);
-                let message = format!("this takes no cell: no {} fits `{pattern}`", field.name());
+                let message = format!("no cells selected: no {} matches `{pattern}`", field.name());
                 let first = |cell| {
                     field.values(cell).into_iter().take(match field {
                         Field::Clause => usize::MAX,

@@ -105,16 +105,13 @@ pub(super) fn sets(
 ) -> Vec<PinSet> {
     let known = || loaded.pins.iter().flat_map(|read| read.file.sets.iter());
     if request.sets.is_empty() {
-        problems.push(Problem::of_request(
-            Rule::UnknownSet,
-            Words::new("no set of pins was asked for"),
-        ));
+        problems.push(Problem::of_request(Rule::UnknownSet, Words::new("no pin set selected")));
     }
     let mut found = Vec::new();
     for name in &request.sets {
         let Some((_, pins)) = known().find(|(set, _)| *set == name) else {
             let help = suggest(name, known().map(|(set, _)| set.as_str()));
-            let words = Words::new(format!("there is no set of pins `{name}`")).help(help);
+            let words = Words::new(format!("unknown pin set `{name}`")).help(help);
             problems.push(Problem::of_request(Rule::UnknownSet, words));
             continue;
         };
@@ -155,17 +152,22 @@ impl Overrides {
                 problems.push(Problem::at(rule, WHERE, text, range, words));
             };
             let Some((name, pin)) = text.split_once('=') else {
-                wrong(Rule::BadPin, 0..text.len(), "this pins nothing".to_owned(), None);
+                wrong(
+                    Rule::BadPin,
+                    0..text.len(),
+                    "invalid pin: expected NAME=VERSION".to_owned(),
+                    None,
+                );
                 continue;
             };
             let behind = name.len() + 1..text.len();
             if !is_pin(pin) {
-                wrong(Rule::BadVersion, behind, format!("`{pin}` is no version"), None);
+                wrong(Rule::BadVersion, behind, format!("invalid version `{pin}`"), None);
                 continue;
             }
             let earlier = &request.overrides[..index];
             if earlier.iter().any(|other| other.split_once('=').is_some_and(|(n, _)| n == name)) {
-                let help = "a set of pins has one version of each; `--set` runs several sets";
+                let help = "pin each name once; use `--set` to run several version sets";
                 let message = format!("`{name}` is pinned twice");
                 wrong(Rule::DuplicateItem, 0..name.len(), message, Some(help.to_owned()));
                 continue;
@@ -182,7 +184,7 @@ impl Overrides {
                 let servers = SERVERS.map(|server| server.to_string());
                 let servers = servers.iter().map(String::as_str);
                 let help = suggest(name, servers.chain(clients::libraries(request)));
-                let message = format!("there is no server or client library `{name}`");
+                let message = format!("unknown server or client library `{name}`");
                 wrong(Rule::BadPin, 0..name.len(), message, help);
             }
         }
@@ -233,7 +235,7 @@ pub(super) fn profile(
     let Some(Read { source, file }) =
         loaded.profiles.iter().find(|read| read.file.name.value == name)
     else {
-        let message = format!("there is no profile `{name}`");
+        let message = format!("unknown profile `{name}`");
         let words = Words::new(message).help(suggest(name, names()));
         problems.push(Problem::of_request(Rule::UnknownProfile, words));
         return profile;
@@ -278,7 +280,7 @@ pub(super) fn without(request: &Request, problems: &mut Vec<Problem>) -> Without
     let known: BTreeSet<&str> = workers.chain(brokers.iter().map(String::as_str)).collect();
     for word in &request.without {
         if !known.contains(word.as_str()) {
-            let message = "this is no toolchain, language, worker or broker of this plan";
+            let message = "no toolchain, language, worker or broker in this plan has this name";
             let help = suggest(word, known.iter().copied());
             let words = Words::new(message).help(help);
             let range = 0..word.len();
@@ -293,8 +295,8 @@ pub(super) fn repetitions(request: &Request, problems: &mut Vec<Problem>) -> u32
     let wanted = request.repeat.get();
     if wanted > REPETITIONS {
         let text = wanted.to_string();
-        let message = format!("more than {REPETITIONS} repetitions of each cell");
-        let help = Some("run it several times, with another --seed each time".to_owned());
+        let message = format!("--repeat exceeds the limit of {REPETITIONS} repetitions");
+        let help = Some("start several runs, each with a different --seed".to_owned());
         let words = Words::new(message).help(help);
         let range = 0..text.len();
         problems.push(Problem::at(Rule::BadOption, "--repeat", &text, range, words));

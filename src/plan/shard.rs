@@ -27,21 +27,21 @@ impl Shard {
     /// What it should be instead.
     pub(super) fn read(text: &str) -> Result<Self, Problem> {
         let wrong = |range: Range<usize>, message: &str| {
-            let help = "the second of five parts is `2/5`, the first `1/5`".to_owned();
+            let help = "use `1/5` for the first of five shards, `2/5` for the second".to_owned();
             Problem::at(Rule::BadOption, WHERE, text, range, Words::new(message).help(help))
         };
         let Some((index, of)) = text.split_once('/') else {
-            return Err(wrong(0..text.len(), "this is no part of anything"));
+            return Err(wrong(0..text.len(), "invalid shard: expected I/N"));
         };
         let (first, second) = (0..index.len(), index.len() + 1..text.len());
         let number = |part: &str, range| match part.parse::<u32>() {
-            Ok(0) => Err(wrong(range, "parts are counted from 1")),
+            Ok(0) => Err(wrong(range, "the shard index and count must be at least 1")),
             Ok(number) => Ok(u64::from(number)),
             Err(_) => Err(wrong(range, "expected a number")),
         };
         let shard = Self { of: number(of, second)?, index: number(index, first.clone())? };
         if shard.index > shard.of {
-            return Err(wrong(first, "there are not so many parts"));
+            return Err(wrong(first, "the shard index exceeds the shard count"));
         }
         Ok(shard)
     }

@@ -228,7 +228,7 @@ fn what_a_client_refuses_is_said_before_anything_runs() {
         format!("\n        client_options: {{rdkafka: {{session.timeout.ms: {value}}}}}")
     };
     let narrow = "session.timeout.ms: 10000..";
-    let said = "`session.timeout.ms` cannot be `6000` with the client `rdkafka`";
+    let said = "client `rdkafka` does not support the value `6000` for `session.timeout.ms`";
     assert_eq!(problems("session.timeout.ms: 1..", ""), [""; 0]);
     assert_eq!(problems(narrow, ""), [said], "once, not for each control");
     assert_eq!(problems(narrow, &own("10000")), [""; 0]);
@@ -451,7 +451,7 @@ fn a_lacking_capability_makes_the_cell_unsupported_and_runs_nothing() {
     let mut silent = request;
     silent.manifests[0].clients.values_mut().for_each(|client| client.lacks.clear());
     let problems = build(&load(&["fixtures/suites/valid"]), &silent).unwrap_err();
-    assert!(problems[0].message.contains("does not say whether"), "{}", problems[0]);
+    assert!(problems[0].message.contains("does not declare whether"), "{}", problems[0]);
     // So is one that is silent about what a handler does, whether the scenario names it or not.
     let pulsar = silent.manifests[0].clients.get_mut(&BrokerKind::Pulsar).unwrap();
     pulsar.capabilities.retain(|capability| capability != "retry_topic");
@@ -484,11 +484,11 @@ fn what_cannot_be_planned_is_explained() {
     };
     assert!(wrong(&|r| r.profile = Some("quik".into())).contains("did you mean `quick`"));
     assert!(wrong(&|r| r.sets = vec!["curent".into()]).contains("did you mean `current`"));
-    assert!(wrong(&|r| r.sets.clear()).contains("no set of pins was asked for"));
-    assert!(wrong(&|r| r.overrides = vec!["kafka".into()]).contains("this pins nothing"));
+    assert!(wrong(&|r| r.sets.clear()).contains("no pin set selected"));
+    assert!(wrong(&|r| r.overrides = vec!["kafka".into()]).contains("invalid pin"));
     assert!(wrong(&|r| r.overrides = vec!["kafak=1".into()]).contains("did you mean `kafka`"));
-    assert!(wrong(&|r| r.overrides = vec!["kafka=new".into()]).contains("`new` is no version"));
-    assert!(wrong(&|r| r.filters = vec!["id(nothing)".into()]).contains("takes no cell"));
+    assert!(wrong(&|r| r.overrides = vec!["kafka=new".into()]).contains("invalid version `new`"));
+    assert!(wrong(&|r| r.filters = vec!["id(nothing)".into()]).contains("no cells selected"));
     assert!(wrong(&|r| r.manifests.clear()).contains("no worker has a"));
     let all = build(&load(&["fixtures/suites/invalid"]), &request()).unwrap_err();
     assert!(all.len() > 90, "every problem of every file: {}", all.len());

@@ -40,16 +40,18 @@ pub(super) fn refused(story: &Story, place: &Place, client: &ClientManifest) -> 
                 _ if own(option).is_some() => continue,
                 Some(values) if values.admit(value) => continue,
                 Some(values) => (
-                    format!("`{option}` cannot be `{value}` with the client `{library}`"),
                     format!(
-                        "it can be: {}; give `{library}` a value of its own under \
-                         `client_options` of the same worker",
+                        "client `{library}` does not support the value `{value}` for `{option}`"
+                    ),
+                    format!(
+                        "supported values: {}; override the value for `{library}` in this \
+                         worker's `client_options`",
                         values.in_words()
                     ),
                 ),
                 None => (
                     format!("the client `{library}` has no option `{option}`"),
-                    format!("take it away: `client_options: {{{library}: {{{option}: null}}}}`"),
+                    format!("unset it with `client_options: {{{library}: {{{option}: null}}}}`"),
                 ),
             };
             let words = Words::new(message).help(help);

@@ -90,8 +90,8 @@ impl Reader<'_> {
                 None => {
                     let junk = |c: char| !is_word(c) && !c.is_whitespace() && !"()&|!".contains(c);
                     let end = at + length(&text[at..], junk);
-                    let message = format!("`{}` means nothing here", &text[at..end]);
-                    self.wrong(at..end, message, Some(format!("a filter is made of {OPERAND}")));
+                    let message = format!("unexpected `{}`", &text[at..end]);
+                    self.wrong(at..end, message, Some(format!("a filter consists of {OPERAND}")));
                     end
                 }
             };
@@ -102,8 +102,8 @@ impl Reader<'_> {
         let (own, mut end) = (&self.text[place.clone()], place.end);
         if matches!(sign, Token::And | Token::Or) && self.text[end..].starts_with(own) {
             end += length(&self.text[end..], |c| own.starts_with(c));
-            let help = Some(format!("write one `{own}`, or the word"));
-            self.wrong(place.start..end, format!("`{own}{own}` is no operator"), help);
+            let help = Some(format!("use a single `{own}` or the equivalent keyword"));
+            self.wrong(place.start..end, format!("invalid operator `{own}{own}`"), help);
         }
         self.tokens.push((sign, place.start..end));
         end
@@ -129,7 +129,7 @@ impl Reader<'_> {
                 (format!("expected `(` after `{name}`"), format!("write it as `{}`", model(name)))
             } else {
                 let help = suggest(name, WORDS).unwrap_or_default();
-                (format!("`{name}` is no word of a filter"), help)
+                (format!("unknown filter keyword `{name}`"), help)
             };
             self.wrong(start..end, message, Some(help));
             self.tokens.push((Token::Operand(Expr::None), start..end));
@@ -160,12 +160,12 @@ impl Reader<'_> {
             }
         }
         if let Some(at) = nested {
-            let help = "a `)` may be missing before it; a glob writes a parenthesis as `\\(`";
-            self.wrong(at..at + 1, "a `(` inside of a glob", Some(help.to_owned()));
+            let help = "add the missing `)` before it, or escape a literal parenthesis as `\\(`";
+            self.wrong(at..at + 1, "unexpected `(` in a glob", Some(help.to_owned()));
         }
         let end = close.unwrap_or(self.text.len());
         if close.is_none() {
-            self.wrong(open..open + 1, "this `(` is never closed", Some("add a `)`".to_owned()));
+            self.wrong(open..open + 1, "unclosed `(`", Some("add a `)`".to_owned()));
         }
         let whole = &self.text[inside..end];
         let start = inside + (whole.len() - whole.trim_start().len());
@@ -177,18 +177,22 @@ impl Reader<'_> {
         let (word, pattern) = (&self.text[name.clone()], &self.text[value.clone()]);
         if let "all" | "none" = word {
             if !pattern.is_empty() {
-                self.wrong(value, format!("`{word}` takes nothing"), None);
+                self.wrong(value, format!("`{word}` takes no arguments"), None);
             }
             return if word == "all" { Expr::All } else { Expr::None };
         }
         let Some(field) = Field::ALL.into_iter().find(|field| field.name() == word) else {
             let help =
                 suggest(word, Field::ALL.map(Field::name).into_iter().chain(["all", "none"]));
-            self.wrong(name, format!("there is no predicate `{word}`"), help);
+            self.wrong(name, format!("unknown predicate `{word}`"), help);
             return Expr::None;
         };
         if pattern.is_empty() {
-            self.wrong(group, "an empty glob matches nothing", Some("`*` matches all".to_owned()));
+            self.wrong(
+                group,
+                "an empty glob matches nothing",
+                Some("use `*` to match everything".to_owned()),
+            );
             return Expr::None;
         }
         match glob(pattern) {
@@ -196,7 +200,7 @@ impl Reader<'_> {
                 Expr::Is(Predicate { field, pattern: pattern.to_owned(), glob, place: value })
             }
             Err(why) => {
-                self.wrong(value, format!("this is no glob: {why}"), None);
+                self.wrong(value, format!("invalid glob: {why}"), None);
                 Expr::None
             }
         }
@@ -230,7 +234,7 @@ impl Reader<'_> {
                 self.at += 1;
             }
             if end > start {
-                self.wrong(start..end, "this closes nothing", Some("remove it".to_owned()));
+                self.wrong(start..end, "unmatched `)`", Some("remove it".to_owned()));
                 // An operator that belonged to what was closed goes on with the next operand.
                 let _ = self.eat(&Token::And) || self.eat(&Token::Or);
                 if self.peek().is_none() {
@@ -258,7 +262,7 @@ impl Reader<'_> {
             if self.eat(&Token::And) {
                 parts.push(self.not());
             } else if let Some(Token::Not | Token::Open | Token::Operand(_)) = self.peek() {
-                let help = Some("both must fit: `and`; one is enough: `or`".to_owned());
+                let help = Some("use `and` to require both, or `or` to require either".to_owned());
                 self.wrong(self.place(), "expected `and` or `or` before this", help);
                 parts.push(self.not());
             } else {
@@ -273,7 +277,7 @@ impl Reader<'_> {
             Some(Token::Open) => self.deeper(|reader, open| {
                 let inner = reader.or();
                 if !reader.eat(&Token::Close) {
-                    reader.wrong(open, "this `(` is never closed", Some("add a `)`".to_owned()));
+                    reader.wrong(open, "unclosed `(`", Some("add a `)`".to_owned()));
                 }
                 inner
             }),
@@ -284,7 +288,7 @@ impl Reader<'_> {
             }
             Some(Token::And | Token::Or | Token::Close) | None => {
                 let message = if self.tokens.is_empty() && self.problems.is_empty() {
-                    "an empty filter"
+                    "the filter is empty"
                 } else {
                     "expected a predicate, `not` or `(`"
                 };
@@ -300,8 +304,8 @@ impl Reader<'_> {
     fn deeper(&mut self, read: impl FnOnce(&mut Self, Range<usize>) -> Expr) -> Expr {
         let place = self.place();
         if self.depth == DEPTH {
-            let help = Some("join the parts with `and` and `or` instead".to_owned());
-            self.wrong(place, format!("more than {DEPTH} levels inside one another"), help);
+            let help = Some("flatten the expression with `and` and `or`".to_owned());
+            self.wrong(place, format!("the filter is nested more than {DEPTH} levels deep"), help);
             // Nothing that follows can be judged: all of it is inside.
             self.tokens.truncate(self.at);
             self.silent = true;

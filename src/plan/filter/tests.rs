@@ -44,24 +44,24 @@ fn not_binds_before_and_and_before_or() {
 #[test]
 fn what_is_wrong_has_a_caret_under_it() {
     for (text, column, message) in [
-        ("", 1, "an empty filter"),
-        ("di(x)", 1, "there is no predicate `di`"),
+        ("", 1, "the filter is empty"),
+        ("di(x)", 1, "unknown predicate `di`"),
         ("id x", 1, "expected `(` after `id`"),
-        ("kafka", 1, "`kafka` is no word of a filter"),
-        ("id(x", 3, "this `(` is never closed"),
-        ("(id(x)", 1, "this `(` is never closed"),
-        ("id(x))", 6, "this closes nothing"),
+        ("kafka", 1, "unknown filter keyword `kafka`"),
+        ("id(x", 3, "unclosed `(`"),
+        ("(id(x)", 1, "unclosed `(`"),
+        ("id(x))", 6, "unmatched `)`"),
         ("id(x) id(y)", 7, "expected `and` or `or` before this"),
         ("id(x) and", 10, "expected a predicate, `not` or `(`"),
         ("and id(x)", 1, "expected a predicate, `not` or `(`"),
         ("()", 2, "expected a predicate, `not` or `(`"),
         ("id()", 3, "an empty glob matches nothing"),
-        ("id([)", 4, "this is no glob: unclosed character class; missing ']'"),
-        ("ä(x)", 1, "there is no predicate `ä`"),
-        ("id(a) && id(b)", 7, "`&&` is no operator"),
-        ("id(a) + id(b)", 7, "`+` means nothing here"),
-        ("all(x)", 5, "`all` takes nothing"),
-        ("id(a(b)", 5, "a `(` inside of a glob"),
+        ("id([)", 4, "invalid glob: unclosed character class; missing ']'"),
+        ("ä(x)", 1, "unknown predicate `ä`"),
+        ("id(a) && id(b)", 7, "invalid operator `&&`"),
+        ("id(a) + id(b)", 7, "unexpected `+`"),
+        ("all(x)", 5, "`all` takes no arguments"),
+        ("id(a(b)", 5, "unexpected `(` in a glob"),
     ] {
         let found = problems(text);
         assert_eq!(found[0], (column, message.to_owned()), "{text}");
@@ -76,10 +76,10 @@ fn every_problem_of_an_expression_is_told_with_what_was_meant() {
     let expected = [
         (1, "did you mean `broker`?"),
         (21, Rule::BadFilter.help()),
-        (33, "`*` matches all"),
+        (33, "use `*` to match everything"),
         (36, "did you mean `or`?"),
-        (36, "both must fit: `and`; one is enough: `or`"),
-        (40, "both must fit: `and`; one is enough: `or`"),
+        (36, "use `and` to require both, or `or` to require either"),
+        (40, "use `and` to require both, or `or` to require either"),
         (51, "remove it"),
     ];
     assert_eq!(told, expected, "{found:#?}");
@@ -92,9 +92,9 @@ fn depth_and_noise_have_bounds() {
     for text in ["(".repeat(n), "!".repeat(n), "not ".repeat(n), "(not ".repeat(n)] {
         let found = problems(&text);
         assert_eq!(found.len(), 1, "{found:?}");
-        assert!(found[0].1.contains("levels inside one another"), "{found:?}");
+        assert!(found[0].1.contains("levels deep"), "{found:?}");
     }
-    assert_eq!(problems(&")".repeat(n)), [(1, "this closes nothing".to_owned())]);
+    assert_eq!(problems(&")".repeat(n)), [(1, "unmatched `)`".to_owned())]);
     assert_eq!(problems(&"%".repeat(n)).len(), 1);
     assert_eq!(problems(&"id(x) ".repeat(1000)).len(), 20, "the rest is noise");
     let long = vec!["id(x)"; 10_000].join(" or ");

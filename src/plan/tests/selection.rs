@@ -64,7 +64,7 @@ fn a_predicate_that_fits_nothing_is_a_misspelling() {
     // Not a misspelling, and still nothing: both fit something, and no cell fits both.
     let filters = vec!["client(rdkafka) and broker(pulsar)".to_owned()];
     let problems = build(&suites(), &Request { filters, ..request() }).unwrap_err();
-    assert_eq!(problems[0].message, "this takes no cell at all");
+    assert_eq!(problems[0].message, "no cells selected");
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn a_part_without_a_cell_is_said_to_be_one() {
         .collect();
     let empty: Vec<_> = parts.iter().filter_map(|part| part.as_ref().err()).collect();
     assert_eq!(empty.len(), 1);
-    assert_eq!(empty[0][0].message, "no cell of 1 falls into this part");
+    assert_eq!(empty[0][0].message, "this shard contains none of the 1 selected cells");
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn repetitions_are_cells_and_subjects_of_their_own_with_shared_controls() {
     assert!(controls.cells[1].id.ends_with("#2") && controls.cells[1].id.contains('~'));
     let repeat = NonZeroU32::new(1001).unwrap();
     let problems = build(&suites(), &Request { repeat, ..request() }).unwrap_err();
-    assert!(problems[0].message.contains("more than 1000"), "{}", problems[0]);
+    assert!(problems[0].message.contains("limit of 1000"), "{}", problems[0]);
 }
 
 #[test]
@@ -199,7 +199,7 @@ fn what_is_left_out_on_purpose_stands_in_the_plan() {
     };
     assert!(wrong("pulsra")[0].help.contains("`pulsar`"));
     let language = request().manifests[0].language.clone();
-    assert!(wrong(&language)[0].message.contains("no cell at all without"));
+    assert!(wrong(&language)[0].message.contains("no cells remain after excluding"));
 }
 
 #[test]
