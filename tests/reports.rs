@@ -109,9 +109,9 @@ fn an_empty_run_is_not_green() {
     report.cells.clear();
     report.summary = Summary::default();
     assert_eq!(endings(&junit::render(&report).unwrap()), [["error"]]);
-    assert!(markdown::render(&report).starts_with("# ackproof: nothing was decided\n"));
+    assert!(markdown::render(&report).starts_with("# ackproof: no conclusive results\n"));
     let text = console::render(&report, Path::new("out"), Style::Plain);
-    assert!(text.contains("nothing was decided; cells: 0\n"), "{text}");
+    assert!(text.contains("no conclusive results; cells: 0\n"), "{text}");
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn what_is_known_is_told_everywhere_and_fails_nowhere() {
     let [xml, summary, console] = texts;
     assert!(xml.contains("name=\"known.redelivery_counts\""), "{xml}");
     assert!(xml.contains("name=\"expectation.deliveries\""), "{xml}");
-    let headline = "nothing broken but what is known";
+    let headline = "no failures except known deviations";
     assert!(summary.starts_with(&format!("# ackproof: {headline}\n")), "{summary}");
     assert!(console.contains(&format!("\n{headline}; cells: 1, 1 known\n")), "{console}");
     assert!(console.contains("  known: redelivery_counts in client pulsar-client"), "{console}");

@@ -138,7 +138,7 @@ fn closing(report: &RunReport, out: &Path) -> Vec<String> {
     let partial =
         story::left_out(report).map(|what| format!("profile {profile} is partial: {what}"));
     let rest = [
-        format!("controls caught: {}", story::controls_of_run(report)),
+        format!("negative controls caught: {}", story::controls_of_run(report)),
         format!("root hash: {}", text::line(&report.run.root_hash, 120)),
         format!("reports: {out}/{{{PAGE},{SUMMARY},{JSON},{JUNIT}}}"),
     ];

@@ -71,7 +71,7 @@ fn suite(property: &str, cells: &[&CellReport], report: &RunReport) -> TestSuite
 fn nothing_decided() -> TestSuite {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
     status.set_type(Cause::NothingExamined.to_string());
-    status.set_message("no cell was decided: the run is empty, or all of it is unsupported");
+    status.set_message("no conclusive results: the run is empty or every cell is unsupported");
     let mut suite = TestSuite::new("ackproof");
     suite.add_test_case(TestCase::new("something was decided", status));
     suite

@@ -15,16 +15,16 @@ const VALUE: usize = 300;
 /// Renders the whole report.
 pub fn render(report: &RunReport) -> String {
     let mut parts = vec![head(report)];
-    parts.extend(section("Where a crash hurts", crashes(report)));
+    parts.extend(section("Crash points", crashes(report)));
     parts.push(table(report));
-    parts.extend(section("Broken", details(report, Outcome::Fail)));
+    parts.extend(section("Failures", details(report, Outcome::Fail)));
     parts.extend(section("Inconclusive", details(report, Outcome::Inconclusive)));
-    parts.extend(section("Hazards shown", hazards(report)));
-    parts.extend(section("Known", known(report)));
-    parts.extend(section("Expected for these versions", expectations(report)));
+    parts.extend(section("Expected losses observed", hazards(report)));
+    parts.extend(section("Known deviations", known(report)));
+    parts.extend(section("Version-specific expectations", expectations(report)));
     parts.extend(section("Unsupported", unsupported(report)));
-    parts.extend(section("Controls", controls(report)));
-    parts.extend(section("Numbers", numbers(report)));
+    parts.extend(section("Negative controls", controls(report)));
+    parts.extend(section("Metrics", numbers(report)));
     parts.extend(section("Versions", versions(report)));
     parts.extend(section("Workers", workers(report)));
     parts.push(evidence(report));
@@ -39,8 +39,8 @@ fn head(report: &RunReport) -> String {
         format!(" The profile {} is partial: {}.", code(&report.run.profile), words(&what))
     });
     format!(
-        "# ackproof: {}\n\n{} {cells}: {} pass, {} fail, {} inconclusive, {} known, \
-         {} unsupported. Controls caught: **{}**.{}{}",
+        "# ackproof: {}\n\n{} {cells}: {} pass, {} fail, {} inconclusive, {} known, {} \
+         unsupported. Negative controls caught: **{}**.{}{}",
         story::headline(report),
         sum.cells,
         sum.pass,
@@ -57,8 +57,8 @@ fn head(report: &RunReport) -> String {
 fn table(report: &RunReport) -> String {
     let mut lines = vec![
         String::from(
-            "| outcome | cell | effects / deliveries | lost | doubled | reordered | controls | \
-             reason |",
+            "| outcome | cell | effects / deliveries | lost | duplicated | reordered | negative \
+             controls | reason |",
         ),
         String::from("|---|---|---|---|---|---|---|---|"),
     ];
@@ -111,11 +111,11 @@ fn numbers(report: &RunReport) -> Vec<String> {
         return rows;
     }
     let mut head = String::from(
-        "| cell | deliveries | effects | dead letters that wait | events that users miss \
-         | longest retry, ms | oldest dead letter, ms | longest ACK, ms |",
+        "| cell | deliveries | effects | unresolved DLQ messages | unresolved events | max retry \
+         time (ms) | max time in DLQ (ms) | max ACK latency (ms) |",
     );
     if shown > 3 {
-        head.push_str(" nothing confirmed, ms | nothing delivered, ms | recovery, ms |");
+        head.push_str(" max publish gap (ms) | max delivery gap (ms) | recovery (ms) |");
     }
     let line = format!("|{}", "---|".repeat(5 + shown));
     [head, line].into_iter().chain(rows).collect()
@@ -189,7 +189,7 @@ fn expectations(report: &RunReport) -> Vec<String> {
 fn unsupported(report: &RunReport) -> Vec<String> {
     let line = |cell: &CellReport| match &cell.unsupported {
         Some(lack) => format!(
-            "- {}: lacks {}: {} ({})",
+            "- {}: missing capability {}: {} ({})",
             code(&cell.id),
             code(&lack.capability),
             words(&lack.reason),
@@ -242,10 +242,10 @@ fn workers(report: &RunReport) -> Vec<String> {
     let line = |worker: &WorkerRun| {
         let memory = worker.peak_kib.map_or_else(
             || String::from("memory not measured"),
-            |kib| format!("{} MiB of memory at most", kib / 1024),
+            |kib| format!("peak memory {} MiB", kib / 1024),
         );
         format!(
-            "- {}: ready after {}, units {} in all, {memory}",
+            "- {}: ready after {}, total unit time {}, {memory}",
             code(&worker.name),
             seconds(worker.build_ms),
             seconds(worker.units_ms)

@@ -108,11 +108,13 @@ impl ProgressEvent {
                 format!("[{ordinal}/{of}] {}: started", name(unit))
             }
             Self::UnitPhase { unit, phase } => format!("{}: phase {}", name(unit), name(phase)),
-            Self::FaultStruck { unit, fault } => format!("{}: {} struck", name(unit), name(fault)),
+            Self::FaultStruck { unit, fault } => {
+                format!("{}: fault {} injected", name(unit), name(fault))
+            }
             Self::UnitEnded { unit, ending, took_ms } => {
                 let ending = match ending {
                     UnitEnding::Recorded => String::from("recorded"),
-                    UnitEnding::Trouble(what) => format!("trouble: {}", name(what)),
+                    UnitEnding::Trouble(what) => format!("error: {}", name(what)),
                     UnitEnding::Cancelled => String::from("cancelled"),
                 };
                 format!("{}: {ending} after {}", name(unit), seconds(*took_ms))
@@ -256,9 +258,9 @@ impl Bars {
         }
         let trouble = match self.troubles {
             0 => String::new(),
-            n => format!(", {n} in trouble"),
+            n => format!(", {n} incomplete"),
         };
-        self.whole.set_message(format!("{} faults struck{trouble}", self.faults));
+        self.whole.set_message(format!("{} faults injected{trouble}", self.faults));
     }
 }
 
@@ -360,10 +362,10 @@ mod tests {
             }
             let shown = screen(width, &events);
             assert_eq!(shown.len(), 4, "{shown:#?}");
-            assert!(shown[1].ends_with("short: kill struck"), "{shown:#?}");
+            assert!(shown[1].ends_with("short: fault kill injected"), "{shown:#?}");
             assert!(shown[2].contains('永') && shown[2].chars().count() <= usize::from(width));
             assert!(shown[3].starts_with("0/4 units, about "), "{shown:#?}");
-            assert!(shown[3].contains("2 faults st"), "{shown:#?}");
+            assert!(shown[3].contains("2 faults in"), "{shown:#?}");
             let trouble = UnitEnding::Trouble(String::from("gone"));
             let took_ms = 5;
             events.push(ProgressEvent::UnitEnded {
@@ -373,11 +375,11 @@ mod tests {
             });
             let shown = screen(width.max(80), &events);
             assert!(
-                shown.iter().any(|line| line == "short: trouble: gone after 0.0 s"),
+                shown.iter().any(|line| line == "short: error: gone after 0.0 s"),
                 "{shown:#?}"
             );
             let whole = shown.last().expect("a line");
-            assert!(whole.starts_with("1/4 units") && whole.ends_with(", 1 in trouble"), "{whole}");
+            assert!(whole.starts_with("1/4 units") && whole.ends_with(", 1 incomplete"), "{whole}");
         }
     }
 }

@@ -50,21 +50,21 @@ pub fn headline(report: &RunReport) -> &'static str {
     let sum = &report.summary;
     if only_controls(report) {
         match sum.fail > 0 && sum.fail == played(report) {
-            true => "every control fails, as each of them must",
-            false => "not every control fails, and each of them must",
+            true => "all negative controls failed as expected",
+            false => "some negative controls did not fail as expected",
         }
     } else if sum.fail > 0 {
-        "a guarantee is broken"
+        "checks failed"
     } else if sum.known > 0 && report.run.strict {
-        "a known deviation showed, which --strict counts as broken"
+        "a known deviation was observed, which is a failure with --strict"
     } else if sum.cells == sum.unsupported + sum.inconclusive {
-        "nothing was decided"
+        "no conclusive results"
     } else if sum.inconclusive > 0 {
-        "nothing broken, but not everything was decided"
+        "no failures, but some cells are inconclusive"
     } else if sum.known > 0 {
-        "nothing broken but what is known"
+        "no failures except known deviations"
     } else {
-        "nothing broken"
+        "no failures"
     }
 }
 
@@ -81,8 +81,8 @@ pub fn left_out(report: &RunReport) -> Option<String> {
         match entry.cells.len() {
             // Nobody knows what a part would have held that is not there.
             0 => format!("without {word}"),
-            1 => format!("without {word} (1 cell left out)"),
-            count => format!("without {word} ({count} cells left out)"),
+            1 => format!("without {word} (1 cell skipped)"),
+            count => format!("without {word} ({count} cells skipped)"),
         }
     });
     let words: Vec<String> = words.collect();
@@ -91,10 +91,9 @@ pub fn left_out(report: &RunReport) -> Option<String> {
 
 /// Why the run ended before its end, where it did.
 pub fn early_end(report: &RunReport) -> Option<String> {
-    let stopped =
-        report.run.stopped_after.as_ref().map(|cell| {
-            format!("no unit was started after {} failed", text::line(cell, text::LINE))
-        });
+    let stopped = report.run.stopped_after.as_ref().map(|cell| {
+        format!("stopped starting units after {} failed", text::line(cell, text::LINE))
+    });
     let interrupted = report.run.cancelled.then(|| String::from("the run was interrupted"));
     let both: Vec<String> = stopped.into_iter().chain(interrupted).collect();
     (!both.is_empty()).then(|| both.join(", and "))
@@ -190,7 +189,7 @@ pub fn database(cell: &CellReport) -> String {
 
 /// A fault and its receipt in one line.
 pub fn receipt(fault: &FaultReport) -> String {
-    let landed = if fault.landed { "landed" } else { "NOT landed" };
+    let landed = if fault.landed { "injection confirmed" } else { "injection NOT confirmed" };
     let healed = match fault.healed {
         Some(true) => ", healed",
         Some(false) => ", NOT healed",
@@ -229,13 +228,13 @@ fn played(report: &RunReport) -> u64 {
 pub fn known(issue: &KnownReport) -> String {
     let KnownReport { check, of, versions, version, reason, url, expires, occurs, status } = issue;
     let status = match status {
-        KnownStatus::Shown => "showed",
-        KnownStatus::Expired => "showed and is PAST its last day",
-        KnownStatus::NotShown => "did not show",
-        KnownStatus::Undecided => "was not decided",
+        KnownStatus::Shown => "was observed",
+        KnownStatus::Expired => "was observed, but the deviation has EXPIRED",
+        KnownStatus::NotShown => "was not observed",
+        KnownStatus::Undecided => "was inconclusive",
     };
     let line = format!(
-        "{check} in {of} {versions} (here {version}) {status}; occurs {occurs}, accepted until \
+        "{check} in {of} {versions} (tested: {version}) {status}; occurs {occurs}, expiry date \
          {expires}: {reason} {url}"
     );
     text::line(&line, text::LINE)
@@ -244,7 +243,7 @@ pub fn known(issue: &KnownReport) -> String {
 /// Which checks are the ones for the versions of a cell, in one line each.
 pub fn expectation(expected: &ExpectationReport) -> String {
     let ExpectationReport { check, of, versions } = expected;
-    text::line(&format!("{check} as expected of {of} {versions}"), text::LINE)
+    text::line(&format!("{check} uses the expectation for {of} {versions}"), text::LINE)
 }
 
 /// The findings that do not hold, worst first.
@@ -293,7 +292,7 @@ pub fn common_explanation(first: &CellReport, cells: &[&CellReport]) -> String {
     lines.extend(first.cause.map(|cause| format!("next: {}", next_step(cause))));
     let ids: BTreeSet<String> = cells.iter().map(|cell| cell.id.clone()).collect();
     lines.push(format!("cells: {}", events(&ids)));
-    lines.push(format!("reproduce the first: {}", text::line(&first.reproduce, text::LINE)));
+    lines.push(format!("reproduce the first cell: {}", text::line(&first.reproduce, text::LINE)));
     lines.join("\n")
 }
 
@@ -310,7 +309,7 @@ pub fn explanation(cell: &CellReport) -> String {
     }
     if let Some(lack) = &cell.unsupported {
         let lack = format!("{}: {} ({})", lack.capability, lack.reason, lack.url);
-        lines.push(format!("lacking: {}", text::line(&lack, text::LINE)));
+        lines.push(format!("missing capability: {}", text::line(&lack, text::LINE)));
     }
     for issue in &cell.known {
         lines.push(format!("known: {}", known(issue)));
@@ -319,15 +318,14 @@ pub fn explanation(cell: &CellReport) -> String {
         lines.push(format!("expectation: {}", expectation(expected)));
     }
     if cut_off(cell) {
-        let seen =
-            "findings: none, for the story was cut off; what was seen of it is in report.json";
+        let seen = "findings: omitted because the scenario was interrupted; see report.json";
         lines.extend((!cell.findings.is_empty()).then(|| seen.to_owned()));
     } else {
         lines.extend(broken(cell).into_iter().flat_map(finding_lines));
         lines.extend(cell.faults.iter().map(|fault| format!("fault: {}", receipt(fault))));
         for control in cell.controls.iter().filter(|control| !control.caught) {
             let text = format!("{} by {}: {}", control.id, control.caught_by, control.reason);
-            lines.push(format!("control not caught: {}", text::line(&text, text::LINE)));
+            lines.push(format!("negative control not caught: {}", text::line(&text, text::LINE)));
         }
     }
     for history in &cell.histories {
@@ -339,13 +337,16 @@ pub fn explanation(cell: &CellReport) -> String {
 
 pub fn finding_lines(finding: &Finding) -> [String; 4] {
     let word = match finding.result {
-        FindingResult::Violated => "violated",
-        FindingResult::Indeterminate => "undecided",
-        FindingResult::Holds => "holds",
+        FindingResult::Violated => "failed",
+        FindingResult::Indeterminate => "inconclusive",
+        FindingResult::Holds => "passed",
     };
     let check = text::line(&finding.check, 120);
     [
-        format!("{check} {word}, examined {}, by {} evidence", finding.examined, finding.grade),
+        format!(
+            "{check} {word} (items checked: {}, evidence source: `{}`)",
+            finding.examined, finding.grade
+        ),
         format!("  expected: {}", text::line(&finding.expected, text::LINE)),
         format!("  observed: {}", text::line(&finding.observed, text::LINE)),
         format!("  events ({}): {}", finding.events.len(), events(&finding.events)),
@@ -356,57 +357,57 @@ pub fn finding_lines(finding: &Finding) -> [String; 4] {
 pub fn next_step(cause: Cause) -> &'static str {
     match cause {
         Cause::WrongVersion => {
-            "something else than the pin answered; compare pin and attested version, then pull or \
-             build the pinned image, or change pins.yaml"
+            "the running version differs from the pin; compare the pinned and attested versions, \
+             then pull or build the pinned image, or update pins.yaml"
         }
         Cause::Oom => {
-            "a process ran out of memory; give the container engine more, or run fewer units at \
-             once with --jobs 1"
+            "a process ran out of memory; give the container engine more memory, or reduce \
+             parallelism with --jobs 1"
         }
         Cause::Environment => {
-            "a server, network or disk failed; run `ackproof doctor`, then read the server's log \
-             under logs/ in the output directory"
+            "fix the worker, program or server problem given in the reason; their logs are under \
+             logs/ in the output directory"
         }
         Cause::Toolchain => {
-            "a tool that builds or runs the worker is missing; `ackproof doctor` names it"
+            "the worker could not be built or started; run `ackproof doctor` to check its toolchain"
         }
         Cause::RunnerError => {
-            "the reason says what failed: what a worker refused is an option or word that its \
-             client does not have (take it away under client_options, or say what the scenario \
-             needs); a worker that breaks the protocol is to be mended; anything else is a fault \
-             of ackproof: run the cell again with --keep and report it with its history"
+            "if the worker rejected an unsupported option or keyword, unset it in \
+             `client_options` or declare the capability in `needs`; if it violated the \
+             protocol, fix the worker (docs/workers.md); otherwise this is an ackproof bug: \
+             rerun the cell with --keep and report it with its history"
         }
         Cause::DamagedEvidence => {
-            "evidence that is missing, torn or changed after the run cannot be judged; get the \
-             output directory as the run left it, or run the cell again"
+            "the evidence is missing, truncated or was modified after the run; restore the \
+             original output directory, or rerun the cell"
         }
         Cause::HealNotVerified => {
-            "what the fault changed was not seen to be back, so nothing after it counts; read the \
-             fault's receipt and the server's log"
+            "recovery from the fault was not confirmed, so later results are invalid; read the \
+             fault's receipt and the server log"
         }
         Cause::BaselineFailed => {
-            "the story fails without any fault, so its faults prove nothing; make the baseline \
-             pass first"
+            "the fault-free baseline failed, so the results with faults prove nothing; fix the \
+             baseline first"
         }
         Cause::FaultNotLanded => {
-            "there is no receipt that the fault struck; check that its worker reaches the point \
-             with that event, then run the cell alone"
+            "the fault injection was not confirmed; check that the worker reaches the failpoint \
+             for that event, then run the cell alone"
         }
         Cause::Deadline => {
-            "the story was not over by `limits.deadline_s`; the check `settled` says what was \
-             waited for: allow more time, or set shorter timers under `options` of the workers"
+            "the scenario exceeded `limits.deadline_s`, and the `settled` check shows what was \
+             pending; raise the deadline, or shorten the timeouts in the workers' `options`"
         }
         Cause::ControlNotCaught => {
-            "a deliberate defect went unnoticed, so a pass here would mean nothing; read the \
-             control's finding and its history"
+            "the checks missed a deliberate defect, so a pass would prove nothing; read the \
+             negative control's finding and history"
         }
         Cause::NothingExamined => {
-            "a check had nothing to look at; see whether the workload ran and the needed reads \
-             were made"
+            "a check had no data; confirm that the workload ran and that the required broker and \
+             database reads completed"
         }
         Cause::Cancelled => {
-            "the run ended before this cell was done, by an interruption or --fail-fast; \
-             `ackproof rerun` runs what is missing"
+            "an interrupt or --fail-fast stopped the run before this cell finished; run \
+             `ackproof rerun` to complete it"
         }
     }
 }

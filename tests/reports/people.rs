@@ -24,8 +24,8 @@ fn controls_that_fail_as_the_real_worker_are_as_they_must_be() {
     report.cells[0].controls.clear();
     (report.summary.controls, report.summary.controls_caught) = (0, 0);
     for (name, text) in for_people(&report) {
-        assert!(text.contains("every control fails, as each of them must"), "{name}: {text}");
-        assert!(text.contains("1/1") && !text.contains("a guarantee is broken"), "{name}: {text}");
+        assert!(text.contains("all negative controls failed as expected"), "{name}: {text}");
+        assert!(text.contains("1/1") && !text.contains("checks failed"), "{name}: {text}");
     }
     assert_eq!(report.exit_code(), 1);
     // One that holds is what is wrong here.
@@ -34,13 +34,13 @@ fn controls_that_fail_as_the_real_worker_are_as_they_must_be() {
     report.cells.push(holding);
     (report.summary.cells, report.summary.inconclusive) = (2, 1);
     for (name, text) in for_people(&report) {
-        assert!(text.contains("not every control fails"), "{name}: {text}");
+        assert!(text.contains("some negative controls did not fail"), "{name}: {text}");
         assert!(text.contains("1/2"), "{name}: {text}");
     }
     // A run of real workers is what it was.
     report.cells[0].only_control = false;
     for (name, text) in for_people(&report) {
-        assert!(text.contains("a guarantee is broken"), "{name}: {text}");
+        assert!(text.contains("checks failed"), "{name}: {text}");
     }
 }
 
@@ -87,7 +87,7 @@ fn a_story_that_was_cut_off_shows_no_results() {
         let texts = for_people(&report).map(|(_, text)| text);
         let shown = cause == Cause::Environment;
         for text in texts.iter().chain([&xml]) {
-            assert_eq!(text.contains("violated, examined"), shown, "{cause}: {text}");
+            assert_eq!(text.contains("failed (items checked"), shown, "{cause}: {text}");
             assert_eq!(text.contains("fault: "), shown, "{cause}: {text}");
         }
         assert_eq!(xml.contains(&format!("name=\"lost\" value=\"{lost}")), shown, "{xml}");
@@ -99,7 +99,7 @@ fn a_story_that_was_cut_off_shows_no_results() {
 fn each_control_is_listed_with_a_cell_of_its_own() {
     let report = sample("pass-with-hazard");
     let text = markdown::render(&report);
-    let list = text.split("## Controls").nth(1).unwrap().split("## ").next().unwrap();
+    let list = text.split("## Negative controls").nth(1).unwrap().split("## ").next().unwrap();
     let with_control = report.cells.iter().filter(|cell| !cell.controls.is_empty());
     for cell in with_control {
         assert!(list.contains(&format!("of `{}` by", cell.id)), "{}: {list}", cell.id);

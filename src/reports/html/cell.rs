@@ -59,10 +59,10 @@ fn why_not(cell: &CellReport) -> Markup {
             p { b { "Next: " } (story::next_step(cause)) }
         }
         @if let Some(lack) = &cell.unsupported {
-            p { b { "Lacking: " } (words(&lack.capability)) ", " (words(&lack.reason)) " ("
-                (words(&lack.url)) ")" }
+            p { b { "Missing capability: " } (words(&lack.capability)) ", "
+                (words(&lack.reason)) " (" (words(&lack.url)) ")" }
         }
-        @if story::cut_off(cell) { p { "The story was cut off: its findings say nothing." } }
+        @if story::cut_off(cell) { p { "The scenario was interrupted; ignore its findings." } }
     }
 }
 
@@ -73,7 +73,7 @@ fn cards(index: usize, cell: &CellReport, broken: &[&Finding]) -> Markup {
         @for finding in first { (card(index, cell, finding)) }
         @if !others.is_empty() {
             details {
-                summary { "Other checks that do not hold: " (others.len()) }
+                summary { "Other failed or inconclusive checks: " (others.len()) }
                 @for finding in others { (card(index, cell, finding)) }
             }
         }
@@ -91,8 +91,8 @@ fn card(index: usize, cell: &CellReport, finding: &Finding) -> Markup {
                 dt { "events" }
                 dd {
                     (events(index, cell, &finding.events)) " "
-                    span.soft { "of " (finding.examined) " examined, by " (finding.grade)
-                        " evidence" }
+                    span.soft { "of " (finding.examined) " checked, evidence source: "
+                        code { (finding.grade) } }
                 }
             }
         }
@@ -101,9 +101,9 @@ fn card(index: usize, cell: &CellReport, finding: &Finding) -> Markup {
 
 fn result(result: FindingResult) -> &'static str {
     match result {
-        FindingResult::Violated => "is violated",
-        FindingResult::Indeterminate => "is undecided",
-        FindingResult::Holds => "holds",
+        FindingResult::Violated => "failed",
+        FindingResult::Indeterminate => "inconclusive",
+        FindingResult::Holds => "passed",
     }
 }
 
@@ -126,7 +126,7 @@ fn events(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Markup 
 fn receipts(cell: &CellReport) -> Markup {
     html! {
         @if !cell.faults.is_empty() {
-            h4 { "Faults and their receipts" }
+            h4 { "Injected faults and receipts" }
             ul { @for fault in &cell.faults { li { (story::receipt(fault)) } } }
         }
     }
@@ -136,11 +136,13 @@ fn receipts(cell: &CellReport) -> Markup {
 fn balances(cell: &CellReport) -> Markup {
     let part = |what: &str, Graded { value, grade }: Graded| {
         let class = if what == "lost" { "part lost" } else { "part" };
-        html! { span class=(class) { b { (value) } " " (words(what)) " " small { (grade) } } }
+        html! {
+            span class=(class) { b { (value) } " " (words(what)) " " small { code { (grade) } } }
+        }
     };
     html! {
         @if !cell.course.balances.is_empty() {
-            h4 { "Where every event is at the end" }
+            h4 { "Final state of all events" }
             @for balance in &cell.course.balances {
                 p.balance {
                     span.part { b { (balance.published) } " published for "
@@ -160,7 +162,7 @@ fn attempts(cell: &CellReport) -> Markup {
     let most = cell.course.attempts.values().copied().max().unwrap_or(1).max(1);
     html! {
         @if !cell.course.attempts.is_empty() {
-            h4 { "Deliveries of an event" }
+            h4 { "Deliveries per event" }
             table.bars {
                 thead.unseen { tr { th scope="col" { "deliveries" } th scope="col" { "events" } } }
                 @for (times, events) in &cell.course.attempts {
@@ -185,13 +187,13 @@ fn holding(cell: &CellReport) -> Markup {
     html! {
         @if !holding.is_empty() && !story::cut_off(cell) {
             details {
-                summary { "Checks that hold: " (holding.len()) }
-                div.scroll tabindex="0" role="group" aria-label="Checks that hold" {
+                summary { "Passed checks: " (holding.len()) }
+                div.scroll tabindex="0" role="group" aria-label="Passed checks" {
                     table {
                         thead { tr {
                             th scope="col" { "check" } th scope="col" { "expected" }
-                            th scope="col" { "observed" } th scope="col" { "examined" }
-                            th scope="col" { "evidence" }
+                            th scope="col" { "observed" } th scope="col" { "items checked" }
+                            th scope="col" { "evidence source" }
                         } }
                         @for finding in holding {
                             tr {
@@ -199,7 +201,7 @@ fn holding(cell: &CellReport) -> Markup {
                                 td { (words(&finding.expected)) }
                                 td { (text::line(&finding.observed, 300)) }
                                 td { (finding.examined) }
-                                td { (finding.grade) }
+                                td { code { (finding.grade) } }
                             }
                         }
                     }
@@ -212,7 +214,7 @@ fn holding(cell: &CellReport) -> Markup {
 fn controls(cell: &CellReport) -> Markup {
     html! {
         @if !cell.controls.is_empty() {
-            h4 { "Controls: " (story::controls(cell)) " caught" }
+            h4 { "Negative controls: " (story::controls(cell)) " caught" }
             ul {
                 @for control in &cell.controls {
                     li {
@@ -233,13 +235,15 @@ fn numbers(cell: &CellReport) -> Markup {
     html! {
         @if counts.iter().any(|(_, number)| number.is_some()) {
             details {
-                summary { "Numbers" }
+                summary { "Metrics" }
                 dl.facts {
                     @for (own, number) in counts {
-                        @if number.is_some() { dt { (name(own)) } dd { (story::graded(number)) } }
+                        @if let Some(number) = number {
+                            dt { (name(own)) } dd { (number.value) " " code { (number.grade) } }
+                        }
                     }
                     @for (own, age) in ages {
-                        @if let Some(ms) = age { dt { (name(own)) ", longest" } dd { (ms) " ms" } }
+                        @if let Some(ms) = age { dt { (name(own)) " (max)" } dd { (ms) " ms" } }
                     }
                     dt { "duration" } dd { (seconds(cell.duration_ms)) }
                 }
@@ -253,7 +257,7 @@ fn known(cell: &CellReport) -> Markup {
         cell.values.iter().map(|(n, value)| format!("{n}: {value}")).collect();
     html! {
         @if !values.is_empty() { p { b { "Values: " } (words(&values.join(", "))) } }
-        @for issue in &cell.known { p { b { "Known: " } (story::known(issue)) } }
+        @for issue in &cell.known { p { b { "Known deviation: " } (story::known(issue)) } }
         @for own in &cell.expectations { p { b { "Expected: " } (story::expectation(own)) } }
     }
 }
@@ -272,7 +276,7 @@ fn tails(logs: Option<&Vec<LogTail>>) -> Markup {
     html! {
         @for LogTail { path, text } in logs.into_iter().flatten() {
             details {
-                summary { "End of " (words(path)) }
+                summary { "Log tail: " (words(path)) }
                 pre tabindex="0" { (text::block(text, text::BLOCK)) }
             }
         }
@@ -281,7 +285,7 @@ fn tails(logs: Option<&Vec<LogTail>>) -> Markup {
 
 fn evidence(cell: &CellReport) -> Markup {
     html! {
-        h4 { "Run it again" }
+        h4 { "Reproduce" }
         pre.command tabindex="0" { (words(&cell.reproduce)) }
         @if !cell.histories.is_empty() {
             details {

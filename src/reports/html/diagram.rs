@@ -33,12 +33,12 @@ pub(super) fn timeline(index: usize, course: &Course) -> Markup {
         return html! {};
     }
     html! {
-        h4 { "What happened to " (told(course)) }
+        h4 { "Timeline of " (told(course)) }
         (drawing("Timeline", course, &course.moments, |row| Some(format!("c{index}m{row}"))))
         p.soft {
-            "Hollow: a worker says so. Filled: the runner saw it. Times are seconds since the "
-            "first moment, by the runner's clock."
-            @if course.untold > 0 { " Not told: " (course.untold) " more events." }
+            "Hollow markers are self-reported by a worker; filled ones were observed by the "
+            "runner. Times are seconds since the first entry, on the runner's clock."
+            @if course.untold > 0 { " Not shown: " (course.untold) " more events." }
         }
     }
 }
@@ -48,8 +48,8 @@ pub(super) fn frames(course: &Course) -> Markup {
     html! {
         @if !course.frames.is_empty() {
             details {
-                summary { "Messages on the link to the broker, around the fault" }
-                (drawing("Messages on the link", course, &course.frames, |_| None))
+                summary { "Broker traffic at the proxy around the fault" }
+                (drawing("Broker traffic", course, &course.frames, |_| None))
             }
         }
     }

@@ -37,7 +37,7 @@ pub(super) fn grid(report: &RunReport) -> Markup {
         section aria-labelledby="grid" {
             h2 id="grid" { "Scenarios and versions" }
             form id="tools" hidden {
-                label for="find" { "Show what contains" }
+                label for="find" { "Filter cells" }
                 input id="find" type="search" autocomplete="off";
                 span id="found" role="status" {}
             }
@@ -62,9 +62,9 @@ pub(super) fn grid(report: &RunReport) -> Markup {
                 }
             }
             p.soft {
-                "Numbers are effects / deliveries. " b.mark { "L" } " " b.mark { "D" } " "
-                b.mark { "R" } ": events were lost, doubled, reordered; a hazard scenario passes "
-                "by showing a loss."
+                "Counts are effects / deliveries. " b.mark { "L" } " " b.mark { "D" } " "
+                b.mark { "R" } ": lost, duplicated and reordered events. A scenario that expects "
+                "a loss passes when the loss is observed."
             }
         }
     }
@@ -99,7 +99,7 @@ fn place(index: usize, cell: &CellReport) -> Markup {
     let numbers = [cell.counts.effects, cell.counts.deliveries].map(story::bare);
     let marks = [
         ("L", "lost", cell.marks.lost.len()),
-        ("D", "doubled", cell.marks.doubled.len()),
+        ("D", "duplicated", cell.marks.doubled.len()),
         ("R", "reordered", cell.marks.reordered.len()),
     ];
     let marks = marks.into_iter().filter(|(_, _, events)| *events > 0 && !story::cut_off(cell));

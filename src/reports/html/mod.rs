@@ -51,7 +51,7 @@ pub fn render(report: &RunReport, logs: &Logs) -> String {
                     (crashes(report))
                     (grid::grid(report))
                     section aria-labelledby="cells" {
-                        h2 id="cells" { "Cells, the worst first" }
+                        h2 id="cells" { "Cells by severity" }
                         @for (index, cell) in &cells {
                             (cell::section(*index, cell, logs.get(&cell.id)))
                         }
@@ -94,7 +94,7 @@ fn head(report: &RunReport, headline: &str) -> Markup {
                 @for (outcome, number) in counts.into_iter().filter(|(_, number)| *number > 0) {
                     li { (badge(outcome, &number.to_string())) }
                 }
-                li { "controls caught: " b { (story::controls_of_run(report)) } }
+                li { "negative controls caught: " b { (story::controls_of_run(report)) } }
             }
             @if let Some(why) = story::early_end(report) { p.note { "Ended early: " (why) } }
             @if let Some(what) = story::left_out(report) {
@@ -141,7 +141,7 @@ fn wrong(cells: &[(usize, &CellReport)]) -> Markup {
     html! {
         @if !wrong.is_empty() {
             section aria-labelledby="wrong" {
-                h2 id="wrong" { "What went wrong" }
+                h2 id="wrong" { "Failed and inconclusive cells" }
                 ul.wrong {
                     @for (index, cell) in wrong.iter().take(NAMED) {
                         li {
@@ -165,7 +165,7 @@ fn crashes(report: &RunReport) -> Markup {
     let place = |id: &String| report.cells.iter().position(|cell| cell.id == *id);
     html! {
         section aria-labelledby="crashes" {
-            h2 id="crashes" { "Where a crash hurts" }
+            h2 id="crashes" { "Crash points" }
             @for said in crash_map::sentences(map) { p { (said) } }
             div.scroll role="group" aria-labelledby="crashes" tabindex="0" {
                 table.grid {
@@ -194,7 +194,7 @@ fn crashes(report: &RunReport) -> Markup {
 fn trouble(cell: &CellReport) -> String {
     let marks = &cell.marks;
     let marks =
-        [("lost", &marks.lost), ("doubled", &marks.doubled), ("reordered", &marks.reordered)];
+        [("lost", &marks.lost), ("duplicated", &marks.doubled), ("reordered", &marks.reordered)];
     let marks = marks.into_iter().filter(|(_, events)| !events.is_empty());
     let marks = marks.map(|(word, events)| format!("{word}: {}", story::events(events)));
     let marks: Vec<String> = marks.collect();
@@ -218,7 +218,7 @@ fn run(report: &RunReport) -> Markup {
     let run = &report.run;
     html! {
         section aria-labelledby="run" {
-            h2 id="run" { "The run" }
+            h2 id="run" { "Run details" }
             dl.facts {
                 dt { "root hash" } dd { code { (words(&run.root_hash)) } }
                 dt { "suite hash" } dd { code { (words(&run.suite_hash)) } }
@@ -243,9 +243,9 @@ fn run(report: &RunReport) -> Markup {
                 }
             }
             p {
-                "The verdicts follow from the evidence beside this page: "
+                "To check these verdicts against the evidence in this directory, run "
                 code { "ackproof verify " (JSON) " --expect " (words(&run.root_hash)) }
-                " says whether they still do."
+                "."
             }
         }
     }
