@@ -88,7 +88,7 @@ where
     Fut: Future<Output = Seen<T>>,
 {
     let (deadline, started) = (deadline.into(), Instant::now());
-    let mut last_seen = String::from("nothing: the first look did not return");
+    let mut last_seen = String::from("nothing (the first poll did not return)");
     let error = |last_seen: String| WaitError {
         what: what.to_owned(),
         waited: started.elapsed(),
@@ -100,7 +100,7 @@ where
         match tokio::time::timeout(patience, probe()).await {
             Ok(Seen::Done(value)) => return Ok(value),
             Ok(Seen::NotYet(seen)) => last_seen = seen,
-            Err(_) => return Err(error(format!("{last_seen} (a later look did not return)"))),
+            Err(_) => return Err(error(format!("{last_seen} (a later poll did not return)"))),
         }
         if Instant::now() >= deadline.at() {
             return Err(error(last_seen));

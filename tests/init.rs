@@ -142,7 +142,7 @@ fn nothing_is_ever_overwritten() {
     let refused = program(folder.path(), &["init", "mine"]);
     expect_code(&refused, 2);
     let message = String::from_utf8(refused.stderr).unwrap();
-    assert!(message.contains("there is something in this place already"), "{message}");
+    assert!(message.contains("already exists and is not an empty directory"), "{message}");
     assert_eq!(std::fs::read_dir(&mine).unwrap().count(), 1);
     expect_code(&program(folder.path(), &["init", "mine/notes.txt"]), 2);
     assert_eq!(std::fs::read_to_string(mine.join("notes.txt")).unwrap(), "mine");

@@ -16,7 +16,7 @@ pub async fn clean(scope: SweepScope) -> u8 {
         Ok(swept) => {
             let runs: Vec<&str> = swept.runs.iter().map(String::as_str).collect();
             let removed = format!(
-                "removed {} containers, {} volumes, {} networks of {} runs{}{}",
+                "removed {} containers, {} volumes, {} networks from {} runs{}{}",
                 swept.containers,
                 swept.volumes,
                 swept.networks,
@@ -28,7 +28,8 @@ pub async fn clean(scope: SweepScope) -> u8 {
             if !swept.kept.is_empty() {
                 let kept: Vec<&str> = swept.kept.iter().map(String::as_str).collect();
                 let left = format!(
-                    "kept runs are left ({}); `ackproof clean --all` removes them too",
+                    "skipped runs started with --keep ({}); remove them with `ackproof clean \
+                     --all`",
                     kept.join(", ")
                 );
                 code = output::result(&left, code);

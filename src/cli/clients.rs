@@ -73,6 +73,6 @@ impl Clients {
             [client.clone(), broker, worker.clone(), version.clone(), others]
         };
         let rows: Vec<_> = self.clients.iter().map(row).collect();
-        Ok(columns(["client", "broker", "worker", "version", "others for --pin"], &rows))
+        Ok(columns(["client", "broker", "worker", "version", "other versions (--pin)"], &rows))
     }
 }

@@ -25,7 +25,7 @@ use crate::names::BrokerKind;
 use crate::plan::{Request, Subjects};
 use crate::suite::Problem;
 
-/// Proves, on real brokers, what happens to an event around its ACK.
+/// Run chaos and conformance tests against real Kafka, Pulsar and PostgreSQL servers.
 #[derive(Debug, Parser)]
 #[command(version, propagate_version = true, max_term_width = 100)]
 struct Command {
@@ -41,69 +41,70 @@ enum Verb {
         selection: Selection,
         #[command(flatten)]
         chance: Chance,
-        /// Where evidence and reports go.
+        /// Write evidence and reports to this directory.
         #[arg(long, default_value = "ackproof-out")]
         out: PathBuf,
-        /// Run nothing unless images and workers hold what `pins.lock`, beside `pins.yaml`, says.
+        /// Require images and workers to match `pins.lock`, which is next to `pins.yaml`.
         #[arg(long)]
         locked: bool,
-        /// An earlier run of the same suites, profile and seed: say in the end what is worse than
-        /// in its `report.json`. What is only worse, not broken, makes the exit code 1 as well.
+        /// Report regressions against the `report.json` of an earlier run with the same suites,
+        /// profile and seed. A regression exits with code 1 even if every check passes.
         #[arg(long, value_name = "REPORT")]
         baseline: Option<Baseline>,
         #[command(flatten)]
         manner: MannerArguments,
     },
-    /// Kill a consumer of your own where that hurts, and say what would go wrong.
+    /// Crash-test your consumer and report lost or duplicated writes.
     Try(attempt::Arguments),
-    /// Run again what failed or was inconclusive in an earlier run, with the same seeds.
+    /// Rerun the failed and inconclusive cells of an earlier run with the same seeds.
     Rerun {
-        /// Output directory of the earlier run.
+        /// Read the earlier run from this output directory.
         #[arg(default_value = "ackproof-out")]
         dir: PathBuf,
-        /// Folder of a worker (it has a worker.yaml), or of several such folders.
+        /// Load workers from this directory, which has a worker.yaml or subdirectories that do.
         #[arg(long, env = select::WORKERS_VARIABLE, default_value = select::WORKERS)]
         #[arg(value_parser = select::in_checkout())]
         workers: PathBuf,
-        /// Where evidence and reports go; not the earlier run's directory.
+        /// Write evidence and reports to this directory, which must differ from the earlier run's.
         #[arg(long, default_value = "ackproof-rerun")]
         out: PathBuf,
         #[command(flatten)]
         manner: MannerArguments,
     },
-    /// Say where a crash hurts: kill a worker at every frame around one event, in a story each.
+    /// Find unsafe crash points by killing a worker before and after each protocol frame of one
+    /// event.
     Sweep(sweep::Arguments),
-    /// Recompute the verdicts of a run from its recorded evidence, and write the reports anew.
+    /// Recompute a run's verdicts from its recorded evidence and rewrite its reports.
     Judge {
-        /// Output directory of the run.
+        /// Read the run from this output directory.
         dir: PathBuf,
     },
-    /// Say whether a report follows from the evidence beside it; writes nothing.
+    /// Check that a report matches its recorded evidence, without changing any file.
     Verify {
-        /// The report.json or conformance.yaml of a run with its evidence in the same folder, or
-        /// that folder.
+        /// Verify this report.json, conformance.yaml or output directory. The evidence must be in
+        /// the same directory as the report.
         report: PathBuf,
-        /// The root hash that the evidence must have, from wherever it was noted down.
+        /// Require the evidence to have this root hash, which you stored separately.
         #[arg(long, value_name = "ROOTHASH")]
         expect: Option<verify::RootHash>,
     },
-    /// List scenarios, which clauses of the delivery contract they show, or the clients.
+    /// List scenarios, delivery contract coverage or client libraries.
     List(list::Arguments),
-    /// Say every problem of every suite file.
+    /// Check suite files for errors, or test a worker against the worker protocol.
     Validate(validate::Arguments),
-    /// Write a first suite, its versions and a profile into a new folder.
+    /// Create a starter suite, version pins and a profile.
     Init {
-        /// The folder.
+        /// Create the files in this directory, which must be new or empty.
         #[arg(default_value = "suites")]
         dir: PathBuf,
-        /// The broker that the suite is run on.
+        /// Write the suite for this broker.
         #[arg(long, value_enum, default_value = "kafka")]
         broker: Broker,
-        /// Partitions of its topic.
+        /// Set the topic's partition count (1 to 64).
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=64))]
         partitions: u16,
     },
-    /// Show the cells and units that a run would have.
+    /// Show the cells and units of a run without running it.
     Plan {
         #[command(flatten)]
         selection: Selection,
@@ -113,70 +114,73 @@ enum Verb {
         #[arg(long)]
         json: bool,
     },
-    /// Say what a word of suites, reports or the worker protocol means; list all words without one.
+    /// Explain a keyword used in suites, reports or the worker protocol.
     Explain {
-        /// A key, check, fault, point, pattern, capability, clause, outcome, …
+        /// Look up this key, check, fault, failpoint, pattern, capability, clause or outcome. Omit
+        /// it to list all keywords.
+        #[arg(value_name = "KEYWORD")]
         word: Option<String>,
-        /// Suites to take examples from.
+        /// Take examples from these suites.
         #[arg(long, default_value = "suites", requires = "word")]
         suites: PathBuf,
     },
-    /// Print the JSON Schema of a kind of YAML file, for editors.
+    /// Print the JSON Schema for a YAML file type, for use in editors.
     Schema {
-        /// What the file's `kind:` says.
+        /// Select the file type by its `kind:` value.
         #[arg(value_enum, default_value = "suite")]
         kind: schema::Kind,
     },
-    /// Say what is worse or better than in an earlier run: of other versions, or of yesterday.
+    /// Report regressions and improvements between two runs.
     ///
-    /// Each cell is held against the one with the same scenario and client in the earlier run,
-    /// whatever the versions. To see what different clients do in the same scenario, `compare`.
+    /// Cells are matched by scenario and client library, regardless of version. Use `compare` to
+    /// see how different clients behave in the same scenario.
     ///
-    /// Exit code 0: no regression; 1: something is broken that was not, or a number is beyond its
-    /// budget; 2: no reports; 3: the runs, or some of their cells, cannot be compared.
+    /// Exit codes: 0 no regression; 1 a new failure or a metric over its budget; 2 missing or
+    /// invalid reports; 3 the runs, or some of their cells, are not comparable.
     Diff(diff::Arguments),
-    /// Show clients side by side: what each did in the same scenario, and in what they differ.
+    /// Compare how client libraries behave in the same scenarios.
     ///
-    /// No client is the better one here. To see what became worse from one run to the next, `diff`.
+    /// The comparison lists differences and does not rank the clients. Use `diff` to find
+    /// regressions between two runs.
     Compare {
-        /// Output directories of runs, with one client each or with several.
+        /// Read runs from these output directories. Each run can have one or more clients.
         #[arg(default_value = "ackproof-out")]
         dirs: Vec<PathBuf>,
-        /// A document instead of Markdown.
+        /// Print JSON instead of Markdown.
         #[arg(long)]
         json: bool,
     },
-    /// Make documents of runs that are over: for other people, or of several machines.
+    /// Create or compare conformance reports, or merge the shards of a run.
     Report {
         #[command(subcommand)]
         wanted: report::Wanted,
     },
-    /// Say what this machine has and lacks.
+    /// Check the container engine, toolchains and settings that a run needs.
     Doctor {
-        /// Folder of a worker (it has a worker.yaml), or of several such folders.
+        /// Load workers from this directory, which has a worker.yaml or subdirectories that do.
         #[arg(long, env = select::WORKERS_VARIABLE, default_value = select::WORKERS)]
         #[arg(value_parser = select::in_checkout())]
         workers: PathBuf,
     },
-    /// Get the images of the pinned servers: found, pulled or built.
+    /// Find, pull or build the images of the pinned servers.
     Images {
         #[command(flatten)]
         selection: Selection,
-        /// Which images to use.
+        /// Choose the source of server images.
         #[arg(long, value_enum, default_value = "auto")]
         images: ImageChoice,
         #[command(flatten)]
         doing: Doing,
     },
-    /// Remove what dead runs left at the container engine.
+    /// Remove containers, volumes and networks left by runs that are no longer active.
     Clean {
-        /// Kept runs too.
+        /// Also remove the resources of runs started with `--keep`.
         #[arg(long)]
         all: bool,
     },
-    /// Print what a shell needs to complete verbs and options.
+    /// Print a shell completion script.
     Completions {
-        /// The shell that is to read it.
+        /// Generate the script for this shell.
         #[arg(value_enum)]
         shell: clap_complete::Shell,
     },
@@ -185,11 +189,11 @@ enum Verb {
 /// What is done with images that are there.
 #[derive(Debug, Args)]
 struct Doing {
-    /// Start every server once, side by side, say when it was ready, and remove it.
+    /// Start all servers in parallel, report their startup times, then remove them.
     #[arg(long)]
     boot: bool,
-    /// Write hashes of what the images and the workers' lock files hold into `pins.lock`,
-    /// beside `pins.yaml`, for `run --locked`.
+    /// Write the hashes of image contents and worker lock files to `pins.lock`, next to
+    /// `pins.yaml`, for use with `run --locked`.
     #[arg(long, conflicts_with = "boot")]
     lock: bool,
 }
@@ -212,43 +216,43 @@ impl From<Broker> for BrokerKind {
 
 #[derive(Debug, Args)]
 struct Selection {
-    /// Suite files or folders.
+    /// Load suites from these files or directories.
     #[arg(default_value = "suites")]
     paths: Vec<PathBuf>,
-    /// Folder of a worker (it has a worker.yaml), or of several such folders.
+    /// Load workers from this directory, which has a worker.yaml or subdirectories that do.
     #[arg(long, env = select::WORKERS_VARIABLE, default_value = select::WORKERS)]
     #[arg(value_parser = select::in_checkout())]
     workers: PathBuf,
-    /// Which scenarios: a profile of the suites.
+    /// Select the scenarios of this profile.
     #[arg(long)]
     profile: Option<String>,
-    /// Which versions: a set of pins.yaml; may be given more than once.
+    /// Use this set of server versions from pins.yaml. Can be repeated.
     #[arg(long = "set", value_delimiter = ',')]
     sets: Vec<String>,
-    /// Which versions of client libraries: a set of clients of pins.yaml, beside which servers; may
-    /// be given more than once. Without it each worker has the versions of its manifest.
+    /// Use this set of client library versions from pins.yaml with each server set. Can be
+    /// repeated. Defaults to the versions in each worker's manifest.
     #[arg(long, value_delimiter = ',')]
     clients: Vec<String>,
-    /// Publish with this client library in all cells of its broker, whoever consumes.
+    /// Publish with this client library in every cell for its broker, regardless of the consumer.
     #[arg(long, value_name = "LIBRARY")]
     producer: Option<String>,
-    /// Another version of one server or client library in every set, as `kafka=4.4.0`; may be given
-    /// more than once, for different names.
+    /// Override a server or client library version in every set, for example `kafka=4.4.0`. Can be
+    /// repeated for different names.
     #[arg(long = "pin", value_name = "NAME=VERSION", value_delimiter = ',')]
     pins: Vec<String>,
-    /// Which cells: predicates `id`, `property`, `clause`, `broker`, `client`, `level` with a GLOB
-    /// in parentheses, `all()` and `none()`, joined by `and`, `or`, `not` and parentheses. Given
-    /// more than once, a cell is taken if one of them takes it.
+    /// Select cells that match an expression. Combine `id(GLOB)`, `property(GLOB)`, `clause(GLOB)`,
+    /// `broker(GLOB)`, `client(GLOB)`, `level(GLOB)`, `all()` and `none()` with `and`, `or`, `not`
+    /// and parentheses. If repeated, a cell must match at least one expression.
     #[arg(long = "filter", value_name = "EXPRESSION")]
     filters: Vec<String>,
-    /// One part of several, as `2/5`; a cell's part depends on its id alone.
+    /// Select shard I of N, for example `2/5`. A cell's shard depends only on its id.
     #[arg(long, value_name = "I/N")]
     shard: Option<String>,
-    /// Leave out the cells of a language, toolchain, worker or broker that may be missing; the
-    /// profile is then reported as partial. May be given more than once.
-    #[arg(long, value_name = "WORD", value_delimiter = ',')]
+    /// Skip cells that need this language, toolchain, worker or broker, and report the profile as
+    /// partial. Can be repeated.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
     without: Vec<String>,
-    /// Run controls as if they were the real worker: each must fail.
+    /// Run each negative control as a cell of its own. All of them are expected to fail.
     #[arg(long)]
     only_controls: bool,
 }
@@ -256,10 +260,10 @@ struct Selection {
 /// What the images of a plan do not depend on.
 #[derive(Debug, Args)]
 struct Chance {
-    /// Decides payloads and everything else that varies.
+    /// Set the seed for payloads and all other generated values.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Run each cell N times, each time with its own seed, as cells of their own.
+    /// Run each cell N times. Each repetition is a separate cell with its own seed.
     #[arg(long, value_name = "N", default_value = "1", value_parser = one_or_more::<NonZeroU32>)]
     repeat: NonZeroU32,
 }

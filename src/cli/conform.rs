@@ -61,21 +61,21 @@ pub async fn conform(candidate: &Candidate) -> u8 {
         }
     }
     if wrong > 0 {
-        let left = "the stories on real servers were not run: mend these first";
+        let left = "fix them before the scenarios can run on real servers";
         output::message(&format!("{wrong} probe(s) failed; {left}"));
         return exit::BROKEN;
     }
     let options = match stories(candidate, &manifests) {
         Ok(options) => options,
         Err(error) => {
-            output::message(&format!("cannot prepare the stories on real servers: {error}"));
+            output::message(&format!("cannot prepare the conformance scenarios: {error}"));
             return exit::INCONCLUSIVE;
         }
     };
     if candidate.producer.is_none() {
         output::message(
-            "the worker publishes for itself in these stories; for one that is no producer, name \
-             another worker with --producer",
+            "this worker is also used as the producer; if it cannot publish, select another \
+             worker with --producer",
         );
     }
     let shown = needs(&options.paths);
@@ -167,19 +167,20 @@ fn with_producer(
 ) -> io::Result<(PathBuf, Request)> {
     let wrong = |why: &str| io::Error::new(io::ErrorKind::InvalidInput, why.to_owned());
     let [(manifest, folder)] = own else {
-        return Err(wrong("--producer is for one worker; name its own folder"));
+        return Err(wrong("--producer requires a single worker; pass its directory to --worker"));
     };
     let clients: Vec<_> = manifest.clients.iter().collect();
     let [(broker, client)] = clients.as_slice() else {
-        return Err(wrong("--producer is for a worker with one broker"));
+        return Err(wrong("--producer requires a worker that supports exactly one broker"));
     };
     let found = select::manifests(producer, "--producer").unwrap_or_default();
     let publisher = found.into_iter().next();
     let library =
         publisher.and_then(|(manifest, _)| Some(manifest.clients.get(*broker)?.library.clone()));
-    let library = library.ok_or_else(|| wrong("the worker of --producer has no client for it"))?;
+    let library = library
+        .ok_or_else(|| wrong("the --producer worker has no client for the broker under test"))?;
     if library == client.library {
-        return Err(wrong("--producer needs a client library of another name"));
+        return Err(wrong("--producer and --worker must use different client libraries"));
     }
     let together = stories.join(format!("{}-with-{library}", manifest.name));
     std::fs::create_dir_all(&together)?;
@@ -219,7 +220,7 @@ fn tell_unshown(manifest: &Manifest, shown: &BTreeSet<String>) {
         if !unshown.is_empty() {
             let (library, unshown) = (&client.library, unshown.join(", "));
             output::message(&format!(
-                "{library} on {broker}: declared, and not shown here: {unshown}"
+                "{library} on {broker}: capabilities declared but not tested: {unshown}"
             ));
         }
     }

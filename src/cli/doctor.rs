@@ -24,7 +24,7 @@ pub async fn doctor(workers: &Path) -> u8 {
     let mut lacking = false;
     let mut line = |has: bool, what: &str, detail: String| {
         lacking |= !has;
-        lines.push(format!("{} {what}: {detail}", if has { "ok  " } else { "LACK" }));
+        lines.push(format!("{} {what}: {detail}", if has { "ok  " } else { "FAIL" }));
     };
     let linux = cfg!(target_os = "linux");
     let os = std::env::consts::OS;
@@ -35,8 +35,8 @@ pub async fn doctor(workers: &Path) -> u8 {
     );
     let problems = [hide_what_is_asked_for().err(), Settings::from_environment().err()];
     match problems.into_iter().flatten().flatten().collect::<Vec<_>>() {
-        none if none.is_empty() => line(true, "variables", "all can be read".into()),
-        problems => problems.into_iter().for_each(|why| line(false, "variable", why)),
+        none if none.is_empty() => line(true, "environment variables", "valid".into()),
+        problems => problems.into_iter().for_each(|why| line(false, "environment variable", why)),
     }
     match Engine::connect().await {
         Ok(engine) => {
@@ -45,20 +45,19 @@ pub async fn doctor(workers: &Path) -> u8 {
                 let runs: Vec<String> =
                     left.iter().map(|(run, count)| format!("{run} ({count} containers)")).collect();
                 let detail = if runs.is_empty() { "none".into() } else { runs.join(", ") };
-                line(true, "runs at the engine, alive or kept", detail);
+                line(true, "runs with containers", detail);
             }
         }
         Err(error) => line(false, "container engine", error.to_string()),
     }
     match recipes_folder() {
         Some(folder) => line(true, "image recipes", folder.display().to_string()),
-        None => line(true, "image recipes", "none here; images must be pulled".into()),
+        None => line(true, "image recipes", "not found; images must be pulled".into()),
     }
     let paths = manifest_paths(workers);
     if paths.is_empty() {
         let folder = workers.display();
-        let detail =
-            format!("no worker.yaml in {folder} or in a folder below; name it with --workers");
+        let detail = format!("no worker.yaml in {folder} or its subdirectories; set --workers");
         line(false, "workers", detail);
     }
     for path in paths {
@@ -72,10 +71,14 @@ pub async fn doctor(workers: &Path) -> u8 {
             }
             Ok(manifest) => {
                 let image = manifest.image.unwrap_or_default();
-                line(true, &what, format!("image {image}, pulled where it is not there"));
+                line(true, &what, format!("image {image}, pulled if missing"));
             }
             Err(problems) => {
-                line(false, &what, format!("{} problem(s); see validate", problems.len()));
+                line(
+                    false,
+                    &what,
+                    format!("{} problem(s); run `ackproof validate`", problems.len()),
+                );
             }
         }
     }
@@ -83,7 +86,7 @@ pub async fn doctor(workers: &Path) -> u8 {
         let shown = folder.display();
         match can_be_written(&folder) {
             true => line(true, what, shown.to_string()),
-            false => line(false, what, format!("{shown} is no folder that can be written to")),
+            false => line(false, what, format!("{shown} is not a writable directory")),
         }
     }
     let code = if lacking { exit::INCONCLUSIVE } else { exit::OK };

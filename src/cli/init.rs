@@ -63,8 +63,8 @@ fn suite(choice: Choice) -> String {
 pub fn init(folder: &Path, choice: Choice) -> Result<String, Problem> {
     let shown = folder.display().to_string();
     if is_occupied(folder) {
-        let help = "name a new folder: `ackproof init FOLDER`; nothing is overwritten";
-        let message = "there is something in this place already";
+        let help = "choose a new or empty directory: `ackproof init DIR` never overwrites files";
+        let message = "the path already exists and is not an empty directory";
         let words = Words::new(message).help(help.to_owned());
         return Err(Problem::of_file(Rule::OccupiedFolder, &shown, words));
     }
@@ -72,19 +72,19 @@ pub fn init(folder: &Path, choice: Choice) -> Result<String, Problem> {
     for (name, content) in files(choice) {
         let path = folder.join(name);
         write(&path, &content).map_err(|error| {
-            let message = format!("cannot be written: {error}");
+            let message = format!("cannot write the file: {error}");
             let shown = path.display().to_string();
-            let words = Words::new(message).help("name a folder that you may write to".to_owned());
+            let words = Words::new(message).help("choose a writable directory".to_owned());
             Problem::of_file(Rule::UnreadableFile, &shown, words)
         })?;
         let _ = writeln!(text, "wrote {}", path.display());
     }
-    let _ = writeln!(text, "\nnext, from the checkout, with the reference worker:");
+    let _ = writeln!(text, "\nRun the suite from the ackproof checkout with the reference worker:");
     // From there a relative path would lead to another place.
     let shown = folder.canonicalize().map_or(shown, |whole| whole.display().to_string());
     let _ = writeln!(text, "  ackproof run {shown} --workers fixtures/workers/rust");
-    let _ = writeln!(text, "and with a worker of your own (fixtures/workers/PROTOCOL.md):");
-    let _ = writeln!(text, "  ackproof run {shown} --workers FOLDER-OF-YOUR-WORKER");
+    let _ = writeln!(text, "Or run it with your own worker (see docs/workers.md):");
+    let _ = writeln!(text, "  ackproof run {shown} --workers YOUR_WORKER_DIR");
     Ok(text)
 }
 

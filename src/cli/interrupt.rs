@@ -49,7 +49,7 @@ async fn listen() {
 
 /// Does this to its end, or gives it up at the first signal and removes what it had started.
 pub async fn unless_interrupted<T>(work: impl Future<Output = T>) -> Option<T> {
-    let mut signal = on_signal("removing what was started");
+    let mut signal = on_signal("cleaning up");
     tokio::select! {
         done = work => return Some(done),
         _ = signal.wait_for(|came| *came) => {}

@@ -20,22 +20,23 @@ use crate::suite::{self, Problem, meanings, scenario_id};
 /// What `ackproof list` is asked.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// Suite files or folders.
+    /// Load suites from these files or directories.
     #[arg(default_value = "suites")]
     paths: Vec<PathBuf>,
-    /// Only scenarios of a profile of the suites.
+    /// List only the scenarios of this profile.
     #[arg(long)]
     profile: Option<String>,
-    /// Clause by clause, with the clauses that no scenario shows.
+    /// List the delivery contract clauses with their scenarios, including uncovered clauses.
     #[arg(long)]
     contract: bool,
-    /// The client libraries of the workers instead, with the versions that there are.
+    /// List the workers' client libraries and available versions.
     #[arg(long, conflicts_with_all = ["paths", "profile", "contract"])]
     clients: bool,
-    /// With --clients: folder of a worker (it has a worker.yaml), or of several such folders.
+    /// Load workers for --clients from this directory, which has a worker.yaml or subdirectories
+    /// that do.
     #[arg(long, env = WORKERS_VARIABLE, default_value = WORKERS)]
     workers: PathBuf,
-    /// Print a JSON document.
+    /// Print the list as JSON.
     #[arg(long)]
     json: bool,
 }
@@ -178,14 +179,18 @@ impl Contract {
             .iter()
             .map(|clause| [clause.clause.clone(), clause.says.clone(), clause.scenarios.join(", ")])
             .collect();
-        let mut text = columns(["clause", "says", "scenarios"], &rows);
+        let mut text = columns(["clause", "requirement", "scenarios"], &rows);
         let all = self.clauses.len();
-        let _ =
-            writeln!(text, "\n{} of {} are shown by a scenario", shown.len(), count(all, "clause"));
+        let _ = writeln!(
+            text,
+            "\n{} of {} are covered by a scenario",
+            shown.len(),
+            count(all, "clause")
+        );
         if !open.is_empty() {
             let rows: Vec<[String; 2]> =
                 open.iter().map(|clause| [clause.clause.clone(), clause.says.clone()]).collect();
-            let _ = write!(text, "\n{}", columns(["no scenario shows", "says"], &rows));
+            let _ = write!(text, "\n{}", columns(["not covered", "requirement"], &rows));
         }
         Ok(text)
     }

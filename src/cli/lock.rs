@@ -25,7 +25,7 @@ pub const NAME: &str = "pins.lock";
 /// What to do when the file is missing or old.
 fn next(path: &Path) -> String {
     let folder = path.parent().unwrap_or(Path::new(".")).display();
-    format!("`ackproof images --lock {folder}` writes what is here")
+    format!("run `ackproof images --lock {folder}` to lock the current versions")
 }
 
 /// The whole file.
@@ -60,7 +60,7 @@ impl Lock {
         let lock: Self = document(&text).map_err(error)?;
         match lock.version {
             VERSION => Ok(lock),
-            other => Err(error(format!("version {other} is not {VERSION}"))),
+            other => Err(error(format!("unsupported version {other}, expected {VERSION}"))),
         }
     }
 
@@ -87,8 +87,8 @@ impl Lock {
     pub fn differs_from(&self, here: &Self) -> Vec<String> {
         let servers = here.servers.iter().filter_map(|(pin, found)| match self.servers.get(pin) {
             Some(locked) if locked == found => None,
-            Some(locked) => Some(format!("{pin}: locked is sha256 {locked}, here is {found}")),
-            None => Some(format!("{pin}: the lock does not have it, here is sha256 {found}")),
+            Some(locked) => Some(format!("{pin}: expected sha256 {locked}, found {found}")),
+            None => Some(format!("{pin}: missing from the lock file, found sha256 {found}")),
         });
         let workers =
             here.workers.iter().filter_map(|(name, found)| match self.workers.get(name) {
@@ -96,7 +96,7 @@ impl Lock {
                 Some(locked) => {
                     Some(format!("worker {name}: {}", worker_difference(locked, found)))
                 }
-                None => Some(format!("worker {name}: the lock does not have it")),
+                None => Some(format!("worker {name}: missing from the lock file")),
             });
         servers.chain(workers).collect()
     }
@@ -106,10 +106,10 @@ fn worker_difference(locked: &WorkerLock, found: &WorkerLock) -> String {
     for (library, version) in &found.clients {
         let known = locked.clients.get(library).map_or("none", String::as_str);
         if known != version {
-            return format!("locked is {library} {known}, here is {version}");
+            return format!("expected {library} {known}, found {version}");
         }
     }
-    format!("its lock files are sha256 {}, locked is {}", found.lock_files, locked.lock_files)
+    format!("lock files have sha256 {}, expected {}", found.lock_files, locked.lock_files)
 }
 
 /// Where the lock of these suites is: beside the first `pins.yaml` at or above a path.
@@ -179,7 +179,7 @@ pub async fn refuse_others(
     }
     let list = differences.join("\n  ");
     Err(format!(
-        "not what {} says, and --locked wants nothing else:\n  {list}\n{}",
+        "--locked: images or workers do not match {}:\n  {list}\n{}",
         path.display(),
         next(path)
     ))
@@ -206,16 +206,16 @@ mod tests {
         let locked = lock("aa", "0.39.0", "ff");
         assert_eq!(locked.differs_from(&locked), [""; 0]);
         let said = |here: &Lock| locked.differs_from(here).join("|");
-        let kafka = "kafka-4.3.1: locked is sha256 aa, here is bb";
+        let kafka = "kafka-4.3.1: expected sha256 aa, found bb";
         assert_eq!(said(&lock("bb", "0.39.0", "ff")), kafka);
-        let client = "worker rust: locked is rdkafka 0.39.0, here is 0.38.0";
+        let client = "worker rust: expected rdkafka 0.39.0, found 0.38.0";
         assert_eq!(said(&lock("aa", "0.38.0", "ee")), client);
-        let files = "worker rust: its lock files are sha256 ee, locked is ff";
+        let files = "worker rust: lock files have sha256 ee, expected ff";
         assert_eq!(said(&lock("aa", "0.39.0", "ee")), files);
         let nothing = Lock { version: VERSION, ..Lock::default() };
         let missing = nothing.differs_from(&locked).join("|");
-        assert!(missing.contains("kafka-4.3.1: the lock does not have it, here is sha256 aa"));
-        assert!(missing.contains("worker rust: the lock does not have it"));
+        assert!(missing.contains("kafka-4.3.1: missing from the lock file, found sha256 aa"));
+        assert!(missing.contains("worker rust: missing from the lock file"));
         // What this plan does not need may be locked all the same.
         assert_eq!(locked.differs_from(&nothing), [""; 0]);
     }
@@ -235,7 +235,7 @@ mod tests {
         let both = Lock::read(&path).unwrap();
         assert_eq!((both.servers["kafka-4.3.1"].as_str(), both.servers.len()), ("aa", 2));
         fs::write(&path, r#"{"version": 9, "servers": {}, "workers": {}}"#).unwrap();
-        assert!(Lock::read(&path).unwrap_err().contains("version 9 is not 1"));
+        assert!(Lock::read(&path).unwrap_err().contains("unsupported version 9, expected 1"));
         let servers = r#"{"kafka-4.3.1": "aa", "kafka-4.3.1": "bb"}"#;
         let merged = format!(r#"{{"version": 1, "servers": {servers}, "workers": {{}}}}"#);
         fs::write(&path, merged).unwrap();

@@ -17,10 +17,10 @@ use crate::env::run_lock::Keep;
 pub struct MannerArguments {
     #[command(flatten)]
     conduct: Conduct,
-    /// Start no other unit once a cell has failed; what is missing is inconclusive.
+    /// Stop starting units after the first failed cell. Unfinished cells are inconclusive.
     #[arg(long)]
     fail_fast: bool,
-    /// A known deviation that shows counts as a failure.
+    /// Treat an observed known deviation as a failure.
     #[arg(long)]
     strict: bool,
 }
@@ -28,16 +28,16 @@ pub struct MannerArguments {
 /// How units are run, whatever their outcomes.
 #[derive(Debug, Args)]
 pub struct Conduct {
-    /// Which images to use.
+    /// Choose the source of server images.
     #[arg(long, value_enum, default_value = "auto")]
     images: ImageChoice,
-    /// Leave containers and volumes standing, until `clean --all`.
+    /// Keep containers and volumes after the run. Remove them with `ackproof clean --all`.
     #[arg(long)]
     keep: bool,
-    /// How many units run side by side; 4 for each core by default.
+    /// Run this many units in parallel. Defaults to 4 per CPU core.
     #[arg(long, value_parser = one_or_more::<NonZeroUsize>)]
     jobs: Option<NonZeroUsize>,
-    /// Show no progress, only the result.
+    /// Print only the result, without progress.
     #[arg(long)]
     quiet: bool,
 }
@@ -75,5 +75,5 @@ impl Conduct {
 /// # Errors
 /// What was expected.
 pub fn one_or_more<N: FromStr>(text: &str) -> Result<N, &'static str> {
-    text.parse().map_err(|_| "expected a whole number, 1 or more")
+    text.parse().map_err(|_| "expected an integer of 1 or more")
 }

@@ -57,20 +57,20 @@ fn cells(plan: &Plan, text: &mut String) {
     for cell in &plan.cells {
         let note = match &cell.unsupported {
             Some(lack) => format!("unsupported: {}", lack.reason),
-            None if cell.only_control => "has to fail".to_owned(),
+            None if cell.only_control => "expected to fail".to_owned(),
             None => {
                 let ids: Vec<&str> = cell.controls.iter().map(|c| c.id.as_str()).collect();
                 let values = cell.values.iter().map(|(name, value)| format!("; {name}: {value}"));
                 let values: String = values.collect();
                 let pins = format!("{}, postgres {}", cell.pattern, cell.database_pin);
-                format!("{pins}{values}; controls: {}", ids.join(", "))
+                format!("{pins}{values}; negative controls: {}", ids.join(", "))
             }
         };
         let rate = cell.rate.as_ref().map(|rate| {
-            format!("; {} runs, at least {} must hold", rate.others.len() + 1, rate.at_least)
+            format!("; {} runs, at least {} must pass", rate.others.len() + 1, rate.at_least)
         });
-        let known = cell.known.iter().map(|issue| format!("; known: {}", issue.check));
-        let expected = cell.expectations.iter().map(|e| format!("; by version: {}", e.check));
+        let known = cell.known.iter().map(|issue| format!("; known deviation: {}", issue.check));
+        let expected = cell.expectations.iter().map(|e| format!("; version-specific: {}", e.check));
         let more: String = rate.into_iter().chain(known).chain(expected).collect();
         let _ = writeln!(text, "  {:width$}  {note}{more}", cell.id);
     }
@@ -97,7 +97,7 @@ fn units(plan: &Plan, text: &mut String) {
 
 /// The chain of forced waits: each unit's in its order, and their sum by server.
 fn waits(plan: &Plan, text: &mut String) {
-    let _ = writeln!(text, "\nwaits that timers force");
+    let _ = writeln!(text, "\nwaits required by configured timers");
     let mut by_server: BTreeMap<String, u64> = BTreeMap::new();
     for unit in &plan.units {
         let server = format!("{} {}", unit.server.kind, unit.server.pin);
@@ -111,7 +111,7 @@ fn waits(plan: &Plan, text: &mut String) {
         let _ = writeln!(text, "  {:>7}  longest chain: {}", seconds(ms), longest.id);
     }
     for (server, ms) in by_server {
-        let _ = writeln!(text, "  {:>7}  in all on {server}, one after the other", seconds(ms));
+        let _ = writeln!(text, "  {:>7}  total on {server} if run sequentially", seconds(ms));
     }
 }
 

@@ -9,15 +9,15 @@ use crate::suite::schema::{self, FileKind};
 /// Kinds of files, as the command line spells them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Kind {
-    /// Scenarios about one property.
+    /// Scenarios that test one property.
     Suite,
-    /// Sets of versions.
+    /// Server and client version sets.
     Pins,
-    /// A choice of scenarios.
+    /// A named selection of scenarios.
     Profile,
-    /// Deviations that everybody knows about.
+    /// Known broker and client deviations.
     Deviations,
-    /// Pieces that suites include.
+    /// Reusable fragments that suites include.
     Fragments,
     /// A worker's manifest.
     Worker,

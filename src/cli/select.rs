@@ -118,8 +118,8 @@ pub fn select_from(
     let plan = plan::build(loaded, &request)?;
     for pin in plan::idle_pins(&plan, &request) {
         output::message(&format!(
-            "--pin {pin} changes nothing: no cell of this plan has that version, and upgrades take \
-             theirs from `paths`"
+            "--pin {pin} has no effect: no selected cell uses that version (upgrade scenarios \
+             take their versions from `paths`)"
         ));
     }
     Ok(Selected { plan, manifests })
@@ -145,7 +145,7 @@ pub fn refuse(problems: &[String]) -> u8 {
     for problem in problems {
         output::message(problem);
     }
-    output::message("nothing was run; README, \"Options\", lists the variables");
+    output::message("nothing was run; see docs/cli.md for the environment variables");
     exit::USAGE
 }
 
@@ -184,8 +184,8 @@ pub fn manifests(folder: &Path, option: &str) -> Result<Vec<(Manifest, PathBuf)>
         }
     }
     if manifests.is_empty() && problems.is_empty() {
-        let message = format!("no worker.yaml in {} or in a folder below", folder.display());
-        let help = format!("run from the checkout, or name the folder with {option}");
+        let message = format!("no worker.yaml in {} or its subdirectories", folder.display());
+        let help = format!("run from the ackproof checkout, or pass the directory with {option}");
         problems.push(Problem::of_request(Rule::NoWorker, Words::new(message).help(help)));
     }
     if problems.is_empty() { Ok(manifests) } else { Err(problems) }

@@ -17,31 +17,31 @@ use crate::suite::{self, Problem, manifest};
 /// What `ackproof validate` is asked.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// Suite files or folders.
+    /// Load suites from these files or directories.
     #[arg(default_value = "suites")]
     paths: Vec<PathBuf>,
-    /// Folder of a worker, or of several; fixtures/workers if it is there.
+    /// Check the worker manifests in this directory. Defaults to fixtures/workers, if it exists.
     #[arg(long, env = WORKERS_VARIABLE, value_parser = in_checkout())]
     workers: Option<PathBuf>,
-    /// How problems are shown; human by default, and github too where GITHUB_ACTIONS is true.
+    /// Set the diagnostic format. Defaults to `human`, plus `github` if GITHUB_ACTIONS is true.
     #[arg(long, value_enum)]
     message_format: Option<MessageFormat>,
-    /// Exit with 2 for warnings too.
+    /// Treat warnings as errors (exit code 2).
     #[arg(long)]
     deny_warnings: bool,
-    /// Put the worker of this folder to the test of the protocol instead: probes first, then
-    /// stories on real servers.
+    /// Test the worker in this directory instead of suites: run protocol probes, then scenarios on
+    /// real servers.
     #[arg(long, value_name = "DIR", value_parser = in_checkout())]
     #[arg(conflicts_with_all = ["paths", "message_format", "deny_warnings", "rules"])]
     worker: Option<PathBuf>,
-    /// With --worker: the folder of another worker, with a library of another name, that publishes
-    /// for one that is no producer.
+    /// Publish with the worker in this directory if --worker has no producer. The two must use
+    /// different client libraries.
     #[arg(long, value_name = "DIR", requires = "worker", value_parser = in_checkout())]
     producer: Option<PathBuf>,
-    /// With --worker: where evidence and reports of its stories go.
+    /// Write the evidence and reports of --worker to this directory.
     #[arg(long, default_value = "ackproof-conformance", requires = "worker")]
     out: PathBuf,
-    /// List the rules instead, one a line.
+    /// List the validation rules and exit.
     #[arg(long, conflicts_with_all = ["paths", "message_format", "deny_warnings"])]
     rules: bool,
 }
@@ -49,11 +49,11 @@ pub struct Arguments {
 /// How problems are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum MessageFormat {
-    /// Source lines with carets, and a line that counts.
+    /// Annotated source lines and a summary.
     Human,
-    /// One object a line: rule, severity, file, line, column, end, message, help.
+    /// One JSON object per line: rule, severity, file, line, column, end, message, help.
     Json,
-    /// Workflow commands, which become annotations of a code review.
+    /// GitHub Actions workflow commands, shown as pull request annotations.
     Github,
 }
 
@@ -82,7 +82,7 @@ pub fn run(arguments: &Arguments, surroundings: Surroundings) -> u8 {
     let validation = with_workers(&arguments.paths, arguments.workers.as_deref());
     if arguments.workers.is_none() && manifest_paths(&usual_workers()).is_empty() {
         output::message(&format!(
-            "no worker was looked at: there is none in {WORKERS}; --workers names another folder"
+            "no workers were validated: none found in {WORKERS}; pass a directory with --workers"
         ));
     }
     let formats = match (arguments.message_format, surroundings) {
@@ -132,7 +132,7 @@ fn with_workers<P: AsRef<Path>>(paths: &[P], named: Option<&Path>) -> Validation
     let problems = &mut validation.problems;
     let manifests = manifest_paths(&folder);
     if named.is_some() && manifests.is_empty() {
-        let words = Words::new("no worker.yaml in this folder or in a folder below");
+        let words = Words::new("no worker.yaml in this directory or its subdirectories");
         let shown = folder.display().to_string();
         problems.push(Problem::of_file(Rule::NoWorker, &shown, words));
     }
@@ -159,9 +159,9 @@ fn examine<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Validation {
         && !loaded.suites.is_empty()
         && loaded.pins.is_empty()
     {
-        let help = "a run needs versions: copy a file of `kind: pins` into the folder, or name one \
-                    along with it";
-        let message = "there is no set of pins with these suites";
+        let help = "a run needs server versions: add a `kind: pins` file to the directory, or \
+             pass one as another path";
+        let message = "no version pins found for these suites";
         let words = Words::new(message).help(help.to_owned());
         problems.push(Problem::of_file(Rule::NoPins, &folder.display().to_string(), words));
     }

@@ -23,13 +23,15 @@ pub struct History {
 pub enum HistoryError {
     #[error("cannot read history {path}: {source}")]
     Unreadable { path: String, source: std::io::Error },
-    #[error("history line {line} is no record: {source}")]
+    #[error("history line {line} is not a valid record: {source}")]
     Malformed { line: usize, source: serde_json::Error },
-    #[error("history line {line} has number {found}, expected {expected}: lines are missing")]
+    #[error(
+        "history line {line} has sequence number {found}, expected {expected}: lines are missing"
+    )]
     Gap { line: usize, found: u64, expected: u64 },
-    #[error("history line {line} is earlier than the one before it: it was not recorded so")]
+    #[error("history line {line} is older than the previous line: the file was modified")]
     Backwards { line: usize },
-    #[error("history was written in version {found}, this program reads version {HISTORY_VERSION}")]
+    #[error("unsupported history version {found}: expected version {HISTORY_VERSION}")]
     ForeignVersion { found: u32 },
     #[error("history is not sealed: the run ended before it was complete")]
     NotSealed,

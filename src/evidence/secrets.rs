@@ -36,11 +36,12 @@ pub fn patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
             Err(error) => {
                 let error = error.to_string();
                 let why = error.lines().last().unwrap_or_default();
-                problems.push(format!("line {number} is no regular expression: {why}"));
+                problems.push(format!("line {number} is not a valid regular expression: {why}"));
             }
             Ok(pattern) if pattern.is_match("") || pattern.is_match(EVENT) => {
-                let what = "an empty text or the id of an event, and so would hide all evidence";
-                problems.push(format!("line {number} fits {what}"));
+                let what = "an empty string or an event id, which would redact all evidence; use \
+                     a narrower pattern";
+                problems.push(format!("line {number} matches {what}"));
             }
             Ok(pattern) => patterns.push(pattern),
         }
@@ -228,8 +229,8 @@ mod tests {
     #[test]
     fn patterns_that_are_none_or_hide_everything_are_refused() {
         let problems = patterns("fine\n(\n.*\n[0-9]+\n").expect_err("three are wrong");
-        let begin: Vec<&str> = problems.iter().filter_map(|own| own.get(..11)).collect();
-        assert_eq!(begin, ["line 2 is n", "line 3 fits", "line 4 fits"], "{problems:?}");
+        let begin: Vec<&str> = problems.iter().filter_map(|own| own.get(..14)).collect();
+        assert_eq!(begin, ["line 2 is not ", "line 3 matches", "line 4 matches"], "{problems:?}");
     }
 
     #[test]

@@ -40,7 +40,9 @@ fn what_fits_a_pattern_is_in_no_file_and_no_message() {
 
 #[test]
 fn patterns_that_cannot_be_used_stop_everything() {
-    for (patterns, says) in [("a\n(", "line 2 is no regular expression"), (".*", "line 1 fits")] {
+    for (patterns, says) in
+        [("a\n(", "line 2 is not a valid regular expression"), (".*", "line 1 matches")]
+    {
         let ended = run_hiding(patterns);
         ended.expect_code(2);
         assert!(ended.stderr.contains(says), "{}", ended.stderr);

@@ -57,9 +57,9 @@ fn the_contract_names_the_clauses_that_nothing_shows() {
     let table = run(&["list", "suites/at-least-once", "--contract"]);
     table.expect_code(0);
     let shown = clauses.len() - open.len();
-    let count = format!("{shown} of {} clauses are shown by a scenario", clauses.len());
+    let count = format!("{shown} of {} clauses are covered by a scenario", clauses.len());
     assert!(table.stdout.contains(&count), "{}", table.stdout);
-    let (shown, lacking) = table.stdout.split_once("\nno scenario shows").unwrap();
+    let (shown, lacking) = table.stdout.split_once("\nnot covered").unwrap();
     for clause in clauses {
         let (id, says) = (clause["clause"].as_str().unwrap(), clause["says"].as_str().unwrap());
         let table = if open.contains(&id) { lacking } else { shown };
@@ -105,5 +105,5 @@ fn clients_are_listed_with_every_version_that_can_be_pinned() {
 fn a_pin_without_a_cell_is_told() {
     let planned = run(&["plan", "--filter", "broker(pulsar)", "--pin", "kafka=4.4.0"]);
     planned.expect_code(0);
-    assert!(planned.stderr.contains("--pin kafka=4.4.0 changes nothing"), "{}", planned.stderr);
+    assert!(planned.stderr.contains("--pin kafka=4.4.0 has no effect"), "{}", planned.stderr);
 }
