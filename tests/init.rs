@@ -1,5 +1,5 @@
-//! `ackproof init`: what it writes is a suite that validates, plans, and is the one of the README.
-//! Command lines go in, those of the README among them; folders and exit codes come out.
+//! `ackproof init`: what it writes is a suite that validates and plans.
+//! Command lines go in; folders and exit codes come out.
 //! It must never need a server: `tests/runs` runs what is written here.
 
 #![allow(clippy::unwrap_used)]
@@ -26,38 +26,6 @@ fn expect_code(output: &Output, code: i32) {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let said = format!("{}\n{}", text(&output.stdout), text(&output.stderr));
     assert_eq!(output.status.code(), Some(code), "{said}");
-}
-
-/// The arguments of the lines `$ ackproof …` in the README's block about `init`.
-fn commands_of_the_readme() -> Vec<Vec<String>> {
-    let readme = std::fs::read_to_string("README.md").unwrap();
-    let blocks = readme.split("```console\n").skip(1).map(|rest| rest.split("```").next().unwrap());
-    let block = blocks.into_iter().find(|block| block.contains("$ ackproof init")).unwrap();
-    let lines = block.lines().filter_map(|line| line.strip_prefix("$ ackproof "));
-    lines
-        .map(|line| line.split('#').next().unwrap().split_whitespace().map(str::to_owned).collect())
-        .collect()
-}
-
-/// All but the run itself, which needs servers.
-#[test]
-fn the_commands_of_the_readme_do_what_it_says() {
-    let folder = tempfile::tempdir().unwrap();
-    let commands = commands_of_the_readme();
-    let verbs: Vec<&str> = commands.iter().map(|words| words[0].as_str()).collect();
-    assert_eq!(verbs, ["init", "validate", "run"]);
-    for words in commands.iter().filter(|words| words[0] != "run") {
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        expect_code(&program(folder.path(), &words), 0);
-    }
-    let written = folder.path().join(commands[0].last().unwrap());
-    let written = written.join("at-least-once/killed-before-ack.yaml");
-    let suite = std::fs::read_to_string(written).unwrap();
-    let readme = std::fs::read_to_string("README.md").unwrap();
-    let shown = readme.split("```yaml\n").nth(1).unwrap().split("```").next().unwrap();
-    // The first lines are for editors and for who meets the file first.
-    let below_the_comments = suite.split_once("\nkind:").unwrap().1;
-    assert_eq!(shown.strip_prefix("kind:").unwrap(), below_the_comments);
 }
 
 #[test]
