@@ -20,10 +20,7 @@ const PINS: &str = include_str!("../../suites/pins.yaml");
 /// Lines of the suite that a choice changes.
 const BROKERS: &str = "    brokers: [kafka]\n";
 const PARTITIONS: &str = "      partitions: 3\n";
-const KAFKA_OPTIONS: &str = concat!(
-    "        # The partitions of a killed member are handed on when its session has ended.\n",
-    "        options: {kafka: {session.timeout.ms: 6000}}\n",
-);
+const KAFKA_OPTIONS: &str = "options: {kafka:";
 
 /// What the first suite is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,8 +49,23 @@ fn suite(choice: Choice) -> String {
         .replace(PARTITIONS, &format!("      partitions: {}\n", choice.partitions));
     match choice.broker {
         BrokerKind::Kafka => text,
-        BrokerKind::Pulsar => text.replace(KAFKA_OPTIONS, ""),
+        BrokerKind::Pulsar => without_kafka_options(&text),
     }
+}
+
+/// Removes each line of Kafka options, along with the comment directly above it.
+fn without_kafka_options(suite: &str) -> String {
+    let mut kept: Vec<&str> = Vec::new();
+    for line in suite.split_inclusive('\n') {
+        if line.trim_start().starts_with(KAFKA_OPTIONS) {
+            while kept.last().is_some_and(|above| above.trim_start().starts_with('#')) {
+                kept.pop();
+            }
+        } else {
+            kept.push(line);
+        }
+    }
+    kept.concat()
 }
 
 /// Writes a first suite into a new or empty folder, and says what to do with it.
@@ -102,4 +114,24 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     }
     let mut file = std::fs::File::create_new(path)?;
     io::Write::write_all(&mut file, text.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kafka_options_are_removed_whatever_their_comment_says() {
+        for comment in ["", "  # One line.\n", "  # Two\n  # lines.\n"] {
+            let text = format!("# Kept.\na:\n{comment}  options: {{kafka: {{x: 1}}}}\nb: 2\n");
+            assert_eq!(without_kafka_options(&text), "# Kept.\na:\nb: 2\n");
+        }
+    }
+
+    #[test]
+    fn only_the_kafka_suite_has_kafka_options() {
+        let of = |broker| suite(Choice { broker, partitions: 3 }).to_lowercase();
+        assert!(of(BrokerKind::Kafka).contains("session.timeout.ms"));
+        assert!(!of(BrokerKind::Pulsar).contains("kafka"));
+    }
 }
