@@ -289,7 +289,7 @@ pub fn alike(report: &RunReport) -> Vec<Vec<&CellReport>> {
 /// What cells that stand together have in common, said once.
 pub fn common_explanation(first: &CellReport, cells: &[&CellReport]) -> String {
     let mut lines = vec![format!("{}: {}", outcome(first), text::line(&first.reason, text::LINE))];
-    lines.extend(first.cause.map(|cause| format!("next: {}", next_step(cause))));
+    lines.extend(advice(first).map(|advice| format!("next: {advice}")));
     let ids: BTreeSet<String> = cells.iter().map(|cell| cell.id.clone()).collect();
     lines.push(format!("cells: {}", events(&ids)));
     lines.push(format!("reproduce the first cell: {}", text::line(&first.reproduce, text::LINE)));
@@ -299,9 +299,7 @@ pub fn common_explanation(first: &CellReport, cells: &[&CellReport]) -> String {
 /// Everything that explains a cell which did not pass, as lines of plain text.
 pub fn explanation(cell: &CellReport) -> String {
     let mut lines = vec![format!("{}: {}", outcome(cell), text::line(&cell.reason, text::LINE))];
-    if let Some(cause) = cell.cause {
-        lines.push(format!("next: {}", next_step(cause)));
-    }
+    lines.extend(advice(cell).map(|advice| format!("next: {advice}")));
     if !cell.values.is_empty() {
         let values = cell.values.iter().map(|(name, value)| format!("{name}: {value}"));
         let values = values.collect::<Vec<_>>().join(", ");
@@ -353,7 +351,22 @@ pub fn finding_lines(finding: &Finding) -> [String; 4] {
     ]
 }
 
-/// What a reader does about an inconclusive cell.
+/// The next step for an inconclusive cell.
+///
+/// A unit records its servers' versions before it starts any worker. Once it has, the engine and
+/// the images are known to work, so `doctor` has nothing to add.
+pub(super) fn advice(cell: &CellReport) -> Option<&'static str> {
+    let servers_started = cell.server_attested.is_some() || cell.database_attested.is_some();
+    cell.cause.map(|cause| match cause {
+        Cause::Environment if !servers_started => {
+            "the servers could not be set up; run `ackproof doctor`, then read the server logs \
+             under logs/ in the output directory"
+        }
+        other => next_step(other),
+    })
+}
+
+/// The next step when only the cause is known.
 pub fn next_step(cause: Cause) -> &'static str {
     match cause {
         Cause::WrongVersion => {

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use ackproof::names::{Cause, Outcome};
 use ackproof::reports::console::{self, Style};
-use ackproof::reports::{junit, markdown};
+use ackproof::reports::{html, junit, markdown};
 use ackproof::verdict::{CellReport, RunReport};
 
 use crate::sample;
@@ -103,5 +103,36 @@ fn each_control_is_listed_with_a_cell_of_its_own() {
     let with_control = report.cells.iter().filter(|cell| !cell.controls.is_empty());
     for cell in with_control {
         assert!(list.contains(&format!("of `{}` by", cell.id)), "{}: {list}", cell.id);
+    }
+}
+
+/// The console, Markdown, HTML and JUnit reports.
+fn every_format(report: &RunReport) -> [String; 4] {
+    let [(_, console), (_, summary)] = for_people(report);
+    [console, summary, html::render(report, &html::Logs::new()), junit::render(report).unwrap()]
+}
+
+#[test]
+fn doctor_is_suggested_only_where_it_can_help() {
+    for (cause, attested, suggested) in [
+        (Cause::Environment, None, true),
+        (Cause::Toolchain, None, true),
+        // The servers were up, as when a program exits or bypasses the proxy.
+        (Cause::Environment, Some("1.0"), false),
+        (Cause::RunnerError, Some("1.0"), false),
+        (Cause::Cancelled, None, false),
+    ] {
+        let mut report = sample("fail-with-lost-event");
+        let mut cell = report.cells.remove(0);
+        (cell.outcome, cell.cause) = (Outcome::Inconclusive, Some(cause));
+        cell.server_attested = attested.map(String::from);
+        cell.database_attested = attested.map(String::from);
+        // Cells with the same reason share one explanation.
+        for cells in [1, 2] {
+            report.cells = vec![cell.clone(); cells];
+            for text in every_format(&report) {
+                assert_eq!(text.contains("ackproof doctor"), suggested, "{cause}: {text}");
+            }
+        }
     }
 }

@@ -55,8 +55,8 @@ pub(super) fn section(index: usize, cell: &CellReport, logs: Option<&Vec<LogTail
 /// What a reader does about a cell that was not decided, and what a client lacks.
 fn why_not(cell: &CellReport) -> Markup {
     html! {
-        @if let Some(cause) = cell.cause {
-            p { b { "Next: " } (story::next_step(cause)) }
+        @if let Some(advice) = story::advice(cell) {
+            p { b { "Next: " } (advice) }
         }
         @if let Some(lack) = &cell.unsupported {
             p { b { "Missing capability: " } (words(&lack.capability)) ", "
