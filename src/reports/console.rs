@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::io::IsTerminal;
 use std::path::Path;
 
-use super::{JSON, JUNIT, PAGE, SUMMARY, crash_map, story, text};
+use super::{JSON, JUNIT, PAGE, SUMMARY, control_kinds, crash_map, story, text};
 use crate::names::Outcome;
 use crate::verdict::crash_map::CrashMap;
 use crate::verdict::{CellReport, RunReport};
@@ -66,6 +66,7 @@ pub fn render(report: &RunReport, out: &Path, style: Style) -> String {
     if !report.counts_as_broken(Outcome::Known) {
         lines.extend(known(&report.cells, style));
     }
+    lines.extend(expectation_only(&report.cells));
     if let Some(map) = &report.crash_map {
         lines.push(String::new());
         lines.extend(crashes(map));
@@ -84,6 +85,20 @@ fn known(cells: &[CellReport], style: Style) -> Vec<String> {
         lines.extend(cell.known.iter().map(|issue| format!("  known: {}", story::known(issue))));
     }
     lines
+}
+
+/// Lists the conclusive cells that have no system-breaking control.
+fn expectation_only(cells: &[CellReport]) -> Vec<String> {
+    let ids: Vec<String> = cells
+        .iter()
+        .filter(|cell| story::is_decided(cell) && control_kinds::expectation_only(cell))
+        .map(|cell| format!("  {}", text::line(&cell.id, text::LINE)))
+        .collect();
+    if ids.is_empty() {
+        return ids;
+    }
+    let heading = format!("note: in these cells the {}:", control_kinds::CAVEAT);
+    [String::new(), heading].into_iter().chain(ids).collect()
 }
 
 fn table(cells: &[CellReport], groups: &[Vec<&CellReport>], style: Style) -> Vec<String> {
@@ -138,7 +153,11 @@ fn closing(report: &RunReport, out: &Path) -> Vec<String> {
     let partial =
         story::left_out(report).map(|what| format!("profile {profile} is partial: {what}"));
     let rest = [
-        format!("negative controls caught: {}", story::controls_of_run(report)),
+        format!(
+            "negative controls caught: {}{}",
+            story::controls_of_run(report),
+            control_kinds::breakdown(report)
+        ),
         format!("root hash: {}", text::line(&report.run.root_hash, 120)),
         format!("reports: {out}/{{{PAGE},{SUMMARY},{JSON},{JUNIT}}}"),
     ];

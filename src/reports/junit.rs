@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::{story, text};
+use super::{control_kinds, story, text};
 use crate::names::{Cause, Outcome};
 use crate::verdict::{CellReport, RunReport};
 
@@ -125,6 +125,14 @@ fn properties(cell: &CellReport) -> Vec<(String, String)> {
         named("doubled", story::mark(cell, &cell.marks.doubled)),
         named("reordered", story::mark(cell, &cell.marks.reordered)),
     ];
+    for control in &cell.controls {
+        let caught = if control.caught { "caught" } else { "not caught" };
+        let value = format!("{}, {caught}", control_kinds::label(control));
+        all.push((format!("control.{}", control.id), value));
+    }
+    if control_kinds::expectation_only(cell) {
+        all.push(named("controls_note", control_kinds::CAVEAT.to_owned()));
+    }
     if cell.outcome == Outcome::Known {
         all.push(named("known", cell.reason.clone()));
     }

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::story::{self, seconds};
-use super::{crash_map, text};
+use super::{control_kinds, crash_map, text};
 use crate::names::Outcome;
 use crate::verdict::{CellReport, ControlReport, RunReport, WorkerRun};
 
@@ -40,7 +40,7 @@ fn head(report: &RunReport) -> String {
     });
     format!(
         "# ackproof: {}\n\n{} {cells}: {} pass, {} fail, {} inconclusive, {} known, {} \
-         unsupported. Negative controls caught: **{}**.{}{}",
+         unsupported. Negative controls caught: **{}**{}.{}{}",
         story::headline(report),
         sum.cells,
         sum.pass,
@@ -49,6 +49,7 @@ fn head(report: &RunReport) -> String {
         sum.known,
         sum.unsupported,
         story::controls_of_run(report),
+        control_kinds::breakdown(report),
         end.unwrap_or_default(),
         partial.unwrap_or_default(),
     )
@@ -208,14 +209,17 @@ fn controls(report: &RunReport) -> Vec<String> {
         let line = |control: &ControlReport| {
             let caught = if control.caught { "caught" } else { "**not caught**" };
             format!(
-                "- {caught}: {} of {} by {}: {}",
+                "- {caught}: {} ({}) of {} by {}: {}",
                 code(&control.id),
+                control_kinds::label(control),
                 code(&cell.id),
                 code(&control.caught_by),
                 words(&control.reason)
             )
         };
-        first.map(line).collect::<Vec<_>>()
+        let caveat = control_kinds::expectation_only(cell)
+            .then(|| format!("- note on {}: its {}", code(&cell.id), control_kinds::CAVEAT));
+        first.map(line).chain(caveat).collect::<Vec<_>>()
     };
     report.cells.iter().flat_map(of_cell).collect()
 }

@@ -10,6 +10,7 @@ use crate::verdict::RunReport;
 
 pub mod conformance;
 pub mod console;
+mod control_kinds;
 mod crash_map;
 pub mod diff;
 pub mod divergence;

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::text;
+use super::{control_kinds, text};
 use crate::checks::{Finding, FindingResult};
 use crate::names::{Cause, Outcome};
 use crate::verdict::{
@@ -322,7 +322,9 @@ pub fn explanation(cell: &CellReport) -> String {
         lines.extend(broken(cell).into_iter().flat_map(finding_lines));
         lines.extend(cell.faults.iter().map(|fault| format!("fault: {}", receipt(fault))));
         for control in cell.controls.iter().filter(|control| !control.caught) {
-            let text = format!("{} by {}: {}", control.id, control.caught_by, control.reason);
+            let kind = control_kinds::label(control);
+            let text =
+                format!("{} ({kind}) by {}: {}", control.id, control.caught_by, control.reason);
             lines.push(format!("negative control not caught: {}", text::line(&text, text::LINE)));
         }
     }

@@ -7,7 +7,8 @@ use std::path::Path;
 use ackproof::names::{Cause, Outcome};
 use ackproof::reports::console::{self, Style};
 use ackproof::reports::{html, junit, markdown};
-use ackproof::verdict::{CellReport, RunReport};
+use ackproof::suite::change::Defect;
+use ackproof::verdict::{CellReport, ControlReport, RunReport};
 
 use crate::sample;
 
@@ -133,6 +134,38 @@ fn doctor_is_suggested_only_where_it_can_help() {
             for text in every_format(&report) {
                 assert_eq!(text.contains("ackproof doctor"), suggested, "{cause}: {text}");
             }
+        }
+    }
+}
+
+#[test]
+fn controls_that_only_change_an_expectation_are_distinguished() {
+    use Defect::{WrongExpectation, WrongServer, WrongSetting, WrongWorker};
+    for (defects, breaking) in [
+        ([WrongExpectation, WrongExpectation], 0_usize),
+        ([WrongExpectation, WrongWorker], 1),
+        ([WrongSetting, WrongServer], 2),
+    ] {
+        let mut report = sample("pass-with-hazard");
+        let mut cell = report.cells.remove(0);
+        let template = cell.controls.remove(0);
+        let control = |(n, defect): (usize, Defect)| ControlReport {
+            defect,
+            history: format!("histories/{n}.ndjson"),
+            ..template.clone()
+        };
+        cell.controls = defects.into_iter().enumerate().map(control).collect();
+        // Both cells share the same two controls.
+        report.cells = vec![cell; 2];
+        let [console, summary, page, xml] = every_format(&report);
+        let breakdown = format!("({breaking} system-breaking, {} expectation-only)", 2 - breaking);
+        for text in [&console, &summary, &page] {
+            assert!(text.contains(&breakdown), "{text}");
+        }
+        assert_eq!(xml.matches("system-breaking, caught").count(), 2 * breaking, "{xml}");
+        assert_eq!(xml.matches("expectation-only, caught").count(), 4 - 2 * breaking, "{xml}");
+        for text in [console, summary, page, xml] {
+            assert_eq!(text.contains("only change an expectation"), breaking == 0, "{text}");
         }
     }
 }

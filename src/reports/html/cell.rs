@@ -13,7 +13,7 @@ use crate::checks::{Finding, FindingResult};
 use crate::names::Outcome;
 use crate::reports::logs::LogTail;
 use crate::reports::story::{self, seconds};
-use crate::reports::text;
+use crate::reports::{control_kinds, text};
 use crate::verdict::{CellReport, Graded};
 
 /// Findings that are told before the others are folded.
@@ -215,10 +215,13 @@ fn controls(cell: &CellReport) -> Markup {
     html! {
         @if !cell.controls.is_empty() {
             h4 { "Negative controls: " (story::controls(cell)) " caught" }
+            @if control_kinds::expectation_only(cell) {
+                p.note { "In this cell the " (control_kinds::CAVEAT) "." }
+            }
             ul {
                 @for control in &cell.controls {
                     li {
-                        b { (words(&control.id)) }
+                        b { (words(&control.id)) } " (" (control_kinds::label(control)) ")"
                         @if control.caught { " was caught by " } @else { " was NOT caught by " }
                         (words(&control.caught_by)) ": " (text::line(&control.reason, 300))
                     }

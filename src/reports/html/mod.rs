@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 
 use super::logs::LogTail;
 use super::story::{self, seconds};
-use super::{JSON, crash_map, text};
+use super::{JSON, control_kinds, crash_map, text};
 use crate::checks::FindingResult;
 use crate::names::Outcome;
 use crate::verdict::{CellReport, RunReport};
@@ -94,7 +94,10 @@ fn head(report: &RunReport, headline: &str) -> Markup {
                 @for (outcome, number) in counts.into_iter().filter(|(_, number)| *number > 0) {
                     li { (badge(outcome, &number.to_string())) }
                 }
-                li { "negative controls caught: " b { (story::controls_of_run(report)) } }
+                li {
+                    "negative controls caught: " b { (story::controls_of_run(report)) }
+                    (control_kinds::breakdown(report))
+                }
             }
             @if let Some(why) = story::early_end(report) { p.note { "Ended early: " (why) } }
             @if let Some(what) = story::left_out(report) {
