@@ -66,6 +66,7 @@ pub fn render(report: &RunReport, out: &Path, style: Style) -> String {
     if !report.counts_as_broken(Outcome::Known) {
         lines.extend(known(&report.cells, style));
     }
+    lines.extend(report.cells.iter().flat_map(|cell| unchecked(cell, style)));
     lines.extend(expectation_only(&report.cells));
     if let Some(map) = &report.crash_map {
         lines.push(String::new());
@@ -85,6 +86,21 @@ fn known(cells: &[CellReport], style: Style) -> Vec<String> {
         lines.extend(cell.known.iter().map(|issue| format!("  known: {}", story::known(issue))));
     }
     lines
+}
+
+/// Warns of events that the checks skipped. Repeats the reason, which the table may truncate.
+fn unchecked(cell: &CellReport, style: Style) -> Vec<String> {
+    let events = match cell.counts.unknown.map_or(0, |unknown| unknown.value) {
+        0 => return Vec::new(),
+        1 => String::from("1 event was"),
+        count => format!("{count} events were"),
+    };
+    vec![
+        String::new(),
+        style.paint(cell.outcome, &text::line(&cell.id, text::LINE)),
+        format!("  warning: {events} left out of the checks (publish outcome unknown)"),
+        format!("  {}: {}", story::outcome(cell), text::line(&cell.reason, text::LINE)),
+    ]
 }
 
 /// Lists the conclusive cells that have no system-breaking control.

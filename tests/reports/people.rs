@@ -169,3 +169,23 @@ fn controls_that_only_change_an_expectation_are_distinguished() {
         }
     }
 }
+
+#[test]
+fn events_left_out_of_the_checks_show_on_the_console() {
+    for name in ["pass-with-hazard", "fail-with-lost-event"] {
+        let mut report = sample(name);
+        let shown = |report: &RunReport| console::render(report, Path::new("out"), Style::Plain);
+        assert!(!shown(&report).contains("left out of the checks"));
+        // Too long for the table.
+        let reason = format!("{} e-0008", "x".repeat(300));
+        for (count, events) in [(1, "1 event was"), (3, "3 events were")] {
+            let cell = report.cells.last_mut().unwrap();
+            cell.reason.clone_from(&reason);
+            cell.counts.unknown.as_mut().unwrap().value = count;
+            let warning = format!("{}\n  warning: {events} left out of the checks", cell.id);
+            let text = shown(&report);
+            let (_, rest) = text.split_once(&warning).expect("a warning");
+            assert!(rest.contains(&reason), "{text}");
+        }
+    }
+}
