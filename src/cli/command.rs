@@ -13,6 +13,7 @@ use super::explain::Explanations;
 use super::hidden::hide_what_is_asked_for;
 use super::manner::{MannerArguments, one_or_more};
 use super::run::Manner;
+use super::verbosity::Verbosity;
 use super::{
     attempt, clean, compare, completions, conform, diff, doctor, exit, explain, images, init,
     interrupt, judge, list, lock, output,
@@ -53,9 +54,16 @@ enum Verb {
         baseline: Option<Baseline>,
         #[command(flatten)]
         manner: MannerArguments,
+        #[command(flatten)]
+        verbosity: Verbosity,
     },
     /// Crash-test your consumer and report lost or duplicated writes.
-    Try(attempt::Arguments),
+    Try {
+        #[command(flatten)]
+        arguments: attempt::Arguments,
+        #[command(flatten)]
+        verbosity: Verbosity,
+    },
     /// Rerun the failed and inconclusive cells of an earlier run with the same seeds.
     Rerun {
         /// Read the earlier run from this output directory.
@@ -70,10 +78,17 @@ enum Verb {
         out: PathBuf,
         #[command(flatten)]
         manner: MannerArguments,
+        #[command(flatten)]
+        verbosity: Verbosity,
     },
     /// Find unsafe crash points by killing a worker before and after each protocol frame of one
     /// event.
-    Sweep(sweep::Arguments),
+    Sweep {
+        #[command(flatten)]
+        arguments: sweep::Arguments,
+        #[command(flatten)]
+        verbosity: Verbosity,
+    },
     /// Recompute a run's verdicts from its recorded evidence and rewrite its reports.
     Judge {
         /// Read the run from this output directory.
@@ -319,6 +334,13 @@ pub fn main() -> u8 {
         }
     };
     log_to_stderr();
+    if let Verb::Run { verbosity, .. }
+    | Verb::Rerun { verbosity, .. }
+    | Verb::Try { verbosity, .. }
+    | Verb::Sweep { verbosity, .. } = &command.verb
+    {
+        verbosity.apply();
+    }
     match hide_what_is_asked_for() {
         // It names this problem among the others.
         Err(_) if matches!(command.verb, Verb::Doctor { .. }) => {}
@@ -358,7 +380,7 @@ fn told(result: Result<String, Problem>) -> u8 {
 
 async fn dispatch(verb: Verb) -> u8 {
     match verb {
-        Verb::Run { selection, chance, out, manner, locked, baseline } => {
+        Verb::Run { selection, chance, out, manner, locked, baseline, .. } => {
             let lock = locked.then(|| lock::place(&selection.paths));
             let options = run::Options {
                 request: selection.request(&chance),
@@ -369,11 +391,11 @@ async fn dispatch(verb: Verb) -> u8 {
             };
             run::run(options).await
         }
-        Verb::Rerun { dir, workers, out, manner } => {
+        Verb::Rerun { dir, workers, out, manner, .. } => {
             rerun::rerun(&dir, &workers, manner.manner(out)).await
         }
-        Verb::Try(arguments) => attempt::attempt(&arguments).await,
-        Verb::Sweep(arguments) => sweep::sweep(arguments, select::typed()).await,
+        Verb::Try { arguments, .. } => attempt::attempt(&arguments).await,
+        Verb::Sweep { arguments, .. } => sweep::sweep(arguments, select::typed()).await,
         Verb::Judge { dir } => judge::judge(&dir),
         Verb::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
         Verb::List(arguments) => list::run(&arguments),

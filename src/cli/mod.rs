@@ -36,4 +36,5 @@ pub mod schema;
 pub mod select;
 pub mod sweep;
 pub mod validate;
+mod verbosity;
 pub mod verify;

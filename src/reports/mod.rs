@@ -8,6 +8,7 @@ use std::path::Path;
 
 use crate::verdict::RunReport;
 
+mod cell_progress;
 pub mod conformance;
 pub mod console;
 mod control_kinds;

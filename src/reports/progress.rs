@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
+use super::cell_progress::CellProgress;
 use super::story::seconds;
 use super::text;
 use crate::evidence::secrets::hide;
@@ -148,6 +149,7 @@ pub struct Progress {
 enum Screen {
     Nothing,
     Lines(Box<dyn Write + Send>),
+    Cells(CellProgress),
     Bars(Bars),
 }
 
@@ -169,6 +171,12 @@ impl Progress {
         }
     }
 
+    /// One line on standard error per finished cell, given each cell's id and the ids of its units.
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
+    pub(crate) fn per_cell(cells: Vec<(String, Vec<String>)>) -> Self {
+        Self::of(Screen::Cells(CellProgress::new(cells)))
+    }
+
     /// Nothing at all.
     pub fn quiet() -> Self {
         Self::of(Screen::Nothing)
@@ -188,6 +196,11 @@ impl Progress {
         match &mut *self.lock() {
             Screen::Lines(out) => {
                 let _ = writeln!(out, "{}", event.line()).and_then(|()| out.flush());
+            }
+            Screen::Cells(cells) => {
+                for line in cells.lines(event) {
+                    let _ = writeln!(io::stderr().lock(), "{line}");
+                }
             }
             Screen::Bars(bars) => bars.tell(event),
             Screen::Nothing => {}

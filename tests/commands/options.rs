@@ -60,6 +60,10 @@ const CONDUCT: &[(&str, Effect)] = &[
     ("quiet", Seen("a_quiet_run_says_only_its_result")),
 ];
 
+/// The test waits for a phase line, which only `--verbose` prints.
+const VERBOSITY: &[(&str, Effect)] =
+    &[("verbose", Seen("ctrl_c_ends_a_fault_that_holds_a_worker"))];
+
 const RERUN: &[(&str, Effect)] = &[
     ("dir", Pair(&["{evidence}"], &["{passed}"])),
     ("workers", Pair(&["{evidence}"], &["{evidence}", "--workers", "fixtures/suites/valid"])),
@@ -218,6 +222,9 @@ fn table() -> BTreeMap<(&'static str, &'static str), &'static Effect> {
         add(verb, CONDUCT);
     }
     add("sweep", CONDUCT);
+    for verb in ["run", "rerun", "try", "sweep"] {
+        add(verb, VERBOSITY);
+    }
     table
 }
 
