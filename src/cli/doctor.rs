@@ -74,11 +74,7 @@ pub async fn doctor(workers: &Path) -> u8 {
                 line(true, &what, format!("image {image}, pulled if missing"));
             }
             Err(problems) => {
-                line(
-                    false,
-                    &what,
-                    format!("{} problem(s); run `ackproof validate`", problems.len()),
-                );
+                line(false, &what, format!("{} problem(s); run `validate`", problems.len()));
             }
         }
     }
