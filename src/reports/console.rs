@@ -53,20 +53,24 @@ pub fn render(report: &RunReport, out: &Path, style: Style) -> String {
     let groups = story::alike(report);
     let mut lines = table(&report.cells, &groups, style);
     let needs_words = |o: Outcome| o == Outcome::Inconclusive || report.counts_as_broken(o);
-    for group in groups.iter().filter(|group| needs_words(group[0].outcome)) {
-        let first = group[0];
+    for group in &groups {
+        let (first, warning) = (group[0], unchecked(group));
+        let id = text::line(&first.id, text::LINE);
         let (title, words) = match group.len() {
-            1 => (text::line(&first.id, text::LINE), story::explanation(first)),
+            1 if needs_words(first.outcome) => (id, story::explanation(first)),
+            // The reason names the skipped events, and the table may truncate it.
+            1 if warning.is_some() => (id, text::line(&first.reason, text::LINE)),
+            1 => continue,
             n => (format!("{n} cells"), story::common_explanation(first, group)),
         };
         lines.push(String::new());
         lines.push(style.paint(first.outcome, &title));
+        lines.extend(warning);
         lines.extend(words.lines().map(|line| format!("  {line}")));
     }
     if !report.counts_as_broken(Outcome::Known) {
         lines.extend(known(&report.cells, style));
     }
-    lines.extend(report.cells.iter().flat_map(|cell| unchecked(cell, style)));
     lines.extend(expectation_only(&report.cells));
     if let Some(map) = &report.crash_map {
         lines.push(String::new());
@@ -88,19 +92,15 @@ fn known(cells: &[CellReport], style: Style) -> Vec<String> {
     lines
 }
 
-/// Warns of events that the checks skipped. Repeats the reason, which the table may truncate.
-fn unchecked(cell: &CellReport, style: Style) -> Vec<String> {
-    let events = match cell.counts.unknown.map_or(0, |unknown| unknown.value) {
-        0 => return Vec::new(),
+/// A warning if the checks of these cells skipped any events.
+fn unchecked(cells: &[&CellReport]) -> Option<String> {
+    let counts = cells.iter().filter_map(|cell| cell.counts.unknown).map(|count| count.value);
+    let events = match counts.fold(0, u64::saturating_add) {
+        0 => return None,
         1 => String::from("1 event was"),
         count => format!("{count} events were"),
     };
-    vec![
-        String::new(),
-        style.paint(cell.outcome, &text::line(&cell.id, text::LINE)),
-        format!("  warning: {events} left out of the checks (publish outcome unknown)"),
-        format!("  {}: {}", story::outcome(cell), text::line(&cell.reason, text::LINE)),
-    ]
+    Some(format!("  warning: {events} left out of the checks (publish outcome unknown)"))
 }
 
 /// Lists the conclusive cells that have no system-breaking control.

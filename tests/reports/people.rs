@@ -4,11 +4,11 @@
 
 use std::path::Path;
 
-use ackproof::names::{Cause, Outcome};
+use ackproof::names::{Cause, Grade, Outcome};
 use ackproof::reports::console::{self, Style};
 use ackproof::reports::{html, junit, markdown};
 use ackproof::suite::change::Defect;
-use ackproof::verdict::{CellReport, ControlReport, RunReport};
+use ackproof::verdict::{CellReport, ControlReport, Graded, RunReport};
 
 use crate::sample;
 
@@ -55,6 +55,9 @@ fn what_several_cells_lack_is_said_once_with_their_number() {
         .map(|n| format!("a/cell-{n}@kafka"))
         .map(|id| CellReport { id, reason: reason.clone(), ..lacking.clone() })
         .collect();
+    // Nothing was published, because the servers never started.
+    let unknown = Some(Graded { value: 8, grade: Grade::Claimed });
+    report.cells.iter_mut().for_each(|cell| cell.counts.unknown = unknown);
     let other = CellReport { reason: String::from("another one"), ..lacking };
     report.cells.insert(1, other);
     (report.summary.cells, report.summary.inconclusive) = (4, 4);
@@ -70,6 +73,7 @@ fn what_several_cells_lack_is_said_once_with_their_number() {
     }
     let (_, console) = &for_people(&report)[0];
     assert_eq!(console.matches(&reason).count(), 1, "{console}");
+    assert!(console.contains("3 cells\n  warning: 24 events were left out"), "{console}");
     // Cells that were decided each have their own words, whatever these are.
     report.cells.iter_mut().for_each(|cell| cell.outcome = Outcome::Fail);
     for (name, text) in for_people(&report) {
