@@ -1,9 +1,9 @@
 # yaml-language-server: $schema=../fixtures/schemas/pins.schema.json
-# Which versions are tested together. A pin is a full version, or a major that any version of it
-# satisfies (the database: its minor versions do not change what a transaction is).
+# Versions that are tested together. A pin is a full version, or a major version that matches any of
+# its releases (used for PostgreSQL, whose minor versions keep transaction semantics).
 kind: pins
-# Client versions, beside whichever servers; what a set does not name is as the worker's manifest
-# has it first.
+# Client version sets, usable with any server set. A library that is not listed uses the default
+# version in its worker's manifest.
 clients:
   current: {}
   previous: {pulsar-client-java: 4.0.13, kafka-clients: 4.1.2}

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A pair: the same handling inside and past the limit after which an event is given to another.
+# The same handler, finishing before and after the timeout that triggers redelivery.
 kind: suite
 property: ack-timeout
 include: [../fragments/billing.yaml]
 scenarios:
   - id: inside-limit
-    title: A handler that takes less than the ACK timeout is left alone
+    title: A handler that takes less than the ACK timeout causes no redelivery
     about: >
-      The handler holds one event for 20 percent of the limit, with its transaction open.
-      Nobody else gets the event: one delivery, one effect.
+      The handler keeps one event's transaction open for 20 percent of the timeout. The event has
+      one delivery and one effect.
     clauses: [LIFE-2]
     level: core
     brokers: [pulsar, kafka]
@@ -21,12 +21,12 @@ scenarios:
       consumer:
         <<: *inbox-consumer
         options:
-          # One message at a time: the client's clock runs for messages that wait in its queue too.
+          # Prefetch one message: the client's timeout also runs for messages in its receiver queue.
           pulsar: {ack_timeout_ms: 3000, receiver_queue: 1}
           kafka: {max.poll.interval.ms: 3000, session.timeout.ms: 3000, heartbeat.interval.ms: 300}
         client_options:
           pulsar: {flow_permits: 1}
-          # The least that the native client takes.
+          # The minimum that the native client accepts.
           pulsar-client-python: {ack_timeout_ms: 10000}
     phases:
       - {name: flow, start: [consumer, producer], until: drained}
@@ -51,10 +51,10 @@ scenarios:
         caught_by: within_limit
 
   - id: past-limit
-    title: The ACK timeout does not stop the handler that is late
+    title: The ACK timeout does not cancel a slow handler
     about: >
-      The first consumer holds an event, its transaction open, until the second one has received
-      the same event. Both are in it at once; the inbox lets one effect through.
+      The first consumer keeps an event's transaction open until the second receives the same event.
+      Both process it concurrently, and the inbox allows only one effect.
     clauses: [LIFE-2, INB-2]
     level: core
     brokers: [pulsar, kafka]
@@ -68,13 +68,13 @@ scenarios:
         <<: *inbox-consumer
         count: 2
         options:
-          # The event that waits behind the held one fills the queue: what the limit gives back can
-          # only go to the other consumer. Some clients give it back once, however long it is held.
+          # The next event fills the receiver queue, so the redelivery must go to the other
+          # consumer. Some clients request redelivery only once, however long the handler takes.
           pulsar: {ack_timeout_ms: 1000, receiver_queue: 1}
           kafka: {max.poll.interval.ms: 1500, session.timeout.ms: 1500, heartbeat.interval.ms: 300}
         client_options:
-          # Here a full queue would block the client's own timer (6.9.1), and the limit would never
-          # be enforced; but it gives back again and again, until the other consumer has it.
+          # In this client (6.9.1), a full queue blocks the timer, so the timeout would never fire.
+          # It keeps requesting redelivery until the other consumer gets the event.
           pulsar: {receiver_queue: 100, flow_permits: 100}
           pulsar-client-python: {ack_timeout_ms: 10000}
     phases:
@@ -98,12 +98,13 @@ scenarios:
           workers:
             consumer:
               pattern: unguarded
-              # Nothing guards the other events either: on a slow machine a short limit runs out for some of them.
+              # The other events are not deduplicated either, and a short timeout would redeliver
+              # some on a slow machine.
               options:
                 pulsar: {ack_timeout_ms: 3000}
                 kafka: {max.poll.interval.ms: 4000, session.timeout.ms: 4000}
               client_options: {pulsar-client-python: {ack_timeout_ms: 10000}}
-          # The last event, so that none waits behind it: the limit runs out for those too.
+          # Use the last event, because events queued behind it would also time out.
           faults:
             too-long-handling: {event: {ordinal: 10}}
         caught_by: effects

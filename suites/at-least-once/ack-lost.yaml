@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Between a worker that has acknowledged and a broker that does not know it.
+# ACKs that are lost or delayed between the consumer and the broker.
 kind: suite
 property: at-least-once
 include: [../fragments/billing.yaml]
 scenarios:
   - id: ack-lost
-    title: An ACK that the broker never sees brings the event again, and changes nothing
+    title: A dropped ACK causes a redelivery but no duplicate write
     about: >
-      The effect of an event is committed and the consumer acknowledges. The ACK is dropped on the
-      wire, then the consumer dies. The broker delivers the event again; the inbox recognises it.
+      The consumer commits an effect and acknowledges. The proxy drops the ACK, and the consumer is
+      killed. The broker redelivers the event, and the inbox deduplicates it.
     clauses: [ACK-6, ACK-3]
     level: core
     brokers: [pulsar, kafka]
@@ -20,7 +20,8 @@ scenarios:
       consumer:
         <<: *inbox-consumer
         options:
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {group.instance.id: consumer}
         client_options: *no-static-members
     phases:
@@ -48,10 +49,10 @@ scenarios:
         caught_by: effects
 
   - id: ack-outlives-its-worker
-    title: An ACK that arrives after the death of its worker counts
+    title: An ACK that arrives after the consumer crashes is accepted
     about: >
-      The ACK of an event is on its way when the consumer dies, and arrives afterwards. The broker takes
-      it: the next incarnation is not given the event again.
+      The consumer is killed while an ACK is in flight. The broker accepts the late ACK and does not
+      redeliver the event to the restarted consumer.
     clauses: [ACK-6]
     level: extended
     brokers: [pulsar, kafka]
@@ -90,14 +91,14 @@ scenarios:
         caught_by: deliveries
 
   - id: answer-lost
-    title: An ACK whose answer is lost has done its work all the same
+    title: An ACK takes effect even if its response is lost
     about: >
-      The broker takes the ACK of an event. Its answer is lost on the wire, and the consumer dies without
-      knowing. A failed ACK is no failed effect, nor even an ACK that failed: the event does not come again.
+      The broker accepts an ACK, the response is dropped, and the consumer is killed. Neither the
+      effect nor the ACK has failed, so the event is not redelivered.
     clauses: [ACK-6]
     level: core
     brokers: [pulsar, kafka]
-    # Others send their ACKs without a wish for an answer.
+    # Other clients do not request a response to an ACK.
     needs: [ack_receipt]
     topology: *one-destination
     workload: *workload

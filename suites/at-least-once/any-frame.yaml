@@ -1,26 +1,28 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A worker dies over its ACK. `ackproof sweep` tells this story once for every other frame, too.
+# Kills a worker at its ACK frame. `ackproof sweep` repeats this scenario for every other frame.
 kind: suite
 property: at-least-once
 include: [../fragments/billing.yaml]
 scenarios:
   - id: any-frame
-    title: A worker can die at any frame around an event
+    title: A worker can crash safely at any protocol frame of an event
     about: >
-      To its servers the worker is dead from one frame on. It starts again, and the event has one effect.
+      The worker is killed at a protocol frame, and its servers receive nothing further. After a
+      restart, the event has exactly one effect.
     clauses: [ACK-3, CON-4]
     level: extended
     brokers: [pulsar, kafka]
     topology: *one-destination
     workload: {events: 2, keys: 1, payload_bytes: 128}
     workers:
-      # One after the other, so that nothing but the first event is in hand when the worker dies.
+      # Publish in sequence, so that only the first event is in flight at the crash.
       first: {role: producer, publishes: {events: [1]}}
       second: {role: producer, publishes: {events: [2]}}
       consumer:
         <<: *inbox-consumer
         options:
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {group.instance.id: consumer}
         client_options: *no-static-members
     phases:
@@ -46,7 +48,7 @@ scenarios:
         change:
           workers: {consumer: {pattern: no-inbox}}
         caught_by: effects
-      # It has acknowledged, and dies before its effect is committed.
+      # Acknowledges, then crashes before committing the effect.
       - id: ack-then-effect
         defect: wrong_worker
         change:

@@ -1,34 +1,36 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A connection that ends says nothing about the work that is under way.
+# Losing the broker connection does not cancel work in progress.
 kind: suite
 property: at-least-once
 include: [../fragments/billing.yaml]
 scenarios:
   - id: cut-in-transaction
-    title: A handler whose connection is cut finishes its work, and the second copy changes nothing
+    title: A disconnect during a transaction causes no duplicate write
     about: >
-      The links of a consumer to the broker are cut while an event is in its open transaction. The handler
-      commits. The broker gives the event to the other consumer of the subscription meanwhile; the inbox
-      recognises it.
+      A consumer loses its broker connections while an event's transaction is open, and the handler
+      commits anyway. Meanwhile, the broker redelivers the event to the other consumer, whose inbox
+      lookup deduplicates it.
     clauses: [LIFE-1]
     level: core
     brokers: [pulsar, kafka]
     topology:
-      # One for each process: both are there before the event is.
+      # One partition per process, so that both are assigned before the event is published.
       partitions: 2
       destinations:
         billing: {subscription: shared}
-    # One event: a slow start can end a session too, and what came again then would be no work of the cut.
+    # One event only: a slow start can also expire a session and cause redeliveries unrelated to the
+    # fault.
     workload: {events: 1, keys: 1, payload_bytes: 256}
     workers:
       producer:
         role: producer
       consumer:
         <<: *inbox-consumer
-        # Alone, some clients keep the ACK until they are connected again, and are not given the event.
+        # With a single consumer, some clients send the ACK after reconnecting and get no
+        # redelivery.
         count: 2
         options:
-          # Shorter than the cut: the group goes on without the member.
+          # Shorter than the network fault, so the group rebalances without this member.
           kafka: {session.timeout.ms: 3000, heartbeat.interval.ms: 500}
     phases:
       - {name: group, start: [consumer], until: {assigned: consumer}}
@@ -41,7 +43,7 @@ scenarios:
           begins: {at: {worker: consumer, point: in_transaction, event: {ordinal: 1}}}
           lasts: 4 s
     checks:
-      # That the event comes again shows in the control: without an inbox it has two effects.
+      # The negative control proves the redelivery: without an inbox, the event has two effects.
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
       - conserved: {}

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A worker that is frozen is as late as a dead one, and then it comes back with what it had in hand.
+# A frozen worker times out like a crashed one, but later resumes its in-flight work.
 kind: suite
 property: at-least-once
 scenarios:
   - id: frozen-consumer
-    title: A consumer that is frozen in its transaction comes back and changes nothing
+    title: A consumer frozen during a transaction causes no duplicate write
     about: >
-      The first consumer is stopped with an event in its open transaction. The group gives its
-      partition to the second one, which waits for that transaction. Thawed, the first one commits;
-      the second one finds the event done.
+      The first consumer is frozen with an event's transaction open. The group rebalances, and the
+      second consumer blocks on that transaction. The first resumes and commits, and the second
+      skips the event as already processed.
     clauses: [LIFE-1, LIFE-2, INB-2]
     level: core
     brokers: [kafka]

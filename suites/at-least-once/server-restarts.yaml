@@ -1,15 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A server goes down under those who work with it, and comes back on its own data.
+# A server goes down under traffic and restarts with the same data.
 kind: suite
 property: at-least-once
 include: [../fragments/billing.yaml]
 scenarios:
-  # P-16, K-08
   - id: broker-killed
-    title: A broker that is killed and comes back has lost nothing that it had confirmed
+    title: A broker crash loses no acknowledged publish
     about: >
-      The broker is killed in the middle of the flow and is back a second later. Every event that it
-      had confirmed is delivered in the end, and has one effect, however often it came.
+      The broker is killed under traffic and restarted a second later. Every event that it
+      acknowledged is eventually delivered and has one effect, regardless of redeliveries.
     clauses: [ACK-3, LIFE-1]
     level: extended
     brokers: [pulsar, kafka]
@@ -20,7 +19,7 @@ scenarios:
         role: producer
       consumer: &slow-consumer
         <<: *inbox-consumer
-        # Slow enough to be in the middle of it when the server goes.
+        # Slow enough to still be consuming when the server goes down.
         handler: [{of: all, does: {slow: 30 ms}}]
     phases: &phases
       - {name: flow, start: [consumer, producer], until: drained}
@@ -40,12 +39,11 @@ scenarios:
         caught_by: effects
         strikes: all
 
-  # D-06
   - id: database-killed
-    title: Whatever was acknowledged has its effect, also when the database is killed
+    title: Every acknowledged event keeps its effect after a database crash
     about: >
-      The database is killed in the middle of the flow and comes back from its log. What it had
-      committed is there; what it had not is handled again, and nothing was acknowledged before.
+      The database is killed under traffic and recovers from its WAL. Committed effects survive.
+      Events with uncommitted effects were not acknowledged and are processed again.
     clauses: [CON-4, INB-1]
     level: extended
     brokers: [pulsar, kafka]
@@ -66,12 +64,11 @@ scenarios:
     limits: *limits
     controls: *controls
 
-  # D-07
   - id: commit-in-memory
-    title: What a database has committed to its memory alone is gone when it is killed
+    title: A database crash loses asynchronously committed effects
     about: >
-      The database says that a transaction is committed before its log has left the process. It is killed when the next
-      event comes: the effect of the one before is gone, and nobody will be handed that one again.
+      The database reports a commit before writing its WAL, and is killed when the next event
+      arrives. The previous event loses its effect and is never redelivered.
     clauses: [CON-4, INB-1]
     level: extended
     hazard: true

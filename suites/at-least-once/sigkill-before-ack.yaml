@@ -4,10 +4,10 @@ property: at-least-once
 include: [../fragments/billing.yaml]
 scenarios:
   - id: sigkill-before-ack
-    title: A consumer dies between its effect and its ACK
+    title: A consumer crashes between its database commit and its ACK
     about: >
-      The effect of an event is committed, then the consumer is killed before it can acknowledge.
-      The broker delivers the event again; the inbox recognises it, and the effect stays one.
+      The consumer commits an effect and is killed (SIGKILL) before it can acknowledge. The broker
+      redelivers the event, and the inbox prevents a second effect.
     clauses: [ACK-3, ACK-4, CON-4]
     level: core
     brokers: [pulsar, kafka]
@@ -19,7 +19,8 @@ scenarios:
       consumer:
         <<: *inbox-consumer
         options:
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {group.instance.id: consumer}
         client_options: *no-static-members
     phases:
@@ -29,7 +30,7 @@ scenarios:
           id: sigkill
           when: {worker: consumer, point: before_ack, event: {ordinal: 7}}
           then: restart
-          # Some clients gather ACKs: those that are under way would be lost with the process, too.
+          # Some clients batch ACKs. Wait for earlier ones, or the kill would lose them too.
           earlier_acks: visible
     checks:
       - deliveries: {of: struck, count: {at_least: 2}}
@@ -44,8 +45,8 @@ scenarios:
           workers:
             consumer: {pattern: no-inbox}
         caught_by: effects
-      # The worker that acknowledges first loses what it is killed over: it is killed once the
-      # broker itself shows the ACK, since before that the event would still come again.
+      # A worker that acknowledges first loses the in-flight event. Kill it only after the broker
+      # records the ACK, or the event would still be redelivered.
       - id: ack-then-effect
         defect: wrong_worker
         change:

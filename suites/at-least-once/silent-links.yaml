@@ -1,19 +1,20 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Links that are not simply gone: one side believes in a connection, or only one side is heard.
+# Partial network failures, such as half-open connections and one-way traffic loss.
 kind: suite
 property: at-least-once
 include: [../fragments/billing.yaml]
 scenarios:
   - id: half-open
-    title: An ACK into a connection that only the worker believes in brings the event again
+    title: An ACK sent on a half-open connection causes a redelivery
     about: >
-      The broker sees the worker's connections end; the worker does not. It commits the effect and
-      acknowledges into the void. When it is told, the event comes again and changes nothing.
+      The connections close on the broker side only. The worker commits the effect, and its ACK is
+      lost. Once the worker sees the disconnect, the event is redelivered and deduplicated.
     clauses: [ACK-6, LIFE-1]
     level: extended
     brokers: [pulsar, kafka]
     topology: *one-destination
-    # One event: a slow start can end a session too, and what came again then would be no work of the cut.
+    # One event only: a slow start can also expire a session and cause redeliveries unrelated to the
+    # fault.
     workload: &one-event {events: 1, keys: 1, payload_bytes: 256}
     workers: &workers
       producer:
@@ -21,7 +22,7 @@ scenarios:
       consumer:
         <<: *inbox-consumer
         options:
-          # Shorter than the cut: the group goes on without the member.
+          # Shorter than the network fault, so the group rebalances without this member.
           kafka: {session.timeout.ms: 3000, heartbeat.interval.ms: 500}
     phases: &phases
       - {name: flow, start: [consumer, producer], until: drained}
@@ -33,7 +34,7 @@ scenarios:
           begins: {at: {worker: consumer, point: in_transaction, event: {ordinal: 1}}}
           lasts: 4 s
     checks: &checks
-      # That the event comes again shows in the control: without an inbox it has two effects.
+      # The negative control proves the redelivery: without an inbox, the event has two effects.
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
       - conserved: {}
@@ -47,10 +48,10 @@ scenarios:
         caught_by: effects
 
   - id: silent-to-broker
-    title: A worker that the broker does not hear any more is given up, and its ACK comes too late
+    title: The broker times out a silent consumer before its ACK arrives
     about: >
-      Nothing that the worker says arrives for longer than the broker waits for a sign of life. The
-      event is given back; the late ACK and the second copy change nothing.
+      Traffic from the worker is blocked for longer than the broker's liveness timeout, so the event
+      is redelivered. Neither the late ACK nor the redelivery changes the result.
     clauses: [ACK-6, LIFE-1]
     level: extended
     brokers: [pulsar, kafka]
@@ -64,17 +65,17 @@ scenarios:
           link: broker
           how: silent_to_server
           begins: {at: {worker: consumer, point: in_transaction, event: {ordinal: 1}}}
-          # Pulsar closes the connection after two of its keep-alive intervals, here of 5 s.
+          # Pulsar closes the connection after two keep-alive intervals, which are 5 s each here.
           lasts: 12 s
     checks: *checks
     limits: *limits
     controls: *controls
 
   - id: database-cut
-    title: A database that is gone in the middle of a transaction takes nothing with it
+    title: A database disconnect during a transaction loses no event
     about: >
-      The link to the database is cut while the effect is written and not committed. The worker does
-      not acknowledge, and has the effect with a later delivery.
+      The database connection drops after the effect is written and before it is committed. The
+      worker does not acknowledge, and commits the effect on a later delivery.
     clauses: [ACK-3]
     level: extended
     brokers: [pulsar, kafka]
@@ -92,7 +93,7 @@ scenarios:
     checks: *checks
     limits: *limits
     controls:
-      # It remembers the event before it has the effect, and then never has it.
+      # Marks the event as processed before writing the effect, so the effect is lost.
       - id: inbox-before
         defect: wrong_worker
         change:
@@ -101,11 +102,11 @@ scenarios:
         caught_by: effects
 
   - id: black-hole
-    title: A silence that is shorter than the keep-alive changes nothing
+    title: A network stall shorter than the keep-alive timeout causes no redelivery
     about: >
-      Nothing passes between the worker and the broker for two seconds, in either direction. The
-      connection outlives it, and so does the ACK. In the control the silence is longer than the broker
-      waits, and the event comes again.
+      Traffic between the worker and the broker stops in both directions for two seconds. The
+      connection and the ACK survive. In the negative control, the stall exceeds the broker's
+      timeout and the event is redelivered.
     clauses: [LIFE-1]
     level: extended
     brokers: [pulsar, kafka]
@@ -141,15 +142,15 @@ scenarios:
         caught_by: deliveries
 
   - id: slow-link
-    title: Work goes on over a slow link
+    title: Consumption continues over a slow network
     about: >
-      In the middle of the flow all links to the broker become slow, and pass what is said in pieces of a
-      thousand bytes. The last events are handled before the links are fast again.
+      Under traffic, the proxy throttles all broker connections and forwards data in 1,000-byte
+      chunks. The last events are processed before the fault is healed.
     clauses: [LIFE-1]
     level: extended
     brokers: [pulsar, kafka]
     topology: *one-destination
-    # Marked: the last events.
+    # `marked` selects the last events.
     workload: {events: 20, keys: 5, payload_bytes: 50000, marked: [17, 18, 19, 20]}
     workers:
       producer:
@@ -158,7 +159,7 @@ scenarios:
       consumer:
         <<: *inbox-consumer
         handler: [{of: all, does: {slow: 50 ms}}]
-        # What a client has fetched before is no progress.
+        # Prefetched messages must not count as progress.
         options: {pulsar: {receiver_queue: 1}}
         client_options:
           pulsar: {flow_permits: 1}

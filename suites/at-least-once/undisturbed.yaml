@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Nothing goes wrong here but in the controls, where the links play a broker that breaks its word.
+# Only the negative controls have faults. They use the proxy to simulate a faulty broker.
 kind: suite
 property: at-least-once
 include: [../fragments/billing.yaml]
 scenarios:
   - id: undisturbed
-    title: Where nothing goes wrong each event is handed over once, and a broker that lies is caught
+    title: Each event is delivered once without faults, and a faulty broker is detected
     about: >
-      Events flow, and one that cannot be handled becomes a dead letter. In the controls the broker
-      confirms a letter that it does not keep, hands an event over twice, and forgets an ACK.
+      Events are processed normally, and one poison event goes to the DLQ. In the negative controls,
+      the broker acknowledges a DLQ message without storing it, delivers an event twice, or loses an
+      ACK.
     clauses: [ACK-6, DLQ-3]
     level: core
     brokers: [pulsar, kafka]
@@ -21,7 +22,7 @@ scenarios:
     workers:
       producer:
         role: producer
-        # One record a request: what is done to a request is done to one event.
+        # One record per request, so that a fault on a request affects one event.
         client_options:
           rdkafka: {batch.num.messages: 1}
           confluent-kafka: {batch.num.messages: 1}
@@ -105,7 +106,8 @@ scenarios:
             - id: twice
               worker: producer
               frame: {kafka: ProduceRequest}
-              # The last one: clients give up a connection with an answer that they did not ask for.
+              # Use the last event, because clients close a connection after an unsolicited
+              # response.
               which: {event: 20}
               action: duplicate
         caught_by: deliveries

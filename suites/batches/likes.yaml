@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Likes and unlikes of two products, handled many at a time.
+# Batch processing of likes and unlikes for two products.
 kind: suite
 property: batches
 include: [../fragments/billing.yaml]
@@ -7,11 +7,13 @@ scenarios:
   - id: summed-up
     matrix:
       events: [8, 32]
-    title: ${events} likes and unlikes of two products are one write, and each counts once
+    title: A batch of ${events} likes and unlikes is one write, and each event counts once
     about: >
-      Of every eight events three are likes and one is an unlike of each product. The consumer takes ${events} events at once: it looks
-      up which of them are new, writes one sum for each product and one record with all ids, commits, and acknowledges. It dies
-      between the two commits; what comes again changes nothing. The number of statements is the same for 8 events and for 32.
+      Every eight events contain three likes and one unlike for each of two products. The consumer
+      takes a batch of ${events}, filters out processed events, writes one sum per product and one
+      record of all ids, commits and acknowledges. It is killed between the database commit and the
+      ACK, and the redelivered batch is deduplicated. Batches of 8 and 32 events use the same number
+      of SQL statements.
     clauses: [CON-6]
     level: core
     brokers: [kafka, pulsar]
@@ -31,12 +33,13 @@ scenarios:
         pattern: batch
         destination: metrics-collector
         options:
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {batch_events: "${events}", group.instance.id: collector}
           pulsar: {batch_events: "${events}"}
         client_options: *no-static-members
     phases:
-      # A whole batch is there before anybody takes one.
+      # Publish a full batch before the consumer starts.
       - {name: publish, start: [producer], until: {exited: producer}}
       - {name: collect, start: [collector], until: drained}
     faults:
@@ -44,7 +47,7 @@ scenarios:
           id: between-the-commits
           when: {worker: collector, point: before_ack, event: {ordinal: 3}}
           then: restart
-          # Some clients gather ACKs: those that are under way would be lost with the process, too.
+          # Some clients batch ACKs. Wait for earlier ones, or the kill would lose them too.
           earlier_acks: visible
     checks:
       - sums: {}
@@ -54,7 +57,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 200}
     controls:
-      # What was acknowledged does not come again, and nothing was written.
+      # The batch is acknowledged but never written, and is not redelivered.
       - id: offsets-first
         defect: wrong_worker
         change:
@@ -66,7 +69,7 @@ scenarios:
                 ordinal: ${events}
         caught_by: sums
         strikes: all
-      # The same handler with one event at a time: right, and dear.
+      # Processing one event at a time is correct but needs too many statements.
       - id: one-by-one
         defect: wrong_worker
         change:

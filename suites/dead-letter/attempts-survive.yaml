@@ -4,10 +4,10 @@ property: dead-letter
 include: [../fragments/billing.yaml]
 scenarios:
   - id: attempts-survive
-    title: A consumer that was killed between two attempts still knows of the first
+    title: The attempt count survives a consumer crash
     about: >
-      An event fails for good, and may fail three times. The consumer is killed when it has the event for the second time. Started
-      again, it gives the event two more attempts, and no third one.
+      A poison event is allowed three failures. The consumer is killed during the second delivery.
+      After the restart, it makes exactly two more attempts.
     clauses: [DLT-1, DLQ-3]
     level: core
     brokers: [kafka, pulsar]
@@ -34,7 +34,7 @@ scenarios:
           when: {worker: consumer, point: received, event: {arrival: 2}}
           then: restart
     checks:
-      # Whoever counts in memory begins again, and comes to five.
+      # An in-memory counter would reset and give five deliveries.
       - deliveries: {of: poison, count: {exactly: 4}}
       - dead_letters:
           of: poison
@@ -45,7 +45,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
-      # It has no database: its count begins again with the process.
+      # Keeps the count in memory, so a restart resets it.
       - id: counts-in-memory
         defect: wrong_worker
         change: {workers: {consumer: {pattern: announce-without-effect}}}

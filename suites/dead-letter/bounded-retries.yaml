@@ -3,10 +3,10 @@ kind: suite
 property: dead-letter
 scenarios:
   - id: bounded-retries
-    title: After three retries with growing waits a record is dead, and its partition moves on
+    title: After three retries with backoff, a record goes to the DLQ and its partition continues
     about: >
-      Two events fail for good. Each is tried four times, with 1, 2 and 4 seconds between, and then is a dead letter. Everything
-      behind it in its partition, and in the other ones, has its effect.
+      Two poison events are each tried four times, with backoffs of 1, 2 and 4 seconds, and then go
+      to the DLQ. All other events in every partition are processed.
     clauses: [DLT-1]
     level: core
     brokers: [kafka]
@@ -31,10 +31,10 @@ scenarios:
       - {name: rest, until: drained}
     checks:
       - deliveries: {of: poison, count: {exactly: 4}}
-      # Less than half of the shortest wait: on a busy machine the runner can hear of a try some hundred milliseconds late, and one that does
-      # not wait can take nearly 200 ms for the next.
+      # Less than half the shortest backoff. On a busy machine, the runner can record an attempt a
+      # few hundred milliseconds late, and a retry without backoff can take almost 200 ms.
       - gaps: {of: poison, between: all, at_least_ms: 450}
-      # Waits that do not grow cannot meet both of these.
+      # A constant backoff cannot satisfy both checks.
       - gaps: {of: poison, between: first_two, at_most_ms: 2000}
       - numbers: {retry_ms: {at_least: 6300}}
       - dead_letters: {of: poison, copies: {exactly: 1}, fidelity: payload_and_properties}
@@ -43,12 +43,12 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 120}
     controls:
-      # Who does not wait has spent all attempts before anything could have healed.
+      # Without backoff, all attempts are used before a transient failure can clear.
       - id: no-waits
         defect: wrong_setting
         change:
           workers: {consumer: {options: {kafka: {attempt_backoff_ms: 0}}}}
-          # A number breaks no event of its own.
+          # A metric check does not fail on a specific event.
           checks: [{numbers: {retry_ms: {at_most: 699}}}]
         caught_by: gaps
         strikes: poison

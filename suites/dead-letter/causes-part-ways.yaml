@@ -1,13 +1,13 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Not every failure is for good: what passes is tried again, what does not is put aside at once.
+# Transient and permanent failures need different handling.
 kind: suite
 property: dead-letter
 scenarios:
   - id: causes-part-ways
-    title: A failure of the moment is retried and done, a permanent one is dead at once
+    title: Transient failures are retried, and permanent failures go straight to the DLQ
     about: >
-      Every third event fails twice and then works; the poison events cannot be read, and no attempt
-      will change that. The first have their effect, the others are dead letters after one handling.
+      Every third event fails twice and then succeeds. Poison events cannot be parsed, so they go to
+      the DLQ after one attempt.
     clauses: [DLQ-4]
     level: core
     brokers: [kafka, pulsar]

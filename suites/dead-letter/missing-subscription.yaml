@@ -1,13 +1,13 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A pair, alike but for the subscription on the dead letter topic.
+# Two scenarios that differ only in whether the DLQ has a subscription.
 kind: suite
 property: dead-letter
 scenarios:
   - id: missing-subscription
-    title: Dead letters that nobody subscribes to are gone
+    title: A DLQ without a subscription loses its messages
     about: >
-      Three events cannot be handled and go to the dead letter topic, which has no subscription.
-      The broker counts them in; once the topic is unloaded and trimmed, none of them is left.
+      Three poison events go to a DLQ that has no subscription. The broker accepts them, but none
+      remains after the topic is unloaded and trimmed.
     clauses: [DLQ-1]
     level: core
     brokers: [pulsar]
@@ -49,10 +49,10 @@ scenarios:
         strikes: poison
 
   - id: subscription-present
-    title: Dead letters with a subscription are kept, byte for byte
+    title: A DLQ with a subscription retains its messages byte for byte
     about: >
-      The same three events go to a dead letter topic with a subscription. After the same unload
-      and trim all of them are still there, with the payload and properties of the producer.
+      Three poison events go to a DLQ that has a subscription. After the topic is unloaded and
+      trimmed, all three remain with their original payloads and properties.
     clauses: [DLQ-1]
     level: core
     brokers: [pulsar]

@@ -3,10 +3,10 @@ kind: suite
 property: dead-letter
 scenarios:
   - id: missing-topic
-    title: A missing dead letter topic stops the event, and loses nothing
+    title: A missing DLQ topic blocks the poison event without losing it
     about: >
-      One event cannot be handled, and the topic for dead letters does not exist. The letter is
-      refused and the position stays behind the event; once the topic is made, everything flows.
+      One event fails, and the DLQ topic does not exist. The DLQ publish is rejected, and the
+      committed offset does not pass the event. Processing resumes once the topic is created.
     clauses: [DLT-2]
     level: core
     brokers: [kafka]
@@ -15,7 +15,7 @@ scenarios:
       destinations:
         billing: {subscription: shared}
       dead_letter: {topic: absent, subscription: absent}
-    # One poison event: it is the first dead letter that meets the missing topic.
+    # One poison event, so that the first DLQ publish hits the missing topic.
     workload: {events: 12, keys: 4, payload_bytes: 256, poison: [4]}
     workers:
       producer:
@@ -28,7 +28,7 @@ scenarios:
         dead_letter: {mode: application, max_deliveries: 3, on_failure: retry}
         options:
           kafka: {attempt_backoff_ms: 20}
-        # Left alone, clients wait half a minute and longer before they believe that there is no topic.
+        # By default, clients take 30 seconds or more to report a missing topic.
         client_options:
           rdkafka: &librdkafka
             producer.message.timeout.ms: 3000

@@ -1,16 +1,16 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# The letter and the ACK of its source in one transaction: there is one letter, whatever happens
-# between the two. Without a transaction there may be another one for each death.
+# Publishing to the DLQ and acknowledging the source in one transaction gives exactly one DLQ
+# message. Without a transaction, each crash between the two can add a duplicate.
 kind: suite
 property: dead-letter
 include: [../fragments/billing.yaml]
 scenarios:
   - id: killed-in-transaction
-    title: A dead letter whose transaction was not committed is none
+    title: An uncommitted DLQ message is invisible to read-committed consumers
     about: >
-      Three events are rejected. A consumer dies when the letter of the second one is written and
-      its transaction open. The event comes again, and its successor writes the letter again: the
-      log has two, and who reads committed messages is given one.
+      Three events are rejected. The consumer is killed after writing the second DLQ message, with
+      its transaction open. The restarted consumer writes it again. The log has two copies, and a
+      read-committed consumer sees one.
     clauses: [DLT-1]
     level: extended
     brokers: [kafka, pulsar]
@@ -40,7 +40,7 @@ scenarios:
           then: restart
     checks: &checks
       - dead_letters: {of: poison, copies: {exactly: 1}, fidelity: payload_and_properties}
-      # Who takes no notice of transactions sees the letter that was given up as well.
+      # A read-uncommitted consumer also sees the aborted DLQ message.
       - messages: {of: struck, topic: dead_letter, count: {exactly: 2}}
       - deliveries: {of: struck, count: {at_least: 2}}
       - effects: {of: healthy, count: {exactly: 1}}
@@ -56,10 +56,10 @@ scenarios:
         caught_by: dead_letters
 
   - id: frozen-in-transaction
-    title: A consumer that lost its partition cannot commit its dead letter any more
+    title: A consumer that lost its partition cannot commit its DLQ message
     about: >
-      A consumer stands still with a letter in its open transaction, until another one has the event.
-      That one writes the letter, too. The first one goes on, and its transaction is refused.
+      A consumer stalls with a DLQ message in an open transaction until another consumer receives
+      the event and also writes it to the DLQ. When the first resumes, its transaction is rejected.
     clauses: [DLT-1, LIFE-2]
     level: extended
     brokers: [kafka]

@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# What is tried in place blocks its partition for as long as it takes, and has to end.
+# In-place retries block their partition, so they must be bounded.
 kind: suite
 property: dead-letter
 scenarios:
   - id: other-partitions
-    title: A record that takes long holds up its own partition alone
+    title: A slow record blocks only its own partition
     about: >
-      The only event of a partition takes long before it fails. A second consumer goes on with the other partition meanwhile, to its
-      last event. Whoever tries an event again without end is never done with it.
+      The only event in one partition takes a long time to fail. Meanwhile, a second consumer
+      processes all of the other partition. A consumer with unbounded retries never gets past the
+      event.
     clauses: [DLT-1]
     level: core
     brokers: [kafka]
@@ -23,7 +24,7 @@ scenarios:
         role: producer
         publishes: {events: [2, 3, 4, 5, 6, 7, 8, 9, 10, 11]}
         options: {kafka: {publish_partition: 1}}
-      # By itself, because not every client keeps the order.
+      # Published separately, because some clients reorder publishes.
       last: {<<: *others, publishes: {events: [12]}}
       consumer:
         role: consumer
@@ -59,7 +60,7 @@ scenarios:
         defect: wrong_setting
         change:
           workers: {consumer: {count: 1}}
-          # It would stand for ever: what is to come meanwhile is its own work.
+          # Time out the stall, which would otherwise wait forever for this consumer's own work.
           faults: {takes-long: {until: {after_ms: 1000}}}
         caught_by: progress
         strikes: healthy

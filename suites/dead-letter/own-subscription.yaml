@@ -1,13 +1,13 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Nobody has made a subscription on the dead letter topic: the client's own policy can.
+# The client's dead letter policy can create the DLQ's initial subscription.
 kind: suite
 property: dead-letter
 scenarios:
   - id: own-subscription
-    title: Dead letters are kept by the subscription that the client makes for them
+    title: The client's initial DLQ subscription retains dead letters
     about: >
-      Neither the redriver's subscription nor the dead letter topic is there. The client's own policy
-      makes both before its first letter, so that an unload and a trim leave all letters where they are.
+      Neither the DLQ topic nor the redriver's subscription exists. The client creates the topic and
+      a subscription before its first DLQ publish, so all dead letters survive an unload and trim.
     clauses: [DLQ-1]
     level: extended
     brokers: [pulsar]
@@ -33,7 +33,7 @@ scenarios:
       - {name: letters, start: [consumer, producer], until: dead_lettered}
       - {name: rest, until: drained, stop: [consumer]}
     faults:
-      # By the broker's answer: the redriver's subscription is not there, the client's is.
+      # The broker confirms that the client's subscription exists and the redriver's does not.
       - withhold: {id: no-subscription, piece: dead_letter_subscription}
       - admin: {id: trim, action: unload_and_trim, topic: dead_letter, after: rest}
     checks:

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# The client's dead letter policy works where messages are acknowledged one by one, and nowhere else.
+# The client's dead letter policy works only on subscription types with individual ACKs.
 kind: suite
 property: dead-letter
 include: [../fragments/billing.yaml]
@@ -7,10 +7,11 @@ scenarios:
   - id: client-policy
     matrix:
       type: [exclusive, failover]
-    title: On a subscription of type ${type} the client's policy writes no dead letter
+    title: On ${type} subscriptions, nacks do not trigger the dead letter policy
     about: >
-      An event is given back eight times, and the policy allows three deliveries. On ${type} nobody counts: it comes again until it is
-      handled. On shared and key_shared it would be a dead letter.
+      An event is nacked eight times under a policy that allows three deliveries. Redeliveries are
+      not counted on ${type} subscriptions, so it is redelivered until it succeeds. On shared and
+      key_shared, it would go to the DLQ.
     clauses: [DLQ-2]
     level: core
     brokers: [pulsar]
@@ -50,10 +51,10 @@ scenarios:
   - id: client-policy-by-timeout
     matrix:
       type: [exclusive, failover]
-    title: On a subscription of type ${type} the ACK timeout makes no dead letter either
+    title: On ${type} subscriptions, ACK timeouts do not trigger the dead letter policy
     about: >
-      An event is neither acknowledged nor given back four times, and the policy allows three deliveries. The client gives it back
-      when the time is up, and on ${type} nobody counts.
+      An event is left unacknowledged four times under a policy that allows three deliveries. Each
+      ACK timeout causes a redelivery, which ${type} subscriptions do not count.
     clauses: [DLQ-2]
     level: extended
     brokers: [pulsar]
@@ -71,7 +72,7 @@ scenarios:
         handler: [{of: poison, does: forget_ack, times: 4}]
         dead_letter: {mode: client, max_deliveries: 3, on_failure: retry}
         options: {pulsar: {ack_timeout_ms: 1000}}
-        # The least that the native client takes.
+        # The minimum that the native client accepts.
         client_options: {pulsar-client-python: {ack_timeout_ms: 10000}}
     phases:
       - {name: flow, start: [consumer, producer], until: drained}

@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A service outside of the database charges for each order: no transaction takes that back.
+# An external payment provider charges for each order. A database rollback cannot undo a charge.
 kind: suite
 property: external-calls
 include: [../fragments/billing.yaml]
 scenarios:
   - id: killed-after-the-charge
-    title: A worker dies between the provider's charge and its own commit, and one charge stands
+    title: A crash between an external charge and the commit causes no duplicate charge
     about: >
-      The provider has charged for an order, and the consumer is killed before it has committed that. The event comes again; under
-      its id as the idempotency key the provider answers with the charge that there is, and the effect follows.
+      The provider charges for an order, and the consumer is killed before it commits. On
+      redelivery, the consumer uses the event id as the idempotency key, receives the existing
+      charge and commits the effect.
     clauses: [EXT-1]
     level: core
     brokers: [kafka, pulsar]
@@ -24,7 +25,8 @@ scenarios:
         <<: *inbox-consumer
         pattern: charge
         options:
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {group.instance.id: consumer}
         client_options: *no-static-members
     phases:
@@ -34,7 +36,7 @@ scenarios:
           id: death
           when: {worker: consumer, point: in_transaction, event: {ordinal: 4}}
           then: restart
-          # Some clients gather ACKs: those that are under way would be lost with the process, too.
+          # Some clients batch ACKs. Wait for earlier ones, or the kill would lose them too.
           earlier_acks: visible
     checks:
       - charges: {of: all, count: {exactly: 1}}
@@ -49,10 +51,10 @@ scenarios:
         caught_by: charges
 
   - id: answer-never-comes
-    title: A provider that charges and never answers is asked what became of it
+    title: After a provider timeout, the consumer looks up the charge
     about: >
-      Of one order the provider makes the charge and keeps silent. The consumer does not take that for a refusal: it asks, learns that
-      the charge stands, and has its effect.
+      The provider charges for one order but never responds. The consumer treats the outcome as
+      unknown, finds the charge by querying the provider, and commits the effect.
     clauses: [EXT-1]
     level: core
     brokers: [kafka, pulsar]
@@ -74,7 +76,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
-      # In doubt it has the provider charge again.
+      # Charges again when the outcome is unknown.
       - id: no-key
         defect: wrong_worker
         change: {workers: {consumer: {pattern: charge-without-key}}}
@@ -82,11 +84,11 @@ scenarios:
         strikes: marked
 
   - id: answer-comes-late
-    title: A charge that is not made yet is asked for again under the same key
+    title: A delayed charge is retried with the same idempotency key
     about: >
-      Of one order the provider makes the charge only after the consumer has given up waiting, and has been told that there is none.
-      Neither the silence nor that answer means that it will not be made. The consumer asks for it again under the event's id, and
-      the order is charged once.
+      The provider completes one charge only after the consumer has timed out and a lookup has found
+      nothing. Neither result proves that the charge failed. The consumer retries with the event id
+      as the key, and the order is charged once.
     clauses: [EXT-1]
     level: core
     brokers: [kafka, pulsar]
@@ -107,7 +109,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
-      # The first charge is made after all, and so is the second one.
+      # Both the delayed charge and the retry succeed.
       - id: no-key
         defect: wrong_worker
         change: {workers: {consumer: {pattern: charge-without-key}}}

@@ -1,19 +1,19 @@
 # yaml-language-server: $schema=../../fixtures/schemas/fragments.schema.json
-# What the stories about one consumer have in common.
+# Definitions shared by the single-consumer scenarios.
 kind: fragments
 fragments:
-  # One partition: events are handled in the order of their ordinals.
+  # One partition, so events are processed in ordinal order.
   one-destination: &one-destination
     partitions: 1
     destinations:
       billing: {subscription: shared}
-  # Effect and inbox row in one transaction, then the ACK.
+  # Writes the effect and the inbox row in one transaction, then acknowledges.
   inbox-consumer: &inbox-consumer
     role: consumer
     pattern: inbox
     destination: billing
-  # What clients are told that cannot be static members of a Kafka group: their successor waits for
-  # the session of the dead to end. Three seconds were too few on a busy machine, where the first
-  # commit came later than that: this client sends no heartbeat while a handler is at work.
+  # Options for clients without Kafka static membership, where a restarted consumer waits for the
+  # old session to expire. Three seconds is too short on a busy machine: the first commit can take
+  # longer, and this client sends no heartbeats while a handler runs.
   no-static-members: &no-static-members
     kafkajs: &kafkajs-no-static-member {group.instance.id: null, session.timeout.ms: 10000}

@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# The database has committed, and nobody told the worker.
+# The database commits, but the worker never receives the response.
 kind: suite
 property: inbox
 include: [../fragments/billing.yaml]
 scenarios:
   - id: commit-answer-lost
-    title: A COMMIT without an answer is unknown, and the next delivery finds out
+    title: A lost COMMIT response is resolved on redelivery
     about: >
-      The connection to the database ends in the place of the answer to COMMIT. The worker cannot know
-      whether its effect is there and does not acknowledge. With the next delivery the inbox tells.
+      The database connection closes before the response to COMMIT arrives. The worker cannot know
+      the outcome and does not acknowledge. On redelivery, the inbox shows whether the effect was
+      committed.
     clauses: [ACK-3, INB-2]
     level: core
     brokers: [pulsar, kafka]
@@ -28,7 +29,7 @@ scenarios:
           which: {event: 7}
           action: sever
     checks:
-      # That the event comes again shows in the control: without an inbox it has two effects.
+      # The negative control proves the redelivery: without an inbox, the event has two effects.
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
       - conserved: {}

@@ -1,13 +1,13 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# An inbox is a window: what it has forgotten is new again.
+# An inbox deduplicates only within its retention period.
 kind: suite
 property: inbox
 scenarios:
   - id: kept-long-enough
-    title: A late duplicate finds the inbox row
+    title: The inbox deduplicates a late duplicate
     about: >
-      Two events are published again, under the same ids and with the same payload, after all others. The inbox keeps its rows
-      longer than anything can bring an event again, so that nothing happens twice.
+      Two events are republished after all others, with the same ids and payloads. Inbox retention
+      is longer than any redelivery delay, so neither is processed twice.
     clauses: [INB-1, CON-2]
     level: extended
     brokers: [kafka, pulsar]
@@ -19,7 +19,7 @@ scenarios:
       events: 20
       keys: 5
       payload_bytes: 128
-      # Nobody fails on them: the checks call them by this name.
+      # These events do not fail. They are marked so that checks can select them.
       marked: [1, 2]
       again: [{event: 1, payload: same}, {event: 2, payload: same}]
     workers:
@@ -40,7 +40,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 200}
     controls:
-      # The rows are gone when the duplicates come: 18 events lie between.
+      # The inbox rows are deleted before the duplicates arrive, 18 events later.
       - id: forgets-at-once
         defect: wrong_setting
         change:

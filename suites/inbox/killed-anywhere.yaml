@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# One transaction for inbox row, change and result, shown by a death at each moment of the handling.
+# Crashes at each failpoint test that the inbox row, the effect and the result commit atomically.
 kind: suite
 property: inbox
 include: [../fragments/billing.yaml]
@@ -7,10 +7,10 @@ scenarios:
   - id: killed-anywhere
     matrix:
       point: [received, before_effect, in_transaction, effect_committed, before_ack, ack_returned]
-    title: Killed at ${point}, the handling happened once or not at all
+    title: Processing is atomic when the consumer is killed at ${point}
     about: >
-      The consumer dies at ${point}, with an event in hand. Row, change and result of the handling are one transaction: either all of
-      them are there when the event comes again, or none.
+      The consumer is killed at ${point} while processing an event. The inbox row, the effect and
+      the result share one transaction, so on redelivery either all or none of them exist.
     clauses: [INB-1, CON-2]
     level: core
     brokers: [kafka, pulsar]
@@ -21,7 +21,8 @@ scenarios:
       consumer:
         <<: *inbox-consumer
         options:
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {group.instance.id: consumer}
         client_options: *no-static-members
     phases:
@@ -31,7 +32,7 @@ scenarios:
           id: death
           when: {worker: consumer, point: "${point}", event: {ordinal: 5}}
           then: restart
-          # Some clients gather ACKs: those that are under way would be lost with the process, too.
+          # Some clients batch ACKs. Wait for earlier ones, or the kill would lose them too.
           earlier_acks: visible
     checks:
       - effects: {of: all, count: {exactly: 1}}
@@ -40,14 +41,14 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 80}
     controls:
-      # The row is there before the change: who comes again takes the event for done.
+      # Commits the inbox row before the effect, so the redelivery is wrongly skipped.
       - id: row-first
         defect: wrong_worker
         change:
           workers: {consumer: {pattern: inbox-before}}
           faults: {death: {at: in_transaction}}
         caught_by: effects
-      # The row is written after the change: who comes again does not know of it.
+      # Commits the inbox row after the effect, so the redelivery is processed twice.
       - id: row-last
         defect: wrong_worker
         change:

@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Handlings that are too long for one transaction: whoever has an event has it for a time.
+# Work that is too long for one transaction uses a time-limited lease on the event.
 kind: suite
 property: inbox
 include: [../fragments/billing.yaml]
 scenarios:
   - id: thawed-owner-is-fenced
-    title: An owner that was frozen until its lease ran out comes back and changes nothing
+    title: A frozen consumer is fenced after its lease expires
     about: >
-      The first consumer leases an event and is stopped with the effect in its open transaction. The second one has a copy of the
-      event, takes it over under the next generation once the lease has run out, and has the effect. Thawed, the first one finds that
-      the event is another generation's, and undoes its own.
+      The first consumer leases an event and is frozen with the effect uncommitted. When the lease
+      expires, the second consumer takes over a copy with the next generation number and commits the
+      effect. The first resumes, sees the newer generation and rolls back.
     clauses: [INB-3]
     level: core
     brokers: [kafka, pulsar]
@@ -17,13 +17,13 @@ scenarios:
     topology:
       partitions: 2
       destinations:
-        # One consumer a partition on Pulsar too; Kafka's groups are like that anyway.
+        # Gives Pulsar one consumer per partition, as in a Kafka group.
         billing: {subscription: failover}
     workload:
       events: 8
       keys: 8
       payload_bytes: 128
-      # The originals go to the first of two partitions, the copy to the second.
+      # The originals go to the first partition and the duplicate to the second.
       again: [{event: 5, payload: same, key: 1}]
     workers:
       producer:
@@ -34,7 +34,7 @@ scenarios:
         role: producer
         publishes: again
         options: {kafka: {publish_partition: 1}, pulsar: {publish_partition: 1}}
-      # One after the other, so that the first one has the first partition.
+      # Start in sequence, so that the first consumer gets the first partition.
       first: &owner
         role: consumer
         pattern: lease
@@ -60,7 +60,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 150}
     controls:
-      # The event is taken over, and nobody tells the old owner.
+      # Does not fence the old owner after a takeover.
       - id: no-generation
         defect: wrong_worker
         change:
@@ -68,10 +68,11 @@ scenarios:
         caught_by: effects
 
   - id: owner-dies-with-a-lease
-    title: An event whose owner died is given back until the lease runs out, and then it is done
+    title: An event leased by a crashed consumer is retried until the lease expires
     about: >
-      The consumer leases an event and is killed before the effect is committed. Its successor finds the event in work, with the same
-      contents: that is neither a duplicate nor a conflict. It comes again until the lease has run out, and then has its effect.
+      The consumer leases an event and is killed before committing the effect. The restarted
+      consumer finds the event in progress with the same payload, which is neither a duplicate nor a
+      conflict. The event is redelivered until the lease expires, and is then processed.
     clauses: [INB-3]
     level: core
     brokers: [kafka, pulsar]
@@ -88,7 +89,8 @@ scenarios:
         pattern: lease
         dead_letter: {mode: application, max_deliveries: 2, on_failure: retry}
         options:
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {lease_ms: 4000, attempt_backoff_ms: 100, group.instance.id: consumer}
           pulsar: {lease_ms: 4000, attempt_backoff_ms: 100}
         client_options: *no-static-members
@@ -99,7 +101,7 @@ scenarios:
           id: death
           when: {worker: consumer, point: in_transaction, event: {ordinal: 4}}
           then: restart
-          # Some clients gather ACKs: those that are under way would be lost with the process, too.
+          # Some clients batch ACKs. Wait for earlier ones, or the kill would lose them too.
           earlier_acks: visible
     checks:
       - effects: {of: all, count: {exactly: 1}}
@@ -107,7 +109,8 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 150}
     controls:
-      # These two do not wait for the lease, which has to stand for long enough to be misunderstood.
+      # These two controls do not wait for expiry, so the lease must still be active when they see
+      # it.
       - id: taken-for-done
         defect: wrong_worker
         change:
@@ -116,7 +119,7 @@ scenarios:
               pattern: processing-is-done
               options: &long-lease {kafka: {lease_ms: 30000}, pulsar: {lease_ms: 30000}}
         caught_by: effects
-      # It is set apart, and then it is a dead letter.
+      # Quarantines the event and sends it to the DLQ.
       - id: taken-for-a-conflict
         defect: wrong_worker
         change:

@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Whether an event was handled stands in a small table; how it was handled stands in a log that grows.
+# Processed ids are in a small table, separate from the growing processing log.
 kind: suite
 property: inbox
 include: [../fragments/billing.yaml]
 scenarios:
   - id: log-grows
-    title: To ask whether an event was handled costs the same while the log grows
+    title: Inbox lookup cost stays constant as the processing log grows
     about: >
-      Each handling leaves a row with its payload in a log. An event that comes 24 times more is looked up as often, and logged as often.
-      The pages that the database reads for a look-up are counted before and after: ids that are apart from the log have not become
-      dearer.
+      Each delivery adds a row with its payload to a log. One event arrives 24 more times and is
+      looked up and logged each time. Because ids are stored separately, the database pages read per
+      lookup do not grow.
     clauses: [CON-3]
     level: core
     brokers: [kafka, pulsar]
@@ -41,7 +41,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
-      # One table for both: a look-up passes over every handling of its event.
+      # Uses one table for both, so a lookup scans every log row of the event.
       - id: one-table
         defect: wrong_worker
         change: {workers: {consumer: {pattern: log-merged}}}

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Two copies of one event, at two consumers, at the same moment.
+# Two consumers process copies of one event concurrently.
 kind: suite
 property: inbox
 scenarios:
   - id: same-event-at-once
-    title: Two workers in the same event are told apart by the unique constraint
+    title: A unique constraint deduplicates concurrent copies of an event
     about: >
-      An event is published twice, into two partitions with a consumer each. The first consumer is held inside its transaction
-      until the other one has the copy and waits for it in the database. One of them has the effect, the other reads the stored
-      result and acknowledges.
+      An event is published to two partitions, each with its own consumer. The first consumer pauses
+      in its transaction until the second blocks on it in the database. One commits the effect, and
+      the other reads the stored result and acknowledges.
     clauses: [INB-2, CON-2]
     level: core
     brokers: [kafka, pulsar]
@@ -16,13 +16,13 @@ scenarios:
     topology:
       partitions: 2
       destinations:
-        # One consumer a partition on Pulsar too; Kafka's groups are like that anyway.
+        # Gives Pulsar one consumer per partition, as in a Kafka group.
         billing: {subscription: failover}
     workload:
       events: 12
       keys: 12
       payload_bytes: 128
-      # The originals go to the first of two partitions, the copy to the second.
+      # The originals go to the first partition and the duplicate to the second.
       again: [{event: 8, payload: same}]
     workers:
       producer:
@@ -33,7 +33,7 @@ scenarios:
         role: producer
         publishes: again
         options: {kafka: {publish_partition: 1}, pulsar: {publish_partition: 1}}
-      # One after the other, so that the first one has the first partition.
+      # Start in sequence, so that the first consumer gets the first partition.
       first: &consumer {role: consumer, pattern: inbox, destination: billing}
       second: *consumer
     phases:
@@ -42,7 +42,7 @@ scenarios:
       - {name: hold, start: [producer], until: {triggered: until-both-are-in-it}}
       - {name: copy, start: [again], until: drained}
     faults:
-      # A worker that the database shows waiting for the other's row has come to the barrier too.
+      # A worker that is blocked on the other's row lock counts as having reached the barrier.
       - barrier:
           id: until-both-are-in-it
           when: {worker: first, point: in_transaction, event: {ordinal: 8}}
@@ -56,7 +56,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 100}
     controls:
-      # Looks for the row, has the effect, and remembers it afterwards: both look, and both find nothing.
+      # Checks the inbox, writes the effect, then inserts the row. Both consumers pass the check.
       - id: find-then-insert
         defect: wrong_worker
         change: {workers: {first: {pattern: find-then-insert}, second: {pattern: find-then-insert}}}

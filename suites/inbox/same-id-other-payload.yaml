@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# An id that was used before, over other contents, is no duplicate.
+# A reused id with a different payload is not a duplicate.
 kind: suite
 property: inbox
 scenarios:
   - id: same-id-other-payload
-    title: The same id over another payload is a conflict, and nobody acknowledges it as done
+    title: A reused id with a different payload is quarantined as a conflict
     about: >
-      Two events come again under their ids with another payload. The first effects stay as they are; what came later is put into
-      quarantine with both fingerprints, and then among the dead letters, where somebody has to look at it.
+      Two events are republished with the same ids and different payloads. The original effects are
+      unchanged. The later messages are quarantined with both fingerprints and sent to the DLQ for
+      an operator to review.
     clauses: [ACK-5]
     level: core
     brokers: [kafka, pulsar]
@@ -20,7 +21,7 @@ scenarios:
       events: 12
       keys: 4
       payload_bytes: 128
-      # Nobody fails on them: the checks call them by this name.
+      # These events do not fail. They are marked so that checks can select them.
       poison: [3, 5]
       again: [{event: 3, payload: other}, {event: 5, payload: other}]
     workers:

@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Coupons of which there are five: who gets one, and what the others are told.
+# Issuing a limited stock of five coupons and rejecting further requests.
 kind: suite
 property: limited-issue
 include: [../fragments/billing.yaml]
 scenarios:
   - id: last-one-at-once
-    title: Two workers hand out the last coupon at the same moment, and one person gets it
+    title: Two workers race for the last coupon, and only one issues it
     about: >
-      Six people ask for a coupon of which there are five. Requests come from two partitions with a worker each: one stands in the
-      transaction of the fifth coupon when the other one takes the sixth request. The second worker waits in the database, and then
-      says no.
+      Six users request five coupons through two partitions, each with its own worker. One worker
+      pauses in the fifth coupon's transaction while the other takes the sixth request. The second
+      worker blocks in the database and then rejects the request.
     clauses: [CON-8]
     level: core
     brokers: [kafka, pulsar]
@@ -17,7 +17,7 @@ scenarios:
     topology:
       partitions: 2
       destinations:
-        # One consumer a partition on Pulsar too; Kafka's groups are like that anyway.
+        # Gives Pulsar one consumer per partition, as in a Kafka group.
         coupon-issuer: {subscription: failover}
     workload: {events: 6, keys: 1, payload_bytes: 128}
     workers:
@@ -29,7 +29,7 @@ scenarios:
         role: producer
         publishes: {events: [6]}
         options: {kafka: {publish_partition: 1}, pulsar: {publish_partition: 1}}
-      # One after the other, so that the first one has the first partition.
+      # Start in sequence, so that the first consumer gets the first partition.
       first: &issuer
         role: consumer
         pattern: limited-issue
@@ -53,7 +53,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
-      # Both read that four are gone, and both write five.
+      # Both workers read a count of four and write five.
       - id: read-then-write
         defect: wrong_worker
         change: {workers: {first: {pattern: read-then-issue}, second: {pattern: read-then-issue}}}
@@ -63,10 +63,11 @@ scenarios:
   - id: killed-over-a-coupon
     matrix:
       point: [in_transaction, before_ack]
-    title: A worker killed at ${point} gives nobody a second coupon, and nobody's away
+    title: A crash at ${point} neither duplicates nor loses a coupon
     about: >
-      Seven people ask for a coupon of which there are five; one of them asks twice, and over that request the worker dies
-      at ${point}. The number that is issued and the memory of who has one are one transaction: they are right when it comes again.
+      Seven users request five coupons. One user asks twice, and the worker is killed at ${point} on
+      that request. The issued count and the coupon owners are updated in one transaction, so both
+      are correct on redelivery.
     clauses: [CON-8]
     level: core
     brokers: [kafka, pulsar]
@@ -86,7 +87,8 @@ scenarios:
         pattern: limited-issue
         destination: coupon-issuer
         options:
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {stock: 5, group.instance.id: issuer}
           pulsar: {stock: 5}
         client_options: *no-static-members
@@ -97,7 +99,7 @@ scenarios:
           id: death
           when: {worker: issuer, point: "${point}", event: {ordinal: 3}}
           then: restart
-          # Some clients gather ACKs: those that are under way would be lost with the process, too.
+          # Some clients batch ACKs. Wait for earlier ones, or the kill would lose them too.
           earlier_acks: visible
     checks:
       - issued: {stock: 5}
@@ -106,7 +108,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
-      # The one who comes again takes another one, and somebody else goes without.
+      # The repeated request takes a second coupon, so another user gets none.
       - id: no-inbox
         defect: wrong_worker
         change:

@@ -3,10 +3,10 @@ kind: suite
 property: negative-ack
 scenarios:
   - id: attempts-are-not-effects
-    title: An event that was given back twice has three deliveries and one effect
+    title: An event nacked twice has three deliveries and one effect
     about: >
-      Three events are given back twice each before they are handled. How often an event was handed over and how often something came
-      of it are two numbers, and the report has both.
+      Three events are each nacked twice before they succeed. The report counts deliveries and
+      effects separately.
     clauses: [RTY-3]
     level: core
     brokers: [pulsar]
@@ -15,7 +15,7 @@ scenarios:
       partitions: 1
       destinations:
         billing: {subscription: shared}
-    # Nobody fails on them for good: the checks call them by this name.
+    # These events do not fail permanently. They are listed so that checks can select them.
     workload: {events: 12, keys: 4, payload_bytes: 128, poison: [2, 5, 8]}
     workers:
       producer: {role: producer}

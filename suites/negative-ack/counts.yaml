@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Who counts the attempts decides whether a death of the consumer begins the count anew.
+# Whether a consumer crash resets the attempt count depends on where the count is stored.
 kind: suite
 property: negative-ack
 include: [../fragments/billing.yaml]
 scenarios:
   - id: retry-topic-counts-on
-    title: The count of the retry topic outlives the consumer
+    title: The retry topic's attempt count survives a consumer crash
     about: >
-      Three events are put off for three seconds, each with its attempts as a property of the message. The consumer dies meanwhile.
-      Its successor goes on counting: the third handing-over is the last one, and the letter follows.
+      Three events go to the retry topic for three seconds, with the attempt count in a message
+      property. The consumer is killed meanwhile. The restarted consumer continues the count and
+      sends each event to the DLQ after its third delivery.
     clauses: [RTY-2]
     level: core
     brokers: [pulsar]
@@ -42,7 +43,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 90, deliveries: 80}
     controls:
-      # The count of a negative ACK is in the broker's memory alone, and goes with the consumer.
+      # The nack count exists only in broker memory and resets when the consumer disconnects.
       - id: plain-nack
         defect: wrong_worker
         change:
@@ -54,8 +55,8 @@ scenarios:
   - id: redelivery-count-begins-anew
     title: The broker's redelivery count is not durable
     about: >
-      An event is given back, and its count goes up. The consumer dies, and its successor is told of a first delivery: whoever bounds
-      attempts by this number bounds nothing.
+      An event is nacked, and its redelivery count rises. After a crash, the restarted consumer sees
+      a first delivery again, so this count cannot enforce a retry limit.
     clauses: [RTY-1]
     level: core
     brokers: [pulsar]
@@ -88,10 +89,10 @@ scenarios:
         strikes: poison
 
   - id: dependency-away
-    title: An attempt budget outlives five seconds without the database
+    title: The retry budget survives a five-second database outage
     about: >
-      The database is away for five seconds. Attempts with five seconds between them are not used up by then, and no event becomes
-      a dead letter for a fault that is not its own.
+      The database is unavailable for five seconds. With five seconds between attempts, the retries
+      outlast the outage and no healthy event goes to the DLQ.
     clauses: [RTY-4]
     level: extended
     brokers: [pulsar]

@@ -4,10 +4,10 @@ property: negative-ack
 include: [../fragments/billing.yaml]
 scenarios:
   - id: handler-goes-on
-    title: A negative ACK does not stop the handler that sent it
+    title: A nack does not cancel the handler that sent it
     about: >
-      A consumer gives an event back and goes on with it, its transaction open, until another one has received the same event. Both
-      are in it at once; the inbox lets one effect through.
+      A consumer nacks an event and keeps its transaction open until another consumer receives the
+      event. Both process it concurrently, and the inbox allows only one effect.
     clauses: [LIFE-2, INB-2]
     level: core
     brokers: [pulsar]
@@ -19,8 +19,8 @@ scenarios:
       hasty:
         <<: *inbox-consumer
         handler: [{of: {events: [5]}, does: nack_first, times: 1}]
-        # The event that waits behind the held one fills the queue: what was given back can only go to the other consumer. It comes
-        # there after the runner has looked at the held one.
+        # The next event fills the receiver queue, so the nacked event must go to the other
+        # consumer. It arrives after the runner has inspected the paused handler.
         options: {pulsar: {receiver_queue: 1, nack_delay_ms: 1000}}
       other: *inbox-consumer
     phases:
@@ -29,7 +29,7 @@ scenarios:
       - {name: company, start: [other], until: {assigned: other}}
       - {name: both, until: drained}
     faults:
-      # Until its queue is full and there is somebody else.
+      # Stall until the receiver queue is full and another consumer has joined.
       - stall:
           id: not-yet
           when: {worker: hasty, point: before_nack, event: {ordinal: 5}}

@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A like and the unlike after it belong together: whoever handles them apart can count below zero.
+# Processing an unlike before its like can make the count negative.
 kind: suite
 property: ordering
 scenarios:
   - id: partition-key
-    title: The partition key keeps likes before their unlikes, and no count is ever negative
+    title: The partition key orders likes before unlikes, so no count goes negative
     about: >
-      Nine products are liked, and then unliked. Two consumers have a partition each, and the one that has the first like is slow with
-      it. Each unlike waits behind its like, because both have the product's id as their key.
+      Nine products are liked and then unliked. Two consumers have one partition each, and the first
+      like is slow to process. Each unlike waits behind its like, because both use the product id as
+      the key.
     clauses: [CON-5]
     level: core
     brokers: [kafka, pulsar]
@@ -15,15 +16,16 @@ scenarios:
     topology:
       partitions: 2
       destinations:
-        # On Pulsar too each partition has one consumer.
+        # Gives Pulsar one consumer per partition too.
         counts: {subscription: failover}
-    # An odd number of products: whoever takes the partitions in turn parts each like from its unlike. Marked: the last unlike.
+    # With an odd number of products, round-robin partitioning separates each like from its unlike.
+    # `marked` selects the last unlike.
     workload: {events: 18, keys: 9, payload_bytes: 128, amounts: [1, -1], marked: [18]}
     workers:
       most:
         role: producer
         publishes: unmarked
-        # One record a request: a client without a key would keep a batch together, whatever is in it.
+        # One record per request. Without keys, a client would send a whole batch to one partition.
         client_options:
           rdkafka: {batch.num.messages: 1}
           confluent-kafka: {batch.num.messages: 1}
@@ -49,14 +51,14 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
-      # The partition is chosen without a look at the key: the last unlike goes to another one than its like.
+      # Ignores the key, so the last unlike and its like go to different partitions.
       - id: any-partition
         defect: wrong_setting
         change:
           workers:
             most: {options: {kafka: {publish_partition: 0}, pulsar: {publish_partition: 0}}}
             last: {options: {kafka: {publish_partition: 1}, pulsar: {publish_partition: 1}}}
-          # The other consumer has that unlike, and its effect comes first.
+          # The other consumer processes that unlike first.
           faults: {slow-like: {until: another_at_work}}
         caught_by: balance
         strikes: marked

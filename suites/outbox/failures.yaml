@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Rows that cannot be published: for a while, for good, and in the outbox of somebody else.
+# Outbox publish failures: transient, permanent, and in another application's outbox.
 kind: suite
 property: outbox
 include: [../fragments/billing.yaml]
 scenarios:
   - id: dead-row
-    title: A row that cannot be published is dead after three retries, and the rest flows
+    title: An unpublishable row is parked after three retries without blocking other aggregates
     about: >
-      The first row cannot be published. It is tried three times more and then left to an operator. Rows of
-      other aggregates are published meanwhile, those of its own wait; once the cause is gone, the operator
-      puts it back, and everything is published in order.
+      The first row fails to publish, is retried three times and is left for an operator. Later rows
+      of its aggregate wait while other aggregates continue. After the fix, the operator requeues it
+      and all rows are published in order.
     clauses: [OUT-4]
     level: core
     brokers: [kafka, pulsar]
@@ -21,7 +21,7 @@ scenarios:
         role: relay
         pattern: status-column
         handler: [{of: poison, does: fail}]
-      # The fix: the same relay, which does not fail any more.
+      # The same relay with the failure fixed.
       fixed: {role: relay, pattern: status-column}
       operator: {role: relay, pattern: requeue}
       consumer: *inbox-consumer
@@ -39,7 +39,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 30, deliveries: 80}
     controls:
-      # It tries the first row again and again, and comes to no other one.
+      # Retries the first row forever and never reaches the others.
       - id: endless-retry
         defect: wrong_worker
         change:
@@ -50,10 +50,10 @@ scenarios:
         strikes: all
 
   - id: broker-away
-    title: Rows that meet no broker are tried again, and published once it is back
+    title: Outbox rows are published after a broker outage
     about: >
-      After its first row a relay loses the broker for four seconds. The next row fails, is tried again, and
-      is published when the broker is back.
+      After its first row, the relay loses the broker for four seconds. The next row fails and is
+      retried until the broker is reachable.
     clauses: [OUT-4]
     level: core
     brokers: [kafka]
@@ -65,7 +65,7 @@ scenarios:
         role: relay
         pattern: status-column
         options:
-          # The first row needs a connection, which takes more than half a second on a busy machine.
+          # The first publish must connect, which takes over half a second on a busy machine.
           kafka: {outbox_batch: 1, attempt_backoff_ms: 1000, message.timeout.ms: 2000, reconnect.backoff.max.ms: 100}
       consumer: *inbox-consumer
     phases:
@@ -94,15 +94,15 @@ scenarios:
         strikes: poison
 
   - id: own-outbox
-    title: A stuck outbox holds up no other application
+    title: A stuck outbox does not block another application
     about: >
-      Two applications have an outbox each. The relay of the first one is stuck at its first row; the events
-      of the second one are published all the same.
+      Two applications each have an outbox. The first relay is stuck on its first row, and the
+      second application's events are still published.
     clauses: [OUT-5]
     level: core
     brokers: [kafka, pulsar]
     topology: *one-destination
-    # Marked: the events of the first application.
+    # `marked` selects the first application's events.
     workload: {events: 8, keys: 4, payload_bytes: 128, marked: [1, 2, 3, 4]}
     workers:
       orders: {role: application, pattern: outbox, publishes: marked}
@@ -123,7 +123,7 @@ scenarios:
       - conserved: {}
     limits: {deadline_s: 30, deliveries: 40}
     controls:
-      # In one table the rows of the second application stand behind the one that is stuck.
+      # In a shared table, the stuck row blocks the second application's rows.
       - id: shared-table
         defect: wrong_worker
         change:

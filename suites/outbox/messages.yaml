@@ -1,19 +1,20 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Which rows a relay finds, and what their messages look like.
+# Row selection and message format in an outbox relay.
 kind: suite
 property: outbox
 include: [../fragments/billing.yaml]
 scenarios:
   - id: late-commit
-    title: The row of a transaction that commits late is published, too
+    title: An outbox row that commits late is still published
     about: >
-      One application writes its row and leaves the transaction open. Another one writes on, and refuses an
-      order; all of its rows are published. Then the first transaction commits, with an id below theirs.
+      One application writes a row and leaves its transaction open. Another keeps writing and
+      rejects one order, and all of its rows are published. The first transaction then commits with
+      a lower row id.
     clauses: [OUT-7]
     level: core
     brokers: [kafka, pulsar]
     topology: *one-destination
-    # Marked: the event of the open transaction.
+    # `marked` selects the event of the open transaction.
     workload: {events: 8, keys: 4, payload_bytes: 128, marked: [1]}
     workers:
       early: {role: application, pattern: outbox, publishes: marked}
@@ -47,10 +48,11 @@ scenarios:
         caught_by: announced
 
   - id: envelope
-    title: A message has its payload as it was ordered, in an envelope
+    title: An outbox message wraps the original payload in an envelope
     about: >
-      Each message carries the event's id and type, type and id of the aggregate, and the time. Its value is
-      the JSON of the order, not a JSON string in which that JSON stands. Its row is of the transaction in which the order was placed.
+      Each message carries the event id and type, the aggregate type and id, and a timestamp. Its
+      value is the order's JSON, without double encoding. Its outbox row is written in the same
+      transaction as the order.
     clauses: [OUT-2, OUT-6]
     level: core
     brokers: [kafka, pulsar]
@@ -82,7 +84,7 @@ scenarios:
           workers: {relay: {pattern: json-in-json}}
         caught_by: envelope
         strikes: all
-      # Nothing dies between its two transactions here; that something could is what the check sees.
+      # No crash occurs here. The check detects the use of two transactions.
       - id: outbox-apart
         defect: wrong_worker
         change:

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Order and outbox row in one transaction, shown by a death at each moment of it.
+# Crashes at each failpoint test that an order and its outbox row commit atomically.
 kind: suite
 property: outbox
 include: [../fragments/billing.yaml]
 scenarios:
   - id: one-transaction
-    title: An order and its event are there together, or neither of them
+    title: An order and its event are committed atomically
     about: >
-      An application is killed before, in and after the transaction in which it places an order, and refuses
-      one order by itself. What it has committed is published; of the rest nobody ever hears.
+      The application is killed before, during and after the transaction that places an order, and
+      it rejects one order. Events are published for exactly the committed orders.
     clauses: [OUT-1, OUT-2]
     level: core
     brokers: [kafka, pulsar]
@@ -43,7 +43,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 80}
     controls:
-      # Each death leaves an event about an order that nobody placed.
+      # Each crash leaves an event without an order.
       - id: publish-then-save
         defect: wrong_worker
         change:
@@ -51,7 +51,7 @@ scenarios:
           faults: {behind: {at: in_transaction}}
           checks: [{effects: {of: poison, count: {exactly: 1}}}]
         caught_by: announced
-      # Each death leaves an order that nobody hears of.
+      # Each crash leaves an order without an event.
       - id: save-then-publish
         defect: wrong_worker
         change:
@@ -68,10 +68,10 @@ scenarios:
         strikes: poison
 
   - id: without-outbox
-    title: Without an outbox an order can be placed that nobody hears of
+    title: Without an outbox, a crash loses an order's event
     about: >
-      An application saves each order and publishes its event afterwards. It is killed between the two:
-      the order stands, and its event is lost for good.
+      The application saves each order and then publishes its event. It is killed between the two
+      steps, so the order exists and its event is permanently lost.
     clauses: [OUT-1]
     level: core
     brokers: [kafka, pulsar]
@@ -93,7 +93,7 @@ scenarios:
     hazard: true
     limits: {deadline_s: 60, deliveries: 40}
     controls:
-      # With an outbox nothing is lost, and the check has to say so.
+      # With an outbox nothing is lost, so the check that expects a loss must fail.
       - id: with-outbox
         defect: wrong_worker
         change:

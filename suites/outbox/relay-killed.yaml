@@ -4,15 +4,15 @@ property: outbox
 include: [../fragments/billing.yaml]
 scenarios:
   - id: relay-killed
-    title: A relay that dies before it marks its rows publishes them again
+    title: A relay that crashes before marking its rows republishes them
     about: >
-      A relay has published a batch of four rows and is killed before it marks them. Its successor publishes
-      these four once more under the same ids, and no other; the inbox keeps each effect one.
+      The relay publishes a batch of four rows and is killed before marking them as sent. After a
+      restart, it republishes only those four, with the same ids. The inbox deduplicates them.
     clauses: [OUT-3]
     level: core
     brokers: [kafka, pulsar]
     topology: *one-destination
-    # Marked: the rows of the first batch.
+    # `marked` selects the rows of the first batch.
     workload: {events: 12, keys: 4, payload_bytes: 128, marked: [1, 2, 3, 4]}
     workers:
       application: {role: application, pattern: outbox}

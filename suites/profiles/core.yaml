@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../fixtures/schemas/profile.schema.json
 kind: profile
 name: core
-about: What every broker, client and version has to show.
+about: Scenarios that every broker, client and version must pass.
 scenarios: ["*"]
 levels: [core]

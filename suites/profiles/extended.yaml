@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../fixtures/schemas/profile.schema.json
 kind: profile
 name: extended
-about: The core, and what is cheap to leave out on a change and not before a release.
+about: The core profile, plus scenarios to run before a release rather than on every change.
 scenarios: ["*"]
 levels: [core, extended]

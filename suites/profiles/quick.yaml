@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../fixtures/schemas/profile.schema.json
 kind: profile
 name: quick
-about: The four stories that a change must not break, small enough to run on every commit.
+about: Four essential scenarios, fast enough to run on every commit.
 scenarios:
   - at-least-once/sigkill-before-ack
   - ack-timeout/*

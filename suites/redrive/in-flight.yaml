@@ -3,10 +3,11 @@ kind: suite
 property: redrive
 scenarios:
   - id: in-flight
-    title: The dead letters are gone, and their users still wait
+    title: An empty DLQ does not mean that its events were processed
     about: >
-      Five events die after three attempts each, and all are sent back while no consumer runs. The dead letter topic is empty then,
-      and five users have nothing. Deliveries, effects, letters, ages and what users miss are numbers of their own.
+      Five events go to the DLQ after three attempts each and are redriven while no consumer runs.
+      The DLQ is then empty, but five events remain unresolved. Deliveries, effects, DLQ messages,
+      durations and unresolved events are separate metrics.
     clauses: [OBS-1]
     level: core
     brokers: [pulsar, kafka]
@@ -31,7 +32,7 @@ scenarios:
         role: redriver
         pattern: keep-id
         destination: billing
-        # More letters than there are: what becomes of them is not looked at here.
+        # The canary batch is larger than the DLQ, so the redriver does not check the results.
         redrive: {pilot: 100, rate_per_s: 200}
     phases:
       - {name: fail, start: [consumer, producer], until: dead_lettered, stop: [consumer]}
@@ -48,7 +49,7 @@ scenarios:
       - conserved: {}
     limits: {deadline_s: 60, deliveries: 80}
     controls:
-      # An empty dead letter topic is taken for nobody who waits.
+      # Assumes that an empty DLQ means no unresolved events.
       - id: letters-taken-for-users
         defect: wrong_expectation
         change:

@@ -4,10 +4,11 @@ property: redrive
 include: [../fragments/billing.yaml]
 scenarios:
   - id: interrupted
-    title: An interrupted redrive goes on, and it is known how far it came
+    title: An interrupted redrive resumes from its recorded progress
     about: >
-      Twelve events fail and become dead letters. After the fix a redriver sends them back, ten as
-      a checked pilot, and is killed after its fourth. Its rerun finishes: one effect each.
+      Twelve events go to the DLQ. After the fix, a redriver starts with a verified canary batch of
+      ten and is killed after the fourth message. A second run completes the redrive, and each event
+      has one effect.
     clauses: [RDR-2, RDR-3]
     level: core
     brokers: [pulsar, kafka]
@@ -33,7 +34,7 @@ scenarios:
         options:
           pulsar: {attempt_backoff_ms: 20}
           kafka: {attempt_backoff_ms: 20}
-      # The fix: the same consumer, whose handler does not fail any more.
+      # The same consumer with its handler fixed.
       fixed:
         role: consumer
         pattern: inbox
@@ -55,7 +56,7 @@ scenarios:
           when: {worker: redriver, point: redriven, event: {arrival: 4}}
           then: restart
     checks:
-      # A quarter of a second lies between the last two, less the time that the first of them took to be recorded.
+      # The last two are 250 ms apart, minus the time taken to record the first.
       - redrive_known: {of: poison, growth: {pilot: 10, at_most_per_s: 5}}
       - dead_letters: {of: poison, copies: {exactly: 1}, fidelity: payload_and_properties}
       - deliveries: {of: poison, count: {at_least: 2}}
@@ -64,7 +65,7 @@ scenarios:
       - conserved: {}
     limits: {deadline_s: 90, deliveries: 200}
     controls:
-      # Killed once the broker shows that the letter is done with, before it is back in the flow.
+      # Killed after the broker records the DLQ message's ACK and before the message is republished.
       - id: ack-before-republish
         defect: wrong_worker
         change:
@@ -73,7 +74,7 @@ scenarios:
           faults:
             sigkill: {at: ack_visible}
         caught_by: conserved
-      # Four letters a second come back, where one is claimed.
+      # Expects one message per second, but the actual rate is four.
       - id: slower-than-it-is
         defect: wrong_expectation
         change: {checks: [{redrive_known: {of: poison, growth: {pilot: 10, at_most_per_s: 1}}}]}

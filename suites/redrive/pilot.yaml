@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A redrive begins with a few letters, and what it brings back may be older than what is there.
+# A redrive starts with a canary batch, and redriven events may be older than the current state.
 kind: suite
 property: redrive
 include: [../fragments/billing.yaml]
 scenarios:
   - id: pilot-fails
-    title: Where the pilot fails the other letters stay where they are
+    title: A failed canary batch stops the redrive
     about: >
-      Twelve events are dead letters, and the consumer is as broken as before. The redriver sends back ten. They fail again, the
-      redriver gives up, and the last two are never sent.
+      Twelve events are in the DLQ, and the consumer is not fixed. The redriver republishes ten,
+      which fail again. It then stops and leaves the last two in the DLQ.
     clauses: [RDR-2]
     level: core
     brokers: [pulsar, kafka]
@@ -38,7 +38,7 @@ scenarios:
       - {name: fail, start: [consumer, producer], until: dead_lettered, stop: [consumer]}
       - {name: pilot, start: [still-broken, redriver], until: drained, stop: [redriver]}
     faults:
-      # Two seconds in which the redriver judges its pilot, and could send the rest.
+      # Gives the redriver two seconds to evaluate its canary batch and possibly send the rest.
       - stall:
           id: time-for-more
           when: {worker: still-broken, point: before_ack, event: {arrival: 10}}
@@ -56,7 +56,7 @@ scenarios:
         change:
           workers:
             still-broken: {handler: []}
-            # However busy the machine is, the pilot is not given up.
+            # Keeps the canary batch from timing out on a busy machine.
             redriver: {options: {pulsar: {pilot_deadline_ms: 60000}, kafka: {pilot_deadline_ms: 60000}}}
         caught_by: deliveries
         strikes: marked
@@ -65,16 +65,16 @@ scenarios:
         change:
           workers:
             redriver: {pattern: no-pilot}
-            # Else letters and redriver would go in circles.
+            # Prevents an endless loop between the DLQ and the redriver.
             still-broken: {handler: [{of: poison, does: fail, times: 1}]}
         caught_by: gives_up
         strikes: marked
 
   - id: late-letters
-    title: A letter that comes back after a newer event of its entity changes nothing
+    title: A redriven event does not overwrite newer state
     about: >
-      The first facts of two entities are dead letters, and newer ones have been handled. Sent back, the old ones come last. The read
-      model stays with the newest fact.
+      The first events of two entities are in the DLQ, and newer events have been processed. The
+      redriven events arrive last, and the read model keeps the newest state.
     clauses: [RDR-2]
     level: core
     brokers: [kafka, pulsar]

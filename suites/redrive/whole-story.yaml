@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# From the first failure to the last effect, with the client's own retry topic and dead letter policy.
+# End-to-end failure recovery with the client's retry topic and dead letter policy.
 kind: suite
 property: redrive
 scenarios:
   - id: schema-error-to-effect
-    title: A schema error, retries with a count, dead letters, the fix, and ten events back in the flow
+    title: Ten events recover from a schema error through retries, the DLQ and a redrive
     about: >
-      Ten events have contents that the consumer cannot read. Each goes through the client's retry topic until its attempts are spent,
-      and becomes a dead letter that names its origin. The fixed consumer gets them back from a redriver: one effect each.
+      The consumer cannot parse ten events. Each passes through the retry topic until its attempts
+      are exhausted, then goes to the DLQ with its origin recorded. After a fix and a redrive, each
+      has one effect.
     clauses: [RTY-2, DLQ-3, RDR-2]
     level: core
     brokers: [pulsar]

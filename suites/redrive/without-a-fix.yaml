@@ -3,10 +3,10 @@ kind: suite
 property: redrive
 scenarios:
   - id: without-a-fix
-    title: A redrive without a fix brings all of the letters back, and makes them more
+    title: A redrive without a fix sends the same events to the DLQ again
     about: >
-      Six events fail and become dead letters. They are sent back to the same consumer, which fails on them again: the same six
-      are dead, each with a second letter and twice as many deliveries. Nobody has gained anything.
+      Six events go to the DLQ and are redriven to the same faulty consumer. All six fail again,
+      which leaves each with a second DLQ message and twice as many deliveries.
     clauses: [RDR-1]
     level: core
     brokers: [pulsar, kafka]
@@ -31,7 +31,7 @@ scenarios:
         role: redriver
         pattern: keep-id
         destination: billing
-        # A pilot of more letters than there are: with a gate this redrive would have ended there.
+        # The canary batch is larger than the DLQ. A smaller one would stop this redrive.
         redrive: {pilot: 100, rate_per_s: 200}
     phases:
       - {name: fail, start: [consumer, producer], until: dead_lettered, stop: [consumer]}
@@ -47,7 +47,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 100}
     controls:
-      # Gives each letter an id of its own: the dead letter topic seems to hold twice as many events.
+      # Assigns a new id to each DLQ message, so the DLQ appears to contain twice as many events.
       - id: fresh-ids
         defect: wrong_worker
         change: {workers: {redriver: {pattern: fresh-id}}}

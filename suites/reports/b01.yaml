@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B01: a client made its dead letter topic only when it had the first letter, nobody subscribed to
-# it, and the broker dropped the letters. https://github.com/apache/pulsar/issues/13408
+# B01: a client created its DLQ topic on first use, without a subscription, so the broker deleted
+# the messages. https://github.com/apache/pulsar/issues/13408
 kind: suite
 property: reports
 scenarios:
   - id: b01-letters-kept
-    title: Dead letters of the client's own policy are still there when somebody looks
+    title: Messages from the client's dead letter policy are retained until read
     about: >
-      Five of twenty events cannot be handled, and the client's own policy puts them aside. The
-      topic is unloaded and trimmed before anybody reads it: all five letters have to be left.
+      The client's policy sends five of twenty events to the DLQ. The topic is unloaded and trimmed
+      before it is read, and all five messages must remain.
     clauses: [DLQ-1]
     level: extended
     brokers: [pulsar]
@@ -17,7 +17,7 @@ scenarios:
       partitions: 1
       destinations:
         shop: {subscription: shared}
-      # The report is the control: the same story, with nobody subscribed.
+      # The negative control reproduces the upstream bug by omitting the subscription.
       dead_letter: {topic: created, subscription: created}
     workload: {events: 20, keys: 4, payload_bytes: 256, poison: [2, 6, 10, 14, 18]}
     workers:

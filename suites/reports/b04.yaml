@@ -1,15 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B04: after a consumer was killed, or cut off for a while, the same message came with a redelivery
-# count of 0 again, so that it never reached its limit.
-# https://github.com/apache/pulsar/issues/18239
+# B04: a consumer crash or disconnect reset a message's redelivery count to 0, so it never reached
+# its limit. https://github.com/apache/pulsar/issues/18239
 kind: suite
 property: reports
 scenarios:
   - id: b04-killed
-    title: An event that nobody can handle is handed over no more often than its limit says
+    title: The delivery limit for a poison event applies across a consumer crash
     about: >
-      One event always fails; after four attempts it is a dead letter. Its consumer is killed in the
-      third attempt and started again. The attempts before the death count.
+      One event always fails and should go to the DLQ after four attempts. The consumer is killed
+      during the third attempt and restarted. Attempts before the crash must still count.
     clauses: [RTY-1]
     level: extended
     brokers: [pulsar]
@@ -34,7 +33,7 @@ scenarios:
     phases: &phases
       - {name: flow, start: [consumer, producer], until: drained}
     faults: &kill
-      # Only the event that fails comes to this point: its third arrival is its third attempt.
+      # Only the poison event reaches this failpoint, so the third arrival is its third attempt.
       - kill:
           id: sigkill
           when: {worker: consumer, point: before_nack, event: {arrival: 3}}
@@ -57,16 +56,16 @@ scenarios:
     known: &known
       - check: deliveries
         for: {server: pulsar, versions: ">=4.0"}
-        reason: the count of attempts is kept with the connected consumers and is gone with the last
+        reason: the broker discards the redelivery count when the last consumer disconnects
         url: https://github.com/apache/pulsar/issues/18239
         expires: 2027-06-30
         occurs: always
 
   - id: b04-counted
-    title: The count that the handler is told goes on after a death of its consumer
+    title: The redelivery count continues after a consumer crash
     about: >
-      The same story, by the numbers that the client hands to the application: 0, 1, 2, and after
-      the death 3.
+      The consumer is killed during a poison event's third attempt. The client must report
+      redelivery counts of 0, 1 and 2, then 3 after the restart.
     clauses: [RTY-1]
     level: extended
     brokers: [pulsar]
@@ -86,22 +85,22 @@ scenarios:
     known:
       - check: redelivery_counts
         for: {server: pulsar, versions: ">=4.0"}
-        reason: the count of attempts is kept with the connected consumers and is gone with the last
+        reason: the broker discards the redelivery count when the last consumer disconnects
         url: https://github.com/apache/pulsar/issues/18239
         expires: 2027-06-30
         occurs: always
       - check: deliveries
         for: {server: pulsar, versions: ">=4.0"}
-        reason: the count of attempts is kept with the connected consumers and is gone with the last
+        reason: the broker discards the redelivery count when the last consumer disconnects
         url: https://github.com/apache/pulsar/issues/18239
         expires: 2027-06-30
         occurs: always
 
   - id: b04-cut
-    title: A broken connection gives no new attempts
+    title: A disconnect does not reset the delivery limit
     about: >
-      The same event, with a link that refuses everything for more than two keep-alive intervals in
-      place of the death.
+      One event always fails. Instead of a crash, the proxy refuses connections for more than two
+      keep-alive intervals.
     clauses: [RTY-1]
     level: extended
     brokers: [pulsar]

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B07: with an exclusive subscription a dead letter policy is taken and does nothing, so that an event
-# that is given back comes for ever. https://github.com/streamnative/pulsar-rs/issues/339
+# B07: an exclusive subscription accepts a dead letter policy but ignores it, so a nacked event is
+# redelivered forever. https://github.com/streamnative/pulsar-rs/issues/339
 kind: suite
 property: reports
 scenarios:
   - id: b07-policy-takes-effect
-    title: An event that is given back too often becomes a dead letter
+    title: An event that is nacked too often goes to the DLQ
     about: >
-      One event is given back each time. On a shared subscription the third delivery is its last; the
-      control shows that an exclusive one knows no such limit.
+      One event is nacked on every delivery. On a shared subscription, the third delivery is the
+      last. The negative control shows that an exclusive subscription does not enforce the limit.
     clauses: [DLQ-2]
     level: extended
     brokers: [pulsar]
@@ -26,7 +26,7 @@ scenarios:
         role: consumer
         pattern: inbox
         destination: shop
-        # More often than the policy allows, and not for ever.
+        # More nacks than the policy allows, but a finite number.
         handler: [{of: poison, does: nack, times: 8}]
         dead_letter: {mode: client, max_deliveries: 3, on_failure: retry}
     phases:

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B09: a dead letter policy switched on an ACK timeout of 30 s that nobody had asked for, and a
-# handler that took longer saw its event twice. https://github.com/apache/pulsar/issues/8484
+# B09: a dead letter policy implicitly enabled a 30 s ACK timeout, so slower handlers received their
+# events twice. https://github.com/apache/pulsar/issues/8484
 kind: suite
 property: reports
 scenarios:
   - id: b09-no-timeout-behind-the-back
-    title: A dead letter policy alone does not limit how long a handler may take
+    title: A dead letter policy does not enable an ACK timeout
     about: >
-      Two consumers with a dead letter policy, and without an ACK timeout, take 35 s for each event.
-      Nobody else gets it meanwhile: one delivery, one effect, no dead letter.
+      Two consumers with a dead letter policy and no ACK timeout take 35 s per event. Each event has
+      one delivery and one effect, and the DLQ stays empty.
     clauses: [LIFE-2]
     level: extended
     brokers: [pulsar]
@@ -24,11 +24,11 @@ scenarios:
         role: producer
       consumer:
         role: consumer
-        # Nothing guards the effect: what comes twice has two.
+        # No deduplication, so a redelivery produces a second effect.
         pattern: no-inbox
         destination: shop
         count: 2
-        # The 30 s are the client's own, no option makes them shorter.
+        # The 30 s timeout is built into the client and cannot be shortened.
         handler: [{of: all, does: {slow: 35 s}}]
         dead_letter: {mode: client, max_deliveries: 3, on_failure: retry}
         options:
@@ -44,7 +44,7 @@ scenarios:
       - conserved: {}
     limits: {deadline_s: 150, deliveries: 40}
     controls:
-      # Each event comes a second time, as the timeout of the report would have it.
+      # Redelivers each event once, as the timeout in the upstream bug did.
       - id: given-back-once
         defect: wrong_worker
         change:

@@ -1,14 +1,13 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B11: not every client has an ack timeout. Without one an event that was neither acknowledged nor
-# given back stays with its consumer for as long as that lives.
-# https://github.com/apache/pulsar-client-go/issues/608
+# B11: some clients have no ACK timeout. An event that is neither acknowledged nor nacked then stays
+# with its consumer until the consumer exits. https://github.com/apache/pulsar-client-go/issues/608
 kind: suite
 property: reports
 scenarios:
   - id: b11-forgotten-until-timeout
-    title: A forgotten event comes again once the ack timeout has passed
+    title: An unacknowledged event is redelivered after the ACK timeout
     about: >
-      The consumer forgets to acknowledge one event and lives on. Its client gives the event back.
+      The consumer skips one ACK and keeps running. The client requests redelivery of that event.
     clauses: [ACK-1, LIFE-1]
     level: extended
     brokers: [pulsar]
@@ -47,9 +46,10 @@ scenarios:
         strikes: poison
 
   - id: b11-forgotten-until-death
-    title: Without an ack timeout a forgotten event comes again when its consumer is gone
+    title: Without an ACK timeout, an unacknowledged event is redelivered after a crash
     about: >
-      The consumer forgets one event and dies over the last one. The next process is handed both.
+      The consumer skips one ACK and is killed on the last event. The restarted consumer receives
+      both events.
     clauses: [ACK-1, ACK-3]
     level: extended
     brokers: [pulsar]
@@ -61,7 +61,7 @@ scenarios:
         role: producer
       consumer:
         <<: *consumer
-        # The second process has a count of its own: it is handed the event for the first time.
+        # Attempts are counted per process, so the second process sees this as its first.
         handler: [{of: poison, does: forget_ack, times: 1}]
         options: {}
         client_options: {}

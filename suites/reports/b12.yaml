@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B12: clients wait between nothing and a minute before a negative ACK gives the event back. Without a
-# delay a short outage uses up all attempts. https://github.com/streamnative/pulsar-rs/issues/419
+# B12: nack redelivery delays range from zero to a minute across clients. Without a delay, a short
+# outage exhausts all attempts. https://github.com/streamnative/pulsar-rs/issues/419
 kind: suite
 property: reports
 scenarios:
   - id: b12-nack-delay
-    title: An event that was given back comes after the delay that was asked for
+    title: A nacked event is redelivered after the configured delay
     about: >
-      One event is given back three times, with a delay of three seconds, and is handled the fourth time.
+      One event is nacked three times with a three-second delay, and succeeds on the fourth
+      delivery.
     clauses: [RTY-4]
     level: extended
     brokers: [pulsar]

@@ -1,15 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B14: messages of a batch that were acknowledged in the last allowed attempt stood in the dead
-# letter topic all the same. https://github.com/apache/pulsar/issues/26125
+# B14: batched messages went to the DLQ even though they were acknowledged on the last allowed
+# attempt. https://github.com/apache/pulsar/issues/26125
 kind: suite
 property: reports
 scenarios:
   - id: b14-acked-is-not-dead
-    title: What was acknowledged in its last attempt is no dead letter
+    title: An event acknowledged on its last attempt does not go to the DLQ
     about: >
-      A batch of ten is acknowledged in parts: seven events in the first attempt, the rest in the
-      third, which is the last one allowed. No event is dead, not even when the ack timeout has
-      passed once more.
+      In a batch of ten, seven events are acknowledged on the first attempt and the rest on the
+      third, which is the last allowed. The DLQ stays empty, even after another ACK timeout.
     clauses: [ACK-1]
     level: extended
     brokers: [pulsar]
@@ -21,7 +20,7 @@ scenarios:
       dead_letter: {topic: created, subscription: created}
       server:
         pulsar: {acknowledgmentAtBatchIndexLevelEnabled: "true"}
-    # Poison are those that only the last attempt acknowledges.
+    # `poison` selects the events that are acknowledged only on the last attempt.
     workload:
       events: 10
       keys: 1
@@ -51,7 +50,7 @@ scenarios:
         handler:
           - {of: poison, does: forget_ack, times: 2}
           - {of: healthy, does: ok, times: 1}
-          # Second copies, one after the other: a client that still waits for the batch gives up now.
+          # Process the duplicates in sequence, so that a client still tracking the batch times out.
           - {of: healthy, does: {slow: 0.3 × ack_timeout}}
         dead_letter: {mode: client, max_deliveries: 3, on_failure: retry}
         options:
@@ -74,7 +73,7 @@ scenarios:
         change:
           workers:
             consumer:
-              # But for the second copies.
+              # Except for the duplicates.
               handler: [{of: all, does: forget_ack, times: 3}]
         caught_by: dead_letters
         strikes: all

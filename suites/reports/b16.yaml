@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B16: one message of a batch was given back, and all of them came again, until the whole batch stood
-# in the dead letter topic. https://github.com/apache/pulsar/issues/5891
+# B16: nacking one message redelivered its whole batch, until every message in it went to the DLQ.
+# https://github.com/apache/pulsar/issues/5891
 kind: suite
 property: reports
 scenarios:
   - id: b16-one-of-a-batch
-    title: One bad event of a batch comes again alone, and is the only dead letter
+    title: Only the failing event of a batch is redelivered and sent to the DLQ
     about: >
-      Nine events of a batch of ten are acknowledged, and the last is given back until it is dead.
+      In a batch of ten, nine events are acknowledged and the last is nacked until it goes to the
+      DLQ.
     clauses: [ACK-1, DLQ-2]
     level: extended
     brokers: [pulsar]

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B20: a letter that went through the retry topic first had lost the topic and the message that it
-# came from. https://github.com/apache/pulsar-client-go/issues/1388
+# B20: a DLQ message that had passed through the retry topic lost its original topic and message id.
+# https://github.com/apache/pulsar-client-go/issues/1388
 kind: suite
 property: reports
 scenarios:
   - id: b20-origin-kept
-    title: A dead letter says where it came from, also after the retry topic
+    title: A DLQ message keeps its origin after passing through the retry topic
     about: >
-      Five events are handed to the client's retry topic twice and then are dead letters. Each names
-      the source topic and its first message, with payload and properties as published.
+      Five events pass through the client's retry topic twice and then go to the DLQ. Each
+      identifies its source topic and original message, and keeps its payload and properties.
     clauses: [DLQ-3, RTY-2]
     level: extended
     brokers: [pulsar]

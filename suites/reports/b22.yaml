@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B22: two consumers with one name made producers with one name for their dead letters, so that the
-# second could never write any. https://github.com/apache/pulsar-client-go/issues/1297
+# B22: two consumers with the same name created DLQ producers with the same name, so the second
+# could never publish. https://github.com/apache/pulsar-client-go/issues/1297
 kind: suite
 property: reports
 scenarios:
   - id: b22-one-name-for-two
-    title: Two consumers of one name both get rid of their dead letters
+    title: Two consumers with the same name can both publish to the DLQ
     about: >
-      Two consumers share a subscription and a name, and take turns. What one of them cannot handle
-      becomes a dead letter, whichever of the two had it.
+      Two consumers share a subscription and a consumer name, and receive events in turn. Poison
+      events reach the DLQ from either consumer.
     clauses: [DLQ-2]
     level: extended
     brokers: [pulsar]
@@ -34,7 +34,7 @@ scenarios:
         handler: [{of: poison, does: fail}]
         dead_letter: {mode: client, max_deliveries: 2, on_failure: retry}
         options:
-          # One message at a time: both consumers get some of the poison.
+          # Prefetch one message, so that both consumers receive poison events.
           pulsar:
             consumer_name: shop
             receiver_queue: 1
@@ -43,8 +43,8 @@ scenarios:
     phases:
       - {name: flow, start: [consumer, producer], until: drained}
     checks:
-      # Not exactly one: in one of six runs the broker (Pulsar 4.2.4) handed a message that had been
-      # given back to both consumers at once, and both wrote a letter.
+      # Duplicates are allowed: in one of six runs, Pulsar 4.2.4 redelivered a nacked message to
+      # both consumers at once, and both sent it to the DLQ.
       - dead_letters: {of: poison, copies: {at_least: 1}, fidelity: payload_and_properties}
       - deliveries: {of: poison, count: {at_most: 4}}
       - effects: {of: healthy, count: {exactly: 1}}

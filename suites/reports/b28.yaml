@@ -1,15 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B28: the client writes the time of a delayed message by its own clock. With a clock that is behind
-# it comes at once, with one that is ahead far too late.
-# https://github.com/apache/pulsar/issues/13567
+# B28: the client computes a delayed message's delivery time from its own clock. Clock skew makes
+# the message arrive immediately or far too late. https://github.com/apache/pulsar/issues/13567
 kind: suite
 property: reports
 scenarios:
   - id: b28-clock-behind
-    title: An event that is put off for 2 s comes after 2 s, whatever the consumer's clock says
+    title: A 2 s retry delay is honoured when the consumer's clock is behind
     about: >
-      The consumer's clock is a minute behind. It hands each event to the retry topic once, to come
-      back after two seconds; the runner measures when it does.
+      The consumer's clock is one minute behind. It sends each event to the retry topic once with a
+      two-second delay, and the runner measures the actual delay.
     clauses: [RTY-4]
     level: extended
     brokers: [pulsar]
@@ -46,15 +45,16 @@ scenarios:
     known: &known
       - check: gaps
         for: {server: pulsar, versions: ">=4.0"}
-        reason: a delay is an absolute time by the clock of the client that asks for it
+        reason: the client converts the delay to an absolute time using its own clock
         url: https://github.com/apache/pulsar/issues/13567
         expires: 2027-06-30
         occurs: always
 
   - id: b28-clock-ahead
-    title: It does not come a minute later either
+    title: A 2 s retry delay is honoured when the consumer's clock is ahead
     about: >
-      The same story with a clock that is a minute ahead.
+      The consumer's clock is one minute ahead. Events sent to the retry topic must not arrive a
+      minute late.
     clauses: [RTY-4]
     level: extended
     brokers: [pulsar]

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B30: a message that was sent in chunks and given back never came again, and the consumer received
-# nothing any more. https://github.com/apache/pulsar/issues/25220
+# B30: a nacked chunked message was never redelivered, and the consumer stopped receiving.
+# https://github.com/apache/pulsar/issues/25220
 kind: suite
 property: reports
 scenarios:
   - id: b30-chunked-comes-again
-    title: A message in chunks comes again when it is given back
+    title: A nacked chunked message is redelivered
     about: >
-      Each event is larger than a message may be and travels in chunks. The third is given back once
-      and comes again; the ones after it flow.
+      Each event exceeds the maximum message size and is sent in chunks. The third is nacked once
+      and redelivered, and later events are still delivered.
     clauses: [RTY-3]
     level: extended
     brokers: [pulsar]

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B33: the call that acknowledges had returned, the process was killed, and the message came again:
-# clients collect ACKs before they send them. https://github.com/apache/pulsar/issues/10890
+# B33: a message was redelivered after a crash even though the ACK call had returned, because
+# clients batch ACKs before sending them. https://github.com/apache/pulsar/issues/10890
 kind: suite
 property: reports
 scenarios:
   - id: b33-receipt
-    title: What the broker has confirmed as acknowledged does not come again
+    title: An event is not redelivered after the broker confirms its ACK
     about: >
-      The consumer waits for the broker's answer to its ACK and is killed right after it. Nothing
-      guards its effects, and none is made twice.
+      The consumer is killed immediately after the broker responds to its ACK. No effect is
+      duplicated, even without an inbox.
     clauses: [ACK-3, ACK-6]
     level: extended
     brokers: [pulsar]
@@ -47,10 +47,10 @@ scenarios:
         caught_by: effects
 
   - id: b33-call-returned
-    title: An ACK whose call has returned may be lost with its process, and the inbox absorbs that
+    title: The inbox deduplicates an event whose queued ACK is lost in a crash
     about: >
-      The same death with a client that only queues its ACKs. The event may come again; its effect
-      stays one.
+      The consumer is killed after an ACK call that only queues the ACK. The event may be
+      redelivered, but has one effect.
     clauses: [ACK-3, ACK-6]
     level: extended
     brokers: [pulsar]
@@ -73,14 +73,14 @@ scenarios:
         change:
           workers:
             consumer: {pattern: no-inbox}
-          # Before the ACK it comes again for certain.
+          # A kill before the ACK guarantees a redelivery.
           faults:
             sigkill: {at: before_ack}
         caught_by: effects
     known:
       - check: not_redelivered
         for: {client: pulsar, versions: ">=6.0, <7"}
-        reason: the call returns when the ACK is queued in the client, before it is sent
+        reason: the ACK call returns once the client has queued the ACK, before it is sent
         url: https://github.com/apache/pulsar/issues/10890
         expires: 2027-06-30
         occurs: sometimes

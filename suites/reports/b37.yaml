@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B37: a new client acknowledged a part of a batch, an old broker took that for the whole batch, and
-# the messages that were given back were gone. https://github.com/apache/pulsar/issues/7460
+# B37: an old broker treated a new client's partial batch ACK as an ACK of the whole batch, so
+# nacked messages were lost. https://github.com/apache/pulsar/issues/7460
 kind: suite
 property: reports
 scenarios:
   - id: b37-part-of-a-batch
-    title: Who acknowledges half of a batch gets the other half again
+    title: The unacknowledged half of a batch is redelivered
     about: >
-      One batch of ten: every other event is acknowledged, the rest are given back, and the consumer
-      dies over the last of them. Its successor gets what was not acknowledged.
+      In a batch of ten, events are alternately acknowledged and nacked, and the consumer is killed
+      on the last nacked one. The restarted consumer receives the unacknowledged events.
     clauses: [ACK-1]
     level: extended
     brokers: [pulsar]
@@ -17,7 +17,7 @@ scenarios:
       partitions: 1
       destinations:
         shop: {subscription: shared}
-      # What the old broker of the report did not know.
+      # The feature that the old broker in the upstream bug lacked.
       server:
         pulsar: {acknowledgmentAtBatchIndexLevelEnabled: "true"}
     workload: {events: 10, keys: 1, payload_bytes: 256}
@@ -47,7 +47,7 @@ scenarios:
       - conserved: {}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
-      # Acknowledged without an effect, as the old broker had it.
+      # Acknowledges without an effect, which simulates the old broker.
       - id: acked-and-not-done
         defect: wrong_worker
         change:

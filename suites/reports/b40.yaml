@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B40: one of several Key_Shared consumers died, and what it had in hand was not given to the others
-# before something new was published. https://github.com/apache/pulsar/issues/23845
+# B40: when a Key_Shared consumer crashed, its unacknowledged messages were not redelivered until a
+# new message was published. https://github.com/apache/pulsar/issues/23845
 kind: suite
 property: reports
 scenarios:
   - id: b40-others-take-over
-    title: The keys of a dead consumer go to the others, also when nothing new is published
+    title: A crashed consumer's keys are reassigned without a new publish
     about: >
-      Everything is published before the three consumers start. One of them dies over an event; the
-      other two get it, and all events of its keys, in their order.
+      All events are published before three consumers start. One is killed while processing an
+      event. The other two receive that event and all remaining events of its keys, in order.
     clauses: [SUB-2, SUB-3]
     level: extended
     brokers: [pulsar]
@@ -28,7 +28,7 @@ scenarios:
         count: 3
         handler: [{of: all, does: {slow: 20 ms}}]
         options:
-          # Few messages ahead, so that all three have some in hand.
+          # A small prefetch, so that all three consumers have messages in flight.
           pulsar: {receiver_queue: 10}
         client_options: {pulsar: {flow_permits: 5}}
     phases:

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B44: after a restart of the broker a consumer of several topics read only some of them, for good,
-# and looked healthy. https://github.com/streamnative/pulsar-rs/issues/375
+# B44: after a broker restart, a multi-topic consumer permanently stopped reading some topics while
+# appearing healthy. https://github.com/streamnative/pulsar-rs/issues/375
 kind: suite
 property: reports
 scenarios:
   - id: b44-broker-killed
-    title: After a restart of the broker every partition is read again
+    title: Every partition resumes after a broker crash
     about: >
-      A consumer reads four partitions when the broker is killed and comes back. What is left in
-      each of them is delivered.
+      The broker is killed and restarted while a consumer reads four partitions. The backlog of
+      every partition is delivered.
     clauses: [SUB-4]
     level: extended
     brokers: [pulsar]
@@ -24,7 +24,7 @@ scenarios:
         role: consumer
         pattern: inbox
         destination: shop
-        # Slow enough to be in the middle of it when the broker goes.
+        # Slow enough to still be consuming when the broker goes down.
         handler: [{of: all, does: {slow: 100 ms}}]
         options:
           pulsar: {receiver_queue: 10}
@@ -48,9 +48,10 @@ scenarios:
         strikes: all
 
   - id: b44-broker-stopped
-    title: After a clean restart of the broker, too
+    title: Every partition resumes after a graceful broker restart
     about: >
-      The same story with a broker that is asked to stop, and takes leave of its clients.
+      The broker shuts down gracefully, disconnects its clients and restarts. The backlog of every
+      partition is delivered.
     clauses: [SUB-4]
     level: extended
     brokers: [pulsar]

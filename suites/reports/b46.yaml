@@ -1,16 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B46: a write failed in the storage below the broker, the producer sent again, and deduplication
-# took the second try for a copy: confirmed, and nowhere.
-# https://github.com/apache/pulsar/issues/5218
+# B46: a storage write failed, and broker deduplication discarded the producer's retry. The message
+# was acknowledged but never stored. https://github.com/apache/pulsar/issues/5218
 kind: suite
 property: reports
 scenarios:
   - id: b46-confirmed-is-there
-    title: What is confirmed with deduplication on is there, once
+    title: With deduplication enabled, every acknowledged publish is stored once
     about: >
-      The broker stands still with its storage for 5 seconds, over one of its confirmations to a
-      named producer. The producer loses its connection and sends again what was not confirmed.
-      Every confirmed event is delivered once, and has its effect.
+      The broker and its storage freeze for 5 seconds while acknowledging a publish from a named
+      producer. The producer reconnects and resends unacknowledged messages. Every acknowledged
+      event is delivered once and has its effect.
     clauses: [PRD-2, PRD-3]
     level: extended
     brokers: [pulsar]
@@ -34,8 +33,8 @@ scenarios:
       - {name: publish, start: [producer], until: {exited: producer}}
       - {name: flow, start: [consumer], until: drained}
     faults:
-      # The storage is in the same container: standalone Pulsar cannot lose it alone. Up to a hundred
-      # messages behind the hundredth are on their way by then.
+      # Standalone Pulsar runs its storage in the same container, so storage cannot fail alone. Up
+      # to 100 messages after the hundredth are in flight by then.
       - restart:
           id: storage-still
           target: broker
@@ -46,7 +45,8 @@ scenarios:
     checks:
       - conserved: {}
       - confirmed: {of: all, count: {exactly: 1}}
-      # The broker counts what it leaves out among the messages that came in: its log cannot decide.
+      # The broker's incoming count includes discarded duplicates, so a check of its log is
+      # inconclusive.
       - deliveries: {of: all, count: {exactly: 1}}
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}

@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B48: the client takes a record for done when it hands it out, and commits that in the background;
-# a crash in between loses the record. https://github.com/confluentinc/librdkafka/issues/1122
+# B48: the client stores a record's offset on delivery and auto-commits it, so a crash during
+# processing loses the record. https://github.com/confluentinc/librdkafka/issues/1122
 kind: suite
 property: reports
 include: [../fragments/billing.yaml]
 scenarios:
   - id: b48-commit-after-effect
-    title: Who commits after the effect gets back what he was killed over
+    title: Committing offsets after the effect prevents loss in a crash
     about: >
-      The consumer commits each offset itself, after the effect. It is killed with an event in its
-      open transaction; its successor is handed that event again.
+      The consumer commits each offset manually after the effect. It is killed with an event's
+      transaction open, and the event is redelivered after the restart.
     clauses: [CON-4, CON-2]
     level: extended
     brokers: [kafka]
@@ -27,7 +27,8 @@ scenarios:
         pattern: inbox
         destination: shop
         options:
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {group.instance.id: consumer}
         client_options: *no-static-members
     phases: &phases
@@ -44,7 +45,7 @@ scenarios:
       - conserved: {}
     limits: &limits {deadline_s: 60, deliveries: 100}
     controls:
-      # The offset is committed before the handler ran, as the background commit does it.
+      # Commits the offset before the handler runs, as auto-commit can.
       - id: ack-then-effect
         defect: wrong_worker
         change:
@@ -55,10 +56,10 @@ scenarios:
         caught_by: conserved
 
   - id: b48-auto-commit
-    title: The background commit does not wait for the handler
+    title: Auto-commit does not wait for the handler
     about: >
-      The same death with a client that commits in the background, every 200 ms, over an event that
-      takes two seconds. That its offset is committed by then is known of this client.
+      The client auto-commits every 200 ms and is killed during an event that takes two seconds.
+      Committing that event's offset before the crash is a known deviation.
     clauses: [CON-4]
     level: extended
     brokers: [kafka]
@@ -101,13 +102,15 @@ scenarios:
     known:
       - check: conserved
         for: {client: rdkafka, versions: ">=0.30, <1"}
-        reason: the offset behind a record is stored when the record is handed out
+        reason: the client stores a record's offset for commit as soon as it delivers the record
         url: https://github.com/confluentinc/librdkafka/issues/2609
         expires: 2027-06-30
         occurs: sometimes
       - check: conserved
         for: {client: confluent-kafka, versions: ">=2.12, <3"}
-        reason: the library is librdkafka, which stores the offset behind a record when the record is handed out
+        reason: >-
+          the client uses librdkafka, which stores a record's offset for commit as soon as it
+          delivers the record
         url: https://github.com/confluentinc/librdkafka/issues/2609
         expires: 2027-06-30
         occurs: sometimes

@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B51: a handler failed, and the client committed the offset of everything that it had handed over
-# before, although it was told to commit nothing by itself. https://github.com/tulios/kafkajs/issues/782
+# B51: when a handler failed, the client committed the offsets of all earlier records even though
+# auto-commit was disabled. https://github.com/tulios/kafkajs/issues/782
 kind: suite
 property: reports
 include: [../fragments/billing.yaml]
 scenarios:
   - id: b51-failure-commits-nothing
-    title: A handler that fails does not acknowledge the events before it
+    title: A handler failure does not acknowledge earlier events
     about: >
-      A consumer gathers events to write them together later, and has acknowledged none of them when
-      the fifth fails. It is killed over the next attempt; the consumer after it is handed them all.
+      A consumer buffers events for a later write and has acknowledged none when the fifth fails. It
+      is killed during the retry, and the next consumer receives all of them.
     clauses: [CON-4]
     level: extended
     brokers: [kafka]
@@ -18,21 +18,22 @@ scenarios:
       partitions: 1
       destinations:
         shop: {subscription: shared}
-    # What is called poison here is what was only gathered.
+    # Here `poison` selects the events that are only buffered.
     workload: {events: 10, keys: 5, payload_bytes: 256, poison: [1, 2, 3, 4]}
     workers:
       producer:
         role: producer
       gatherer:
         role: consumer
-        # What it has gathered is in memory only.
+        # The buffer exists only in memory.
         pattern: announce-without-effect
         destination: shop
         handler:
           - {of: poison, does: forget_ack}
           - {of: {events: [5]}, does: fail}
         options: &static
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {group.instance.id: consumer}
         client_options:
           kafkajs: {<<: *kafkajs-no-static-member, retry_by: client}
@@ -48,7 +49,7 @@ scenarios:
     faults:
       - kill:
           id: sigkill
-          # The second arrival of the fifth event.
+          # The second delivery of the fifth event.
           when: {worker: gatherer, point: received, event: {arrival: 6}}
           then: stay_dead
     checks:
@@ -57,7 +58,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 100}
     controls:
-      # An application that acknowledges what it has only gathered: this is what the client did.
+      # Acknowledges buffered events, as the client in the upstream bug did.
       - id: acknowledged
         defect: wrong_worker
         change:

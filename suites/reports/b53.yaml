@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B53: a handler that is slower than the poll interval loses its partition without a word; another
-# member handles the same record, and the effect is there twice.
+# B53: a handler that exceeds the poll interval silently loses its partition. Another member
+# processes the same record and duplicates the effect.
 # https://github.com/fede1024/rust-rdkafka/issues/264
 kind: suite
 property: reports
 scenarios:
   - id: b53-slow-handler
-    title: A handler past the poll interval loses its partition, and makes no second effect
+    title: Exceeding the poll interval causes a rebalance but no duplicate write
     about: >
-      One of two consumers holds an event, its transaction open, for longer than it may stay away
-      from polling. The other one takes the partition over and is handed the event as well.
+      One of two consumers keeps an event's transaction open for longer than the maximum poll
+      interval. The group rebalances, and the other consumer also receives the event.
     clauses: [CON-4, INB-2, LIFE-2]
     level: extended
     brokers: [kafka]
@@ -29,7 +29,7 @@ scenarios:
         count: 2
         options:
           kafka: {max.poll.interval.ms: 1500, session.timeout.ms: 1500, heartbeat.interval.ms: 300}
-        # They know no such limit. Of a process that stands still no heartbeat comes either.
+        # These clients have no poll interval limit. A frozen process also stops sending heartbeats.
         client_options:
           franz-go: {max.poll.interval.ms: null}
           kafkajs: {max.poll.interval.ms: null}
@@ -53,16 +53,16 @@ scenarios:
         change:
           workers:
             consumer: {pattern: unguarded}
-          # The last event, so that none waits behind it: the limit runs out for those too.
+          # Use the last event, because events queued behind it would also time out.
           faults:
             late: {event: {ordinal: 20}}
         caught_by: effects
 
   - id: b53-frozen
-    title: A process that stands still loses its partition as well
+    title: A frozen process causes a rebalance but no duplicate write
     about: >
-      The same story with a consumer that is stopped with its timers and heartbeats, and goes on
-      once the other one has the event.
+      One of two consumers is frozen, including its timers and heartbeats. It resumes after the
+      other consumer receives the event.
     clauses: [CON-4, INB-2, LIFE-2]
     level: extended
     brokers: [kafka]

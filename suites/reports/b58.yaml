@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B58: the broker forgets the offsets of a group that nobody is in for long enough; then the reset
-# rule decides, and everything comes again. https://github.com/confluentinc/librdkafka/issues/1442
+# B58: the broker expires the offsets of a group that stays empty. The offset reset policy then
+# applies, and all records are redelivered. https://github.com/confluentinc/librdkafka/issues/1442
 kind: suite
 property: reports
 scenarios:
   - id: b58-idle-group
-    title: A group that was away for a while goes on where it was
+    title: An idle group resumes from its committed offsets
     about: >
-      Everything is handled, then the group is empty until the broker has removed its offsets. Whoever
-      comes back would be handed nothing again, were they kept.
+      All events are processed, and the group stays empty until the broker expires its offsets. If
+      the offsets were retained, a returning consumer would get no redeliveries.
     clauses: [SUB-4, CON-4]
     level: extended
     brokers: [kafka]
@@ -61,13 +61,13 @@ scenarios:
     known:
       - check: not_redelivered
         for: {server: kafka, versions: ">=2.0"}
-        reason: offsets of an empty group are removed after the retention that the broker was given
+        reason: the broker deletes an empty group's offsets after the configured retention period
         url: https://github.com/confluentinc/librdkafka/issues/1442
         expires: 2027-06-30
         occurs: always
       - check: deliveries
         for: {server: kafka, versions: ">=2.0"}
-        reason: offsets of an empty group are removed after the retention that the broker was given
+        reason: the broker deletes an empty group's offsets after the configured retention period
         url: https://github.com/confluentinc/librdkafka/issues/1442
         expires: 2027-06-30
         occurs: always

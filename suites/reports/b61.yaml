@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B61: after the broker was down and back an idempotent producer met a sequence error that it takes
-# for fatal, and never published again. https://github.com/confluentinc/librdkafka/issues/3584
+# B61: after a broker restart, an idempotent producer treated a sequence error as fatal and stopped
+# publishing. https://github.com/confluentinc/librdkafka/issues/3584
 kind: suite
 property: reports
 scenarios:
   - id: b61-producer-goes-on
-    title: An idempotent producer goes on when the broker is back
+    title: An idempotent producer recovers from a broker restart
     about: >
-      The broker is killed twice under load, with five requests on the way. Every event is
-      confirmed in the end, and is in the topic once.
+      The broker is killed twice under load, with five requests in flight. Every publish is
+      eventually acknowledged and appears in the topic once.
     clauses: [PRO-2, PRD-2]
     level: extended
     brokers: [kafka]
@@ -25,11 +25,11 @@ scenarios:
           kafka:
             enable.idempotence: "true"
             max.in.flight.requests.per.connection: 5
-        # A request an event, so that the producer is at work for a while.
+        # One request per event keeps the producer busy for longer.
         client_options:
           rdkafka: {batch.num.messages: 1}
           confluent-kafka: {batch.num.messages: 1}
-          # Left alone it gives up before the broker is back.
+          # By default, this client exhausts its retries before the broker restarts.
           kafkajs: {retries: 60, retry.backoff.max.ms: 1000}
       consumer:
         role: consumer

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B65: markers of transactions take offsets, too, so that a position never equals the end of the
-# log; who waits for that waits for ever. https://github.com/apache/druid/issues/16689
+# B65: transaction markers occupy offsets, so a consumer that waits for its offset to reach the log
+# end waits forever. https://github.com/apache/druid/issues/16689
 kind: suite
 property: reports
 scenarios:
   - id: b65-markers-take-offsets
-    title: Behind the last record of a transaction everything is done
+    title: A trailing transaction marker does not count as backlog
     about: >
-      A relay publishes in transactions, and the consumer reads what is committed. Every event is
-      acknowledged, though the log goes on behind the last one.
+      A relay publishes in transactions to a read-committed consumer. Every event is acknowledged,
+      although the log end offset lies beyond the last record.
     clauses: [CON-4]
     level: extended
     brokers: [kafka]
@@ -26,7 +26,7 @@ scenarios:
         role: relay
         pattern: status-column
         options:
-          # One of its own for each process: the broker lets the latest of a name alone go on.
+          # Unique per process, because the broker fences older producers with the same id.
           kafka: {transactional.id: "{worker}"}
       consumer:
         role: consumer

@@ -1,15 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B66: a client of the new group protocol asked for its position with an epoch that was over, took
-# the refusal for "no position", and skipped what was there.
-# https://github.com/platformatic/kafka/issues/267
+# B66: under the new group protocol, a client fetched offsets with a stale epoch, treated the error
+# as "no offset" and skipped records. https://github.com/platformatic/kafka/issues/267
 kind: suite
 property: reports
 scenarios:
   - id: b66-members-come-and-go
-    title: Under the new group protocol nothing is skipped when members come and go
+    title: Rebalances under the new group protocol skip no records
     about: >
-      Three consumers share six partitions, and three times one of them dies and comes back. Each
-      time the partitions are dealt out anew, and every event has its effect.
+      Three consumers share six partitions. Three times, a consumer is killed and restarted. The
+      group rebalances each time, and every event has its effect.
     clauses: [SUB-4, CON-4]
     level: extended
     brokers: [kafka]
@@ -18,7 +17,7 @@ scenarios:
       partitions: 6
       destinations:
         shop: {subscription: shared}
-      # Under this protocol the broker decides after what time a member is dead.
+      # Under this protocol, the session timeout is a broker setting.
       server:
         kafka:
           group.consumer.session.timeout.ms: "1500"

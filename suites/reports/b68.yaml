@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B68: a consumer of a share group that died gave its deliveries back uncounted, so that a record that
-# ends its consumer came for ever. https://github.com/apache/kafka/pull/21092
+# B68: deliveries to a crashed share group consumer were not counted, so a record that crashes its
+# consumer was redelivered forever. https://github.com/apache/kafka/pull/21092
 kind: suite
 property: reports
 scenarios:
   - id: b68-deaths-count
-    title: A record that ends each consumer that takes it comes no more often than allowed
+    title: The delivery limit applies to a record that crashes its consumer
     about: >
-      Three times the consumer dies as soon as it is handed the first record. That is all that the share
-      group allows: it gives the record up, and the fourth process is handed the others alone.
+      The consumer crashes on the first record three times, which is the share group's delivery
+      limit. The broker discards the record, and the fourth process receives only the others.
     clauses: [RTY-3]
     level: extended
     brokers: [kafka]
@@ -18,12 +18,12 @@ scenarios:
       destinations:
         shop:
           subscription: share_group
-          # The end of a session gives records back at once; their locks would last longer.
+          # Records are released as soon as a session ends, before their locks expire.
           group: {share.delivery.count.limit: 3, share.record.lock.duration.ms: 10000}
     workload: {events: 10, keys: 5, payload_bytes: 256, marked: [1]}
     workers:
       first: {role: producer, publishes: marked}
-      # Later: what a client had fetched with the first record would count as delivered, too.
+      # Published later, because records fetched with the first one would also count as delivered.
       others: {role: producer, publishes: unmarked}
       consumer:
         role: consumer
@@ -44,7 +44,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 100}
     controls:
-      # As if a death did not count.
+      # Simulates a broker that does not count deliveries ended by a crash.
       - id: uncounted
         defect: wrong_expectation
         change:

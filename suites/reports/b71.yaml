@@ -1,13 +1,13 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B71: after the machine of a broker had restarted, a consumer said nothing and received nothing.
+# B71: after a broker host rebooted, a consumer stopped receiving and reported no error.
 # https://github.com/confluentinc/confluent-kafka-dotnet/issues/1726
 kind: suite
 property: reports
 scenarios:
   - id: b71-broker-restarted
-    title: A consumer goes on when the broker is back
+    title: A consumer resumes after a broker restart
     about: >
-      The broker restarts at the same address in the middle of the flow. What is left is delivered.
+      The broker restarts at the same address under traffic. The remaining events are delivered.
     clauses: [LIFE-1, SUB-4]
     level: extended
     brokers: [kafka]
@@ -23,7 +23,7 @@ scenarios:
         role: consumer
         pattern: inbox
         destination: shop
-        # Slow enough to be in the middle of it when the broker goes.
+        # Slow enough to still be consuming when the broker goes down.
         handler: [{of: all, does: {slow: 50 ms}}]
     phases: &phases
       - {name: flow, start: [consumer, producer], until: drained}
@@ -44,9 +44,10 @@ scenarios:
         strikes: all
 
   - id: b71-host-gone
-    title: A consumer goes on when a silent link speaks again
+    title: A consumer resumes after a network blackhole
     about: >
-      The same story with a link on which bytes vanish for a minute while connections stay open.
+      The proxy blackholes traffic for a minute while connections stay open. The remaining events
+      are then delivered.
     clauses: [LIFE-1, SUB-4]
     level: extended
     brokers: [kafka]

@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B73: dead letters went to the partition of the same number in a topic that has fewer of them; what
-# came from the others stayed. https://github.com/spring-projects/spring-kafka/issues/1700
+# B73: DLQ messages kept their source partition number, so they could not be published when the DLQ
+# had fewer partitions. https://github.com/spring-projects/spring-kafka/issues/1700
 kind: suite
 property: reports
 scenarios:
   - id: b73-fewer-partitions
-    title: Dead letters from six partitions go into a topic with one partition
+    title: A single-partition DLQ accepts messages from six partitions
     about: >
-      Twelve events of six partitions cannot be handled. All twelve become dead letters, in a topic
-      that has one partition, and none of the six is blocked. Who forwards the number of a partition
-      that is not there, and drops what cannot be published, loses them.
+      Twelve poison events from six partitions all reach a DLQ with one partition, and no source
+      partition is blocked. A consumer that reuses the source partition number and drops failed
+      publishes loses them.
     clauses: [DLT-3]
     level: extended
     brokers: [kafka]
@@ -35,7 +35,7 @@ scenarios:
         dead_letter: {mode: application, max_deliveries: 2, on_failure: retry}
         options:
           kafka: {attempt_backoff_ms: 20}
-        # Left alone, clients wait half a minute and longer before they believe that there is no such partition.
+        # By default, clients take 30 seconds or more to report a missing partition.
         client_options:
           rdkafka: &librdkafka
             producer.message.timeout.ms: 3000

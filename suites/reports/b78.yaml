@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B78: a relay that asks for ids behind the last one it saw skips the row of a transaction that took
-# its id early and committed late. https://github.com/ThreeDotsLabs/watermill/issues/311
+# B78: a relay that polls for ids above the last one seen skips a row whose transaction got its id
+# early and committed late. https://github.com/ThreeDotsLabs/watermill/issues/311
 kind: suite
 property: reports
 scenarios:
   - id: b78-late-commit
-    title: The row of a transaction that commits late is published, too
+    title: An outbox row that commits late is still published
     about: >
-      One application leaves its transaction open while eight others write at once, so that rows
-      become visible in another order than that of their ids. Every one of them is published.
+      One application leaves its transaction open while eight others write concurrently, so rows
+      become visible out of id order. Every row is published.
     clauses: [OUT-7]
     level: extended
     brokers: [kafka, pulsar]
@@ -55,7 +55,7 @@ scenarios:
         change:
           workers:
             relay: {pattern: last-seen-id}
-            # One alone: its rows become visible in the order of their ids.
+            # A single writer's rows become visible in id order.
             application: {count: 1}
         caught_by: confirmed
       - id: announce-without-effect

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B82: several instances of a relay found the same rows to be tried again, and each of them
-# published them. https://github.com/dotnetcore/CAP/issues/1257
+# B82: several relay instances selected the same rows for retry, and all of them published those
+# rows. https://github.com/dotnetcore/CAP/issues/1257
 kind: suite
 property: reports
 scenarios:
   - id: b82-several-relays
-    title: Of several relays one publishes a row
+    title: Only one of several relays publishes each row
     about: >
-      Three relays share an outbox. The first row could not be published and is to be tried again;
-      one of them has published it and is slow to mark it. The others leave it alone.
+      Three relays share an outbox whose first row is due for a retry. One relay publishes it and is
+      slow to mark it as sent. The others must skip it.
     clauses: [OUT-3, OUT-4]
     level: extended
     brokers: [kafka]

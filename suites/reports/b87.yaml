@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B87: a relay that follows the database's log lost its place in a failover, made a new one, and
-# went on from there: what was written between the two was never published.
-# https://github.com/debezium/debezium/pull/3970
+# B87: a change data capture relay lost its log position in a failover and resumed from a new one,
+# so rows written in between were never published. https://github.com/debezium/debezium/pull/3970
 kind: suite
 property: reports
 scenarios:
   - id: b87-place-lost
-    title: A relay that was cut off from the database publishes what was written meanwhile
+    title: A relay catches up after a database disconnect
     about: >
-      A relay loses the database for eight seconds, with one row published and three still to come.
-      Others are written meanwhile. When it is back, every row that was committed goes out.
+      The relay loses its database connection for eight seconds, with one row published and three
+      pending. More rows are written meanwhile. After reconnecting, it publishes every committed
+      row.
     clauses: [OUT-7]
     level: extended
     brokers: [kafka]
@@ -41,7 +41,7 @@ scenarios:
           link: database
           how: refused
           begins: {at: {worker: relay, point: outbox_published, event: {ordinal: 1}}}
-          # Long enough for everything to be written by then.
+          # Long enough for all rows to be written.
           lasts: 8 s
     checks:
       - confirmed: {of: all, count: {at_least: 1}}
@@ -50,7 +50,7 @@ scenarios:
       - conserved: {}
     limits: {deadline_s: 60, deliveries: 200}
     controls:
-      # Behind what it saw last, as a place that was made anew is behind what was written.
+      # Resumes after the last id seen, which skips rows as a recreated log position does.
       - id: last-seen-id
         defect: wrong_worker
         change:

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B90: a listener committed the offset before it wrote its inbox; while the database was away
-# messages were gone after a few attempts. https://github.com/JasperFx/wolverine/issues/1708
+# B90: a listener committed offsets before writing its inbox, so a database outage lost messages
+# after a few attempts. https://github.com/JasperFx/wolverine/issues/1708
 kind: suite
 property: reports
 scenarios:
   - id: b90-database-away
-    title: While the database is away nothing is acknowledged, and nothing is lost
+    title: A database outage causes no premature ACK and no loss
     about: >
-      The database stops in the middle of the flow and comes back; the broker is well. Every event
-      has its effect in the end.
+      The database restarts under traffic while the broker stays up. Every event eventually has its
+      effect.
     clauses: [INB-1, CON-4, CON-2]
     level: extended
     brokers: [kafka]
@@ -24,7 +24,7 @@ scenarios:
         role: consumer
         pattern: inbox
         destination: shop
-        # Slow enough to be in the middle of it when the database goes.
+        # Slow enough to still be consuming when the database goes down.
         handler: [{of: all, does: {slow: 20 ms}}]
         options:
           kafka: {attempt_backoff_ms: 1000}
@@ -38,7 +38,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 180, deliveries: 800}
     controls:
-      # Committed without an effect, as the listener of the report had it.
+      # Commits the offset without an effect, as the listener in the upstream bug did.
       - id: announce-without-effect
         defect: wrong_worker
         change:

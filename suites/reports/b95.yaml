@@ -1,15 +1,16 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# B95: a tool took a batch of dead letters off their queue and then sent them; cancelled in between
-# it lost what it held. https://github.com/Carael/CrossBusExplorer/issues/64
+# B95: a tool removed a batch from the DLQ before republishing it, and lost the batch when cancelled
+# in between. https://github.com/Carael/CrossBusExplorer/issues/64
 kind: suite
 property: reports
 include: [../fragments/billing.yaml]
 scenarios:
   - id: b95-redrive-killed
-    title: A redrive that is killed half-way loses no letter
+    title: A redriver crash loses no DLQ message
     about: >
-      Twelve letters are sent back after the fix, and the redriver is killed after its fourth. Each
-      letter is in the flow or still a letter; the second run finishes, one effect each.
+      Twelve DLQ messages are redriven after a fix, and the redriver is killed after the fourth.
+      Each message is either republished or still in the DLQ. A second run completes the redrive,
+      and each event has one effect.
     clauses: [RDR-3]
     level: extended
     brokers: [kafka, pulsar]
@@ -35,7 +36,7 @@ scenarios:
         options:
           pulsar: {attempt_backoff_ms: 20}
           kafka: {attempt_backoff_ms: 20}
-      # The fix: the same consumer, whose handler does not fail any more.
+      # The same consumer with its handler fixed.
       fixed:
         role: consumer
         pattern: inbox
@@ -46,7 +47,8 @@ scenarios:
         destination: shop
         redrive: {pilot: 10, rate_per_s: 200}
         options:
-          # A static member takes its partition over at once; others wait for the session to end.
+          # A static member gets its partition back immediately; others wait for the session
+          # timeout.
           kafka: {group.instance.id: redriver}
         client_options: *no-static-members
     phases:
@@ -65,7 +67,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 90, deliveries: 200}
     controls:
-      # Killed once the broker shows that the letter is done with, before it is back in the flow.
+      # Killed after the broker records the DLQ message's ACK and before the message is republished.
       - id: ack-before-republish
         defect: wrong_worker
         change:

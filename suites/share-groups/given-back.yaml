@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# What a share group does with records that its members do not accept. It has no dead letters here:
-# what it gives up is gone.
+# Released and rejected records in a share group. There is no DLQ here, so discarded records are
+# lost.
 kind: suite
 property: share-groups
 include: [../fragments/billing.yaml]
 scenarios:
   - id: release-and-reject
-    title: A released record comes again, a rejected one never does
+    title: A released record is redelivered, and a rejected record is not
     about: >
-      Each healthy event is released once and comes again with a count one higher. Two events are
-      rejected: each is handed over once, has no effect, and is gone.
+      Each healthy event is released once and redelivered with its delivery count incremented. Two
+      events are rejected, so each is delivered once, has no effect and is discarded.
     clauses: [RTY-3]
     level: extended
     brokers: [kafka]
@@ -54,10 +54,10 @@ scenarios:
         strikes: healthy
 
   - id: limit-without-dead-letters
-    title: What fails up to the delivery limit is lost by configuration
+    title: A record that reaches the delivery limit is lost
     about: >
-      Two events fail whenever they are handled. After three deliveries the group gives each of them
-      up; nobody keeps a dead letter, and nothing brings them back.
+      Two events always fail. The share group discards each after three deliveries, as configured.
+      There is no DLQ to recover them from.
     clauses: [RTY-3]
     level: extended
     brokers: [kafka]
@@ -82,7 +82,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 100}
     controls:
-      # The last delivery inside the limit succeeds: nothing is lost, and the check must say so.
+      # The last allowed delivery succeeds, so the check that expects a loss must fail.
       - id: recovers-in-time
         defect: wrong_worker
         change:

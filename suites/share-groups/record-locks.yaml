@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A share group locks each record for the member that it hands it to, and for so long only.
+# A share group gives the receiving member a time-limited lock on each record.
 kind: suite
 property: share-groups
 include: [../fragments/billing.yaml]
 scenarios:
   - id: lock-expires
-    title: A record lock that runs out does not stop the handler that is late
+    title: An expired record lock does not cancel a slow handler
     about: >
-      A member of a share group holds one record, its transaction open, until the lock has run out
-      and another member has received the same record. Both are in it at once; the inbox lets one
-      effect through, and the late ACK is refused.
+      A share group member keeps a record's transaction open until its lock expires and another
+      member receives the record. Both process it concurrently. The inbox allows only one effect,
+      and the late ACK is rejected.
     clauses: [LIFE-2, INB-2]
     level: extended
     brokers: [kafka]
@@ -48,10 +48,11 @@ scenarios:
         caught_by: effects
 
   - id: killed-holding-locks
-    title: A member dies with a lock, between its effect and its ACK
+    title: A share group member crashes between its database commit and its ACK
     about: >
-      The effect is committed, then the member is killed before it can acknowledge. The record comes
-      again when its lock is gone, with a count one higher; the inbox recognises it.
+      The member commits the effect and is killed before it can acknowledge. When the lock is
+      released, the record is redelivered with its delivery count incremented, and the inbox
+      deduplicates it.
     clauses: [ACK-3, ACK-4]
     level: extended
     brokers: [kafka]

@@ -3,10 +3,10 @@ kind: suite
 property: shutdown
 scenarios:
   - id: sigterm
-    title: A consumer that is asked to stop finishes what it has in hand, and leaves the rest
+    title: On SIGTERM, a consumer finishes its current event and takes no more
     about: >
-      A consumer is asked to stop (SIGTERM) with its transaction open. It commits and acknowledges that event and takes no other. Its
-      successor is handed the rest, and that event never again.
+      The consumer receives SIGTERM with a transaction open. It commits and acknowledges that event,
+      then exits. The next consumer receives only the remaining events.
     clauses: [LIFE-3, SUB-4]
     level: core
     brokers: [kafka, pulsar]
@@ -34,7 +34,7 @@ scenarios:
       - stall:
           id: in-hand
           when: {worker: consumer, point: in_transaction, event: {ordinal: 6}}
-          # Two seconds in which the signal comes, also on a busy machine.
+          # Allows two seconds for the signal to arrive, even on a busy machine.
           until: {percent_of_ack_timeout: 20}
     checks:
       - deliveries: {of: all, count: {exactly: 1}}
@@ -44,7 +44,7 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 80}
     controls:
-      # Drops what it has in hand: the event comes again.
+      # Abandons the in-flight event, which is then redelivered.
       - id: drops-its-work
         defect: wrong_worker
         change:

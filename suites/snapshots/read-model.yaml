@@ -1,13 +1,13 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A read model that keeps the newest snapshot of each product, whatever comes late.
+# A read model that keeps each product's newest snapshot, regardless of arrival order.
 kind: suite
 property: snapshots
 scenarios:
   - id: newest-version
-    title: A snapshot that comes late, twice or out of order changes nothing
+    title: Late, duplicate and out-of-order snapshots are ignored
     about: >
-      Two products have their second snapshots in the read model when the first ones arrive, each of them twice. They are
-      acknowledged as superseded, and the read model stays as it is.
+      The read model has the second snapshots of two products when their first snapshots arrive,
+      twice each. These are acknowledged as superseded, and the read model is unchanged.
     clauses: [SNP-1]
     level: core
     brokers: [kafka, pulsar]
@@ -15,7 +15,7 @@ scenarios:
       partitions: 1
       destinations:
         read-model: {subscription: shared}
-    # Marked: the snapshots of those two products.
+    # `marked` selects the snapshots of those two products.
     workload:
       events: 8
       keys: 4
@@ -45,10 +45,11 @@ scenarios:
         strikes: marked
 
   - id: one-writer
-    title: A read model keeps to its effects as long as all who write it know versions
+    title: A read model stays consistent if every writer checks versions
     about: >
-      The late snapshots of two products are handled by another process, which is the same kind of writer: the read model agrees with
-      the effects that it is made of. In the control that process writes whatever comes, and the drift is found.
+      A second version-aware process handles the late snapshots of two products, and the read model
+      still matches the effects. In the negative control, that process writes unconditionally and
+      the drift is detected.
     clauses: [SNP-2]
     level: core
     brokers: [kafka, pulsar]
@@ -74,10 +75,10 @@ scenarios:
         strikes: marked
 
   - id: drift-is-corrected
-    title: A reconciliation finds what has drifted, lists it, and leaves the rest alone
+    title: Reconciliation reports and repairs only the rows that drifted
     about: >
-      A second writer has put old snapshots of two products into the read model. The comparison with the effects lists these two and
-      corrects them; the other two are not touched.
+      A second writer stores stale snapshots of two products. Reconciliation against the effects
+      lists and repairs those two, and leaves the other two unchanged.
     clauses: [SNP-3]
     level: core
     brokers: [kafka, pulsar]
@@ -99,13 +100,13 @@ scenarios:
       - reconciled: {of: marked}
     limits: *limits
     controls:
-      # Four rows here and four there: nothing seems to be wrong.
+      # Compares only row counts, which are four on both sides.
       - id: counts-only
         defect: wrong_worker
         change: {workers: {reconciler: {pattern: compare-counts}}}
         caught_by: agrees
         strikes: marked
-      # Nothing has drifted: who lists these two all the same has not looked.
+      # Nothing drifts, so a real comparison must not list these two products.
       - id: nothing-drifted
         defect: wrong_worker
         change: {workers: {other: {pattern: snapshot}}}

@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# One ACK for everything before it: where a subscription has an order, and nowhere else.
+# Cumulative ACKs work only on ordered subscription types.
 kind: suite
 property: subscriptions
 scenarios:
   - id: cumulative-ack
-    title: A cumulative ACK confirms everything before it
+    title: A cumulative ACK covers all earlier messages
     about: >
-      Eight events have their effects, and only the fifth is acknowledged, cumulatively: the broker shows the first five as done and
-      the last three as open, on an exclusive subscription and on one with a standby.
+      Eight events are processed, and only the fifth is acknowledged, cumulatively. On exclusive and
+      failover subscriptions, the broker shows the first five as acknowledged and the last three as
+      backlog.
     clauses: [ACK-2]
     level: core
     brokers: [pulsar]
@@ -30,7 +31,7 @@ scenarios:
       search: {<<: *forgetful, destination: search}
     phases: &phases
       - {name: flow, start: [billing, search, producer], until: faults_done}
-    # Time for the ACK to reach the broker: most clients only queue it.
+    # Wait for the ACK to reach the broker, because most clients only queue it.
     faults: &faults
       - stall:
           id: billing-waits
@@ -54,10 +55,11 @@ scenarios:
         strikes: marked
 
   - id: cumulative-ack-on-shared
-    title: A cumulative ACK does nothing where messages have no common order
+    title: A cumulative ACK has no effect on shared subscription types
     about: >
-      The same ACK on a subscription whose messages are spread over consumers: the broker shows not one of the eight as done. Some
-      clients refuse the call, others say that all is well; the history has what each of them said.
+      On a subscription that distributes messages across consumers, a cumulative ACK acknowledges
+      none of the eight events. Some clients reject the call and others report success. The history
+      records each client's response.
     clauses: [ACK-2]
     level: core
     brokers: [pulsar]
@@ -86,10 +88,10 @@ scenarios:
         strikes: all
 
   - id: position-is-cumulative
-    title: A committed position confirms everything before it, handled or not
+    title: An offset commit covers all earlier records, processed or not
     about: >
-      On Kafka there is no other ACK than a position. Seven records have their effects and no ACK; the commit behind the eighth
-      confirms them all.
+      A Kafka consumer group acknowledges only by offset. Seven records are processed without a
+      commit, and committing after the eighth acknowledges all of them.
     clauses: [ACK-2]
     level: core
     brokers: [kafka]
@@ -97,7 +99,7 @@ scenarios:
       partitions: 1
       destinations:
         billing: {subscription: shared}
-    # Marked: the last one. Not every client keeps the order in which it was asked to publish.
+    # `marked` selects the last event, because some clients reorder publishes.
     workload: {events: 8, keys: 4, payload_bytes: 128, marked: [8]}
     workers:
       producer: {role: producer, publishes: unmarked}

@@ -4,10 +4,10 @@ property: subscriptions
 include: [../fragments/billing.yaml]
 scenarios:
   - id: second-is-refused
-    title: An exclusive subscription has one consumer, and a second one is refused
+    title: An exclusive subscription rejects a second consumer
     about: >
-      A consumer has an exclusive subscription. Another one asks for it, is refused, and gives up. Each event is handed over once, to
-      the first.
+      One consumer owns an exclusive subscription. A second tries to subscribe, is rejected and
+      exits. Each event is delivered once, to the first consumer.
     clauses: [SUB-2]
     level: core
     brokers: [pulsar]
@@ -22,11 +22,11 @@ scenarios:
       first: *inbox-consumer
       second:
         <<: *inbox-consumer
-        # This client would ask again, without end.
+        # By default, this client retries forever.
         client_options: {pulsar: {operation_max_retries: 0}}
     phases:
       - {name: one, start: [first], until: {assigned: first}}
-      # Whoever is gone waits for nothing.
+      # The wait also ends if the consumer exits.
       - {name: two, start: [second], until: {assigned: second}}
       - {name: flow, start: [producer], until: drained}
     checks:

@@ -3,10 +3,10 @@ kind: suite
 property: subscriptions
 scenarios:
   - id: standby-takes-over
-    title: The standby goes on where the active consumer died
+    title: The standby takes over when the active consumer crashes
     about: >
-      Two consumers share a failover subscription, of which one is handed everything. It is killed between its effect and its ACK, and
-      stays dead. The other one gets that event again, and all that follow.
+      Two consumers share a failover subscription. The active one is killed between its effect and
+      its ACK, and is not restarted. The standby receives that event and all later ones.
     clauses: [SUB-2, ACK-3]
     level: core
     brokers: [pulsar]
@@ -15,11 +15,12 @@ scenarios:
       partitions: 1
       destinations:
         billing: {subscription: failover}
-    # All of one key, and every other one slow: two consumers at work at once would overtake each other.
+    # All events share a key and every second one is slow, so two active consumers would reorder
+    # them.
     workload: {events: 16, keys: 1, payload_bytes: 128}
     workers:
       producer: {role: producer, options: {pulsar: {publish_every_ms: 20}}}
-      # Which of the two is handed the events is the broker's choice: it goes by a hash of names.
+      # The broker chooses the active consumer by hashing the names.
       consumer:
         role: consumer
         pattern: inbox

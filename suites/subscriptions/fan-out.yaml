@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Who shares a name shares the events; who has a name of his own gets all of them.
+# Consumers in one group or subscription split the events. Each separate group receives all of them.
 kind: suite
 property: subscriptions
 scenarios:
   - id: fan-out-and-share
-    title: Two names get every event each, two consumers of one name get it once together
+    title: Each group receives every event, and its consumers split them
     about: >
-      Billing and search read the same topic under names of their own, billing with two consumers. Every event has one effect for
-      each of them; one consumer of billing dies over an event, and the other one goes on for it.
+      Billing and search read one topic as separate groups, billing with two consumers. Every event
+      has one effect per group. One billing consumer is killed while processing an event, and the
+      other takes over.
     clauses: [SUB-1, CON-1]
     level: core
     brokers: [kafka, pulsar]
@@ -26,7 +27,8 @@ scenarios:
         count: 2
         options:
           kafka: {session.timeout.ms: 1500, heartbeat.interval.ms: 300}
-        # It sends no heartbeat while a handler is at work, and would be put out of its group on a busy machine.
+        # This client sends no heartbeats while a handler runs, so a busy machine could get it
+        # evicted.
         client_options: {kafkajs: {session.timeout.ms: 10000}}
       search: {role: consumer, pattern: inbox, destination: search}
     phases:
@@ -48,7 +50,7 @@ scenarios:
         defect: wrong_worker
         change: {workers: {billing: {pattern: no-inbox}}}
         caught_by: effects
-      # The id alone decides: what billing has handled, search takes for done.
+      # Deduplicates by event id alone, so search skips events that billing has processed.
       - id: id-without-group
         defect: wrong_worker
         change: {workers: {search: {pattern: announce-without-effect}}}
@@ -56,9 +58,9 @@ scenarios:
         strikes: all
 
   - id: groups-are-apart
-    title: A group that stands still holds up no other one
+    title: A stalled group does not block another group
     about: >
-      Billing stands at its first event, and goes on when search has had its effect of the last one.
+      Billing stalls on its first event until search has processed the last one.
     clauses: [CON-7]
     level: core
     brokers: [kafka, pulsar]
@@ -71,7 +73,7 @@ scenarios:
     workers:
       first: {role: producer, publishes: {events: [1]}}
       producer: {role: producer, publishes: unmarked}
-      # By itself, because not every client keeps the order.
+      # Published separately, because some clients reorder publishes.
       last: {role: producer, publishes: {events: [20]}}
       billing: {role: consumer, pattern: inbox, destination: billing}
       search: {role: consumer, pattern: inbox, destination: search}
@@ -96,7 +98,8 @@ scenarios:
       - drained: {}
     limits: {deadline_s: 60, deliveries: 120}
     controls:
-      # Search stands at its second event for longer than billing stands, as it would if they shared anything.
+      # Search stalls on its second event for longer than billing does, which simulates coupled
+      # groups.
       - id: stands-as-well
         defect: wrong_setting
         change: {faults: {last-event: {at: received, event: {ordinal: 2}, until: {after_ms: 10000}}}}
@@ -104,10 +107,11 @@ scenarios:
         strikes: unmarked
 
   - id: one-name-shares
-    title: Two programs under one name get each event once between them
+    title: Two services that share a group name each miss events
     about: >
-      Billing and search use one name by mistake. Nobody guards against duplicates here, and every event has one effect all the same:
-      each of them lacks what the other one got.
+      Billing and search use the same group or subscription by mistake. Even without deduplication,
+      every event has only one effect, because each service misses the events that the other
+      receives.
     clauses: [SUB-1]
     level: core
     brokers: [kafka, pulsar]

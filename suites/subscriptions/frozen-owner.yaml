@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Whose a key is can change while its old owner still has an event of it in hand.
+# A key can be reassigned while its previous owner still has an event in flight.
 kind: suite
 property: subscriptions
 include: [../fragments/billing.yaml]
 scenarios:
   - id: frozen-owner-of-a-key
-    title: A frozen owner of a key comes back with an old event and does not overwrite the newer effect
+    title: A frozen key owner does not overwrite newer state when it resumes
     about: >
-      The owner stands before the effect of the first event of a key. The broker gives the key to the other consumer, which
-      handles both of its events. Thawed, the old owner finds its event done; without an inbox it would write over what is newer.
+      The owner is frozen before writing the effect of a key's first event. The broker reassigns the
+      key, and the other consumer processes both of its events. The old owner resumes and skips its
+      event. Without an inbox, it would overwrite the newer effect.
     clauses: [SUB-2, SUB-3]
     level: extended
     brokers: [pulsar]
@@ -19,7 +20,7 @@ scenarios:
         billing: {subscription: key_shared}
     workload: {events: 2, keys: 1, payload_bytes: 128}
     workers:
-      # The second event comes when the key has its new owner.
+      # Publish the second event after the key is reassigned.
       producer: {role: producer, options: {pulsar: {publish_every_ms: 12000}}}
       consumer: {<<: *inbox-consumer, count: 2}
     phases:
@@ -29,7 +30,7 @@ scenarios:
       - freeze:
           id: frozen-owner
           when: {worker: consumer, point: before_effect, event: {ordinal: 1}}
-          # The broker misses two signs of life, five seconds apart, before it gives the key away.
+          # The broker reassigns the key after two missed keep-alives, five seconds apart.
           until: {after_ms: 20000}
     checks:
       - deliveries: {of: struck, count: {at_least: 2}}

@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Where a new name begins is its own choice, and what lies before that is never told.
+# A new group chooses its initial position and never receives earlier events.
 kind: suite
 property: subscriptions
 include: [../fragments/billing.yaml]
 scenarios:
   - id: new-group-at-the-end
-    title: A new group that begins at the end never sees what was there before
+    title: A new group that starts at the latest offset skips earlier events
     about: >
-      Six events are published before anybody reads. A group that begins at the end has the later six, and nothing says that it
-      lacks the others. Who needs them has to say where it begins.
+      Six events are published before the group exists. Starting at the latest offset, it receives
+      only the next six, with no error. A group that needs the earlier events must set its initial
+      position.
     clauses: [SUB-4]
     level: core
     hazard: true

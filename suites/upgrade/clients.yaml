@@ -1,15 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# The consumers of a running subscription get another version of their client, one after the other.
+# Rolling client upgrade on an active subscription.
 kind: suite
 property: upgrade
 include: [../fragments/billing.yaml]
 scenarios:
-  # X-14
   - id: clients-side-by-side
-    title: Old and new versions of a client share the work, then the new one goes on alone
+    title: Old and new client versions share a subscription during a rolling upgrade
     about: >
-      A consumer with the old version is at work. One with the new version joins its subscription, and both have
-      events in hand at the same time. Then the old one is asked to stop, and the new one has the rest.
+      A consumer with the new client version joins one with the old version, and both process events
+      concurrently. The old consumer then shuts down gracefully, and the new one processes the rest.
     clauses: [ACK-3, VER-1]
     level: extended
     brokers: [pulsar, kafka]
@@ -24,7 +23,7 @@ scenarios:
       before: &consumer
         <<: *inbox-consumer
         client: old
-        # Slow enough that both have something left when the old one is asked to stop.
+        # Slow enough that both consumers still have work when the old one is stopped.
         handler: [{of: all, does: {slow: 50 ms}}]
       after: {<<: *consumer, client: new}
     phases:
@@ -33,7 +32,7 @@ scenarios:
       - {name: both, start: [producer], until: faults_done, stop: [before]}
       - {name: new, until: drained}
     faults:
-      # Held until the old one has committed an effect beside it.
+      # Pause until the old consumer has committed an effect concurrently.
       - stall:
           id: side-by-side
           when: {worker: after, point: received, event: {arrival: 1}}
@@ -50,7 +49,7 @@ scenarios:
           workers:
             before: {pattern: announce-without-effect}
             after: {pattern: announce-without-effect}
-          # Nobody has an effect that it could wait for.
+          # This control writes no effect to wait for.
           faults: {side-by-side: {until: {after_ms: 500}}}
         caught_by: effects
         strikes: all

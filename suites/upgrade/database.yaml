@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# The database gets another version. It does not read the files of the one before: it is dumped and restored.
+# PostgreSQL is upgraded by dump and restore, because the new version cannot read the old data
+# files.
 kind: suite
 property: upgrade
 include: [../fragments/billing.yaml]
 scenarios:
   - id: database
-    title: Effects and the inbox are there after the database was dumped and restored
+    title: Effects and the inbox survive a database dump and restore
     about: >
-      In the middle of the flow the database lets nobody in any more, is dumped, and another version is given the
-      dump. What was committed before is remembered: an event that comes again has no second effect.
+      Under traffic, the database stops accepting connections, is dumped and is restored into a
+      newer version. Committed rows survive, so a redelivered event has no second effect.
     clauses: [CON-4, INB-1]
     level: extended
     brokers: [pulsar, kafka]
@@ -18,7 +19,7 @@ scenarios:
       keys: 5
       payload_bytes: 256
       marked: [1, 2, 3, 4, 5]
-      # They come once more behind all others.
+      # These events are republished after all others.
       again:
         - {event: 1, payload: same}
         - {event: 2, payload: same}
@@ -29,7 +30,7 @@ scenarios:
       producer: {role: producer}
       consumer:
         <<: *inbox-consumer
-        # Slow enough to be in the middle of it when the database goes.
+        # Slow enough to still be consuming when the database goes down.
         handler: [{of: all, does: {slow: 30 ms}}]
         options:
           pulsar: {attempt_backoff_ms: 200}

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../fixtures/schemas/pins.schema.json
-# The ways that are rehearsed here: each scenario with a `swap` goes all of its server's, and each with
-# workers that have the `old` client all of that client's.
+# Upgrade paths. A scenario with a `swap` runs on every path for its server. A scenario whose
+# workers use the `old` client runs on every path for that client.
 kind: pins
 paths:
   - {server: pulsar, from: 4.0.7, to: 4.2.4}

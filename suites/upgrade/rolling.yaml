@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# The brokers of a cluster get another version one after the other, under those who work with it.
+# Rolling broker upgrade under traffic.
 kind: suite
 property: upgrade
 include: [../fragments/billing.yaml]
 scenarios:
   - id: rolling
-    title: A cluster is upgraded broker by broker under traffic, and nobody loses an event
+    title: A rolling cluster upgrade under traffic loses no event
     about: >
-      Each of three brokers is stopped and comes back with the new version, while the other two go on for it. When all are
-      there, what only the new version knows is switched on, and events are published and handled as before.
+      Each of three brokers restarts with the new version while the other two serve traffic. The new
+      feature level is then enabled, and publishing and consuming continue.
     clauses: [ACK-3, PRO-1, VER-1]
     level: extended
     brokers: [kafka]
@@ -16,15 +16,15 @@ scenarios:
       <<: *one-destination
       nodes: 3
       settings: {kafka: {min.insync.replicas: 2}}
-    # Some are published when every broker is new.
+    # Some events are published after all brokers are upgraded.
     workload:
       events: 40
       keys: 5
       payload_bytes: 256
       marked: [31, 32, 33, 34, 35, 36, 37, 38, 39, 40]
     workers:
-      # The first broker goes when half of the events were received. From then on there is one every
-      # eight seconds: somebody publishes and somebody handles whichever broker is away.
+      # The first broker stops after half of the events are received. From then on, one event every
+      # eight seconds keeps traffic flowing during each restart.
       early: {role: producer, publishes: {events: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20]}}
       producer:
         role: producer

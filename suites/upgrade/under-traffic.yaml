@@ -1,27 +1,27 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A broker gets another version under those who work with it.
+# Broker upgrades under traffic.
 kind: suite
 property: upgrade
 include: [../fragments/billing.yaml]
 scenarios:
-  # K-26, X-12
   - id: there-and-back
-    title: A broker is upgraded under traffic and taken back, and nobody loses an event
+    title: A broker upgrade and rollback under traffic lose no event
     about: >
-      The broker is stopped in the middle of the flow, and the new version goes on with its data. Later the old
-      one takes them over again. Every event has one effect, whichever version had it in hand.
+      The broker is stopped under traffic and upgraded on the same data, then rolled back. Every
+      event has one effect, whichever version delivered it.
     clauses: [ACK-3, VER-1]
     level: extended
     brokers: [pulsar, kafka]
     topology: *one-destination
-    # Some are published after the upgrade, so that there is traffic on the way back, too.
+    # Some events are published after the upgrade, so that the rollback also has traffic.
     workload: &workload
       events: 40
       keys: 5
       payload_bytes: 256
       marked: [29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40]
     workers: &workers
-      # Slow enough to be in the middle of it when the broker goes, and patient enough for its return.
+      # Slow enough to still be publishing when the broker stops, with enough retries to outlast the
+      # restart.
       producer:
         role: producer
         publishes: unmarked
@@ -53,9 +53,9 @@ scenarios:
         strikes: all
 
   - id: killed
-    title: A broker that is killed and not stopped leaves data that the new version takes over
+    title: The new broker version recovers data after an unclean shutdown
     about: >
-      The old version has no time to finish anything. The new one recovers its log and goes on.
+      The old version is killed. The new version recovers its log and resumes serving traffic.
     clauses: [ACK-3, VER-1]
     level: extended
     brokers: [pulsar, kafka]

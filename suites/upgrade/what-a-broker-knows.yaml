@@ -1,16 +1,16 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# What a broker knows beside its messages is known to the version after it: numbers of producers, open
-# transactions, and what a consumer has put off.
+# Broker state that must survive an upgrade: producer ids and sequence numbers, open transactions
+# and delayed retries.
 kind: suite
 property: upgrade
 include: [../fragments/billing.yaml]
 scenarios:
-  # X-12
   - id: numbers-of-producers
-    title: The new version knows the message that the old one had, and keeps one copy
+    title: Producer deduplication survives an upgrade
     about: >
-      The old version has the message, and goes down while its confirmation is on the way. The new one comes back
-      with its data. The client sends the message again, under the same number, and is told that it is there.
+      The old version stores a message and goes down before its acknowledgment arrives. The new
+      version starts on the same data. The client resends with the same sequence number, and the
+      broker acknowledges it without storing a duplicate.
     clauses: [PRO-2, PRD-3, VER-1]
     level: extended
     brokers: [pulsar, kafka]
@@ -18,7 +18,7 @@ scenarios:
     topology:
       <<: *one-destination
       settings: {pulsar: {deduplication: true}}
-    # One event: any other one on its way would be sent again, too.
+    # One event only, because other in-flight events would also be resent.
     workload: {events: 1, keys: 1, payload_bytes: 256}
     workers:
       producer:
@@ -58,12 +58,12 @@ scenarios:
           settings: {pulsar: {deduplication: false}}
         caught_by: deliveries
 
-  # X-12
   - id: open-transaction
-    title: A transaction that was open when the broker went down ends as one under the new version
+    title: An open transaction commits atomically after an upgrade
     about: >
-      A consumer has written a dead letter and asks for the end of the transaction. The broker goes down before it
-      hears of that. The client asks the new version: letter and ACK of the source are there together, once.
+      A consumer writes a DLQ message and requests a commit, but the broker goes down before the
+      request arrives. The client retries against the new version, which commits the DLQ message and
+      the source ACK together, once.
     clauses: [DLT-1, VER-1]
     level: extended
     brokers: [kafka]
@@ -94,7 +94,7 @@ scenarios:
     checks:
       - takes_over: {}
       - dead_letters: {of: poison, copies: {exactly: 1}, fidelity: payload_and_properties}
-      # A transaction that the new version did not know would leave a letter that was given up as well.
+      # If the new version lost the transaction, an aborted DLQ message would also be in the log.
       - messages: {of: poison, topic: dead_letter, count: {exactly: 1}}
       - effects: {of: healthy, count: {exactly: 1}}
       - drained: {}
@@ -109,12 +109,12 @@ scenarios:
         caught_by: effects
         strikes: healthy
 
-  # X-12
   - id: what-is-put-off
-    title: What a consumer has put off waits for its time through an upgrade and back, with its attempts
+    title: Retry delays and attempt counts survive an upgrade and rollback
     about: >
-      A consumer gives a third of the events to its client's retry topic, to come back later, and dies. The broker
-      gets the new version and then the old one again. A second consumer is handed what was put off, and the rest.
+      A consumer sends a third of the events to the retry topic with a delay and is killed. The
+      broker is upgraded and rolled back. A second consumer receives the delayed events and the
+      remaining backlog.
     clauses: [RTY-4, VER-1]
     level: extended
     brokers: [pulsar]
@@ -132,7 +132,7 @@ scenarios:
           - {of: {events: [25]}, does: crash}
       second:
         <<: *inbox-consumer
-        # Its client looks at the retry topic only if it is to use it.
+        # The client subscribes to the retry topic only if a handler rule uses it.
         handler: [{of: {events: [29]}, does: {reconsume_later: 100 ms}, times: 1}]
     phases:
       - {name: publish, start: [producer], until: {exited: producer}}
@@ -148,7 +148,7 @@ scenarios:
       - survives: {during: up}
       - survives: {during: back}
       - messages: {of: marked, topic: retry, count: {at_least: 1}}
-      # A little less, for what the clock of a busy machine leaves open.
+      # Slightly less than the delay, to allow for timing error on a busy machine.
       - gaps: {of: marked, between: first_two, at_least_ms: 55000}
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}

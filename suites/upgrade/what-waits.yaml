@@ -1,17 +1,16 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# What a broker keeps is compared before and after another version has taken it over. The same story
-# without another version tells apart what does not outlive any restart.
+# Compares broker state before and after an upgrade. A same-version restart shows which differences
+# are caused by the restart alone.
 kind: suite
 property: upgrade
 include: [../fragments/billing.yaml]
 scenarios:
-  # X-12
   - id: what-waits
-    title: What waits in a broker is there after its upgrade and after the way back, and is left to do once
+    title: Backlog and DLQ survive an upgrade and rollback without duplicate writes
     about: >
-      A consumer has died over its work: some events are handled, some are not, and on Pulsar some in between were
-      never acknowledged. Two are dead letters. Nobody works while the broker is exchanged. What it has then is
-      what it had, and a second consumer handles the rest.
+      A consumer crashes and leaves a backlog, two DLQ messages and, on Pulsar, gaps in its ACKs.
+      The broker changes version while idle. Its state must be unchanged, and a second consumer
+      processes the rest.
     clauses: [ACK-3, DLQ-1, VER-1]
     level: extended
     brokers: [pulsar, kafka]
@@ -32,7 +31,8 @@ scenarios:
       first:
         <<: *inbox-consumer
         handler:
-          # At the first handling: who gives back would be dead before it comes again.
+          # Fail on the first attempt, because the consumer would be killed before a nacked event
+          # returns.
           - {of: poison, does: fail_for_good}
           - {of: {events: [5, 9, 13]}, does: forget_ack}
           - {of: {events: [25]}, does: crash}
@@ -70,9 +70,10 @@ scenarios:
         strikes: healthy
 
   - id: what-waits-in-one-version
-    title: What waits in a broker is there after a restart of the same version
+    title: Backlog and DLQ survive a same-version restart
     about: >
-      The same story with the same version again: whatever is otherwise here is no matter of an upgrade.
+      The broker restarts with a backlog and no version change. Any difference found here is
+      unrelated to upgrades.
     clauses: [ACK-3, DLQ-1]
     level: extended
     brokers: [pulsar, kafka]
@@ -96,10 +97,10 @@ scenarios:
     controls: *controls
 
   - id: what-is-compacted
-    title: A compacted topic has the newest message of each key after an upgrade and after the way back, and no other
+    title: A compacted topic keeps only the newest message per key across an upgrade and rollback
     about: >
-      Everything is handled, and the broker keeps the newest message of each key. The new version and then the old
-      one take over what is left: nothing of it is gone, and nothing that was removed is back.
+      All events are processed, and the topic is compacted. After an upgrade and a rollback, no
+      retained message is missing and no removed message has reappeared.
     clauses: [ACK-3, VER-1]
     level: extended
     brokers: [pulsar, kafka]
@@ -108,9 +109,10 @@ scenarios:
       destinations:
         billing: {subscription: shared}
       settings:
-        # What everybody has acknowledged would go with the first restart.
+        # Without retention, the first restart would delete fully acknowledged messages.
         pulsar: {retention: '{"retentionTimeInMinutes": 60, "retentionSizeInMB": 100}'}
-        # What is written is not compacted: the last event comes later than that, and is there alone.
+        # The active segment is not compacted. The last event arrives late enough to get its own
+        # segment.
         kafka: {cleanup.policy: compact, segment.ms: 100, min.cleanable.dirty.ratio: 0.01}
       server:
         kafka: {log.cleaner.backoff.ms: "100"}
@@ -146,12 +148,11 @@ scenarios:
         caught_by: effects
         strikes: all
 
-  # K-26
   - id: no-way-back
-    title: Once the feature level is raised the old version refuses the data, and the new one still has them
+    title: Raising the feature level prevents a rollback without losing data
     about: >
-      The broker is upgraded, and what only the new version knows is switched on. The old version is tried on the
-      data all the same: it ends and says why. The new one goes on with what it had, and nothing is lost by the try.
+      The broker is upgraded and its feature level is raised. The old version then refuses to start
+      on the data and logs the reason. The new version restarts with nothing lost.
     clauses: [ACK-3, VER-1]
     level: extended
     brokers: [kafka]
