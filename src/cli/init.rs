@@ -20,10 +20,7 @@ const PINS: &str = include_str!("../../suites/pins.yaml");
 /// Lines of the suite that a choice changes.
 const BROKERS: &str = "    brokers: [kafka]\n";
 const PARTITIONS: &str = "      partitions: 3\n";
-const KAFKA_OPTIONS: &str = concat!(
-    "        # The partitions of a killed member are handed on when its session has ended.\n",
-    "        options: {kafka: {session.timeout.ms: 6000}}\n",
-);
+const KAFKA_OPTIONS: &str = "options: {kafka:";
 
 /// What the first suite is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,8 +49,23 @@ fn suite(choice: Choice) -> String {
         .replace(PARTITIONS, &format!("      partitions: {}\n", choice.partitions));
     match choice.broker {
         BrokerKind::Kafka => text,
-        BrokerKind::Pulsar => text.replace(KAFKA_OPTIONS, ""),
+        BrokerKind::Pulsar => without_kafka_options(&text),
     }
+}
+
+/// Removes each line of Kafka options, along with the comment directly above it.
+fn without_kafka_options(suite: &str) -> String {
+    let mut kept: Vec<&str> = Vec::new();
+    for line in suite.split_inclusive('\n') {
+        if line.trim_start().starts_with(KAFKA_OPTIONS) {
+            while kept.last().is_some_and(|above| above.trim_start().starts_with('#')) {
+                kept.pop();
+            }
+        } else {
+            kept.push(line);
+        }
+    }
+    kept.concat()
 }
 
 /// Writes a first suite into a new or empty folder, and says what to do with it.
@@ -63,8 +75,8 @@ fn suite(choice: Choice) -> String {
 pub fn init(folder: &Path, choice: Choice) -> Result<String, Problem> {
     let shown = folder.display().to_string();
     if is_occupied(folder) {
-        let help = "name a new folder: `ackproof init FOLDER`; nothing is overwritten";
-        let message = "there is something in this place already";
+        let help = "choose a new or empty directory: `ackproof init DIR` never overwrites files";
+        let message = "the path already exists and is not an empty directory";
         let words = Words::new(message).help(help.to_owned());
         return Err(Problem::of_file(Rule::OccupiedFolder, &shown, words));
     }
@@ -72,19 +84,19 @@ pub fn init(folder: &Path, choice: Choice) -> Result<String, Problem> {
     for (name, content) in files(choice) {
         let path = folder.join(name);
         write(&path, &content).map_err(|error| {
-            let message = format!("cannot be written: {error}");
+            let message = format!("cannot write the file: {error}");
             let shown = path.display().to_string();
-            let words = Words::new(message).help("name a folder that you may write to".to_owned());
+            let words = Words::new(message).help("choose a writable directory".to_owned());
             Problem::of_file(Rule::UnreadableFile, &shown, words)
         })?;
         let _ = writeln!(text, "wrote {}", path.display());
     }
-    let _ = writeln!(text, "\nnext, from the checkout, with the reference worker:");
+    let _ = writeln!(text, "\nRun the suite from the ackproof checkout with the reference worker:");
     // From there a relative path would lead to another place.
     let shown = folder.canonicalize().map_or(shown, |whole| whole.display().to_string());
     let _ = writeln!(text, "  ackproof run {shown} --workers fixtures/workers/rust");
-    let _ = writeln!(text, "and with a worker of your own (fixtures/workers/PROTOCOL.md):");
-    let _ = writeln!(text, "  ackproof run {shown} --workers FOLDER-OF-YOUR-WORKER");
+    let _ = writeln!(text, "Or run it with your own worker (see docs/workers.md):");
+    let _ = writeln!(text, "  ackproof run {shown} --workers YOUR_WORKER_DIR");
     Ok(text)
 }
 
@@ -102,4 +114,24 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     }
     let mut file = std::fs::File::create_new(path)?;
     io::Write::write_all(&mut file, text.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kafka_options_are_removed_whatever_their_comment_says() {
+        for comment in ["", "  # One line.\n", "  # Two\n  # lines.\n"] {
+            let text = format!("# Kept.\na:\n{comment}  options: {{kafka: {{x: 1}}}}\nb: 2\n");
+            assert_eq!(without_kafka_options(&text), "# Kept.\na:\nb: 2\n");
+        }
+    }
+
+    #[test]
+    fn only_the_kafka_suite_has_kafka_options() {
+        let of = |broker| suite(Choice { broker, partitions: 3 }).to_lowercase();
+        assert!(of(BrokerKind::Kafka).contains("session.timeout.ms"));
+        assert!(!of(BrokerKind::Pulsar).contains("kafka"));
+    }
 }

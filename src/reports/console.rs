@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::io::IsTerminal;
 use std::path::Path;
 
-use super::{JSON, JUNIT, PAGE, SUMMARY, crash_map, story, text};
+use super::{JSON, JUNIT, PAGE, SUMMARY, control_kinds, crash_map, story, text};
 use crate::names::Outcome;
 use crate::verdict::crash_map::CrashMap;
 use crate::verdict::{CellReport, RunReport};
@@ -53,19 +53,25 @@ pub fn render(report: &RunReport, out: &Path, style: Style) -> String {
     let groups = story::alike(report);
     let mut lines = table(&report.cells, &groups, style);
     let needs_words = |o: Outcome| o == Outcome::Inconclusive || report.counts_as_broken(o);
-    for group in groups.iter().filter(|group| needs_words(group[0].outcome)) {
-        let first = group[0];
+    for group in &groups {
+        let (first, warning) = (group[0], unchecked(group));
+        let id = text::line(&first.id, text::LINE);
         let (title, words) = match group.len() {
-            1 => (text::line(&first.id, text::LINE), story::explanation(first)),
+            1 if needs_words(first.outcome) => (id, story::explanation(first)),
+            // The reason names the skipped events, and the table may truncate it.
+            1 if warning.is_some() => (id, text::line(&first.reason, text::LINE)),
+            1 => continue,
             n => (format!("{n} cells"), story::common_explanation(first, group)),
         };
         lines.push(String::new());
         lines.push(style.paint(first.outcome, &title));
+        lines.extend(warning);
         lines.extend(words.lines().map(|line| format!("  {line}")));
     }
     if !report.counts_as_broken(Outcome::Known) {
         lines.extend(known(&report.cells, style));
     }
+    lines.extend(expectation_only(&report.cells));
     if let Some(map) = &report.crash_map {
         lines.push(String::new());
         lines.extend(crashes(map));
@@ -84,6 +90,31 @@ fn known(cells: &[CellReport], style: Style) -> Vec<String> {
         lines.extend(cell.known.iter().map(|issue| format!("  known: {}", story::known(issue))));
     }
     lines
+}
+
+/// A warning if the checks of these cells skipped any events.
+fn unchecked(cells: &[&CellReport]) -> Option<String> {
+    let counts = cells.iter().filter_map(|cell| cell.counts.unknown).map(|count| count.value);
+    let events = match counts.fold(0, u64::saturating_add) {
+        0 => return None,
+        1 => String::from("1 event was"),
+        count => format!("{count} events were"),
+    };
+    Some(format!("  warning: {events} left out of the checks (publish outcome unknown)"))
+}
+
+/// Lists the conclusive cells that have no system-breaking control.
+fn expectation_only(cells: &[CellReport]) -> Vec<String> {
+    let ids: Vec<String> = cells
+        .iter()
+        .filter(|cell| story::is_decided(cell) && control_kinds::expectation_only(cell))
+        .map(|cell| format!("  {}", text::line(&cell.id, text::LINE)))
+        .collect();
+    if ids.is_empty() {
+        return ids;
+    }
+    let heading = format!("note: in these cells the {}:", control_kinds::CAVEAT);
+    [String::new(), heading].into_iter().chain(ids).collect()
 }
 
 fn table(cells: &[CellReport], groups: &[Vec<&CellReport>], style: Style) -> Vec<String> {
@@ -138,7 +169,11 @@ fn closing(report: &RunReport, out: &Path) -> Vec<String> {
     let partial =
         story::left_out(report).map(|what| format!("profile {profile} is partial: {what}"));
     let rest = [
-        format!("controls caught: {}", story::controls_of_run(report)),
+        format!(
+            "negative controls caught: {}{}",
+            story::controls_of_run(report),
+            control_kinds::breakdown(report)
+        ),
         format!("root hash: {}", text::line(&report.run.root_hash, 120)),
         format!("reports: {out}/{{{PAGE},{SUMMARY},{JSON},{JUNIT}}}"),
     ];

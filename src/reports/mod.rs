@@ -8,8 +8,10 @@ use std::path::Path;
 
 use crate::verdict::RunReport;
 
+mod cell_progress;
 pub mod conformance;
 pub mod console;
+mod control_kinds;
 mod crash_map;
 pub mod diff;
 pub mod divergence;
