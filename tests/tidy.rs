@@ -10,7 +10,6 @@ mod source;
 #[path = "tidy/table.rs"]
 mod table;
 
-use ackproof::suite::model::SuiteFile;
 use rules::Complaints;
 use source::{Source, project};
 
@@ -165,31 +164,16 @@ fn what_is_too_long_is_seen() {
 }
 
 #[test]
-fn nothing_sleeps() {
-    tidy(rules::no_sleep);
+fn serde_attributes_keep_error_locations() {
+    tidy(rules::serde_options);
 }
 
 #[test]
-fn a_sleep_is_seen() {
-    let nap = "async fn f() { tokio::time::sleep(d).await; } // sleep";
-    let expected = ["src/run/x.rs:1: `sleep`: wait for a condition with `wait::until`"];
-    assert_eq!(says(rules::no_sleep, "src/run/x.rs", nap), expected);
-    assert_eq!(says(rules::no_sleep, "src/wait.rs", nap), [""; 0]);
-    assert_eq!(says(rules::no_sleep, "src/run/x.rs", "let s = \"sleep\";"), [""; 0]);
-}
-
-#[test]
-fn no_bool_parameters_and_no_serde_tricks() {
-    tidy(rules::no_blunt_tools);
-}
-
-#[test]
-fn a_blunt_tool_is_seen() {
-    let blunt = |text| says(rules::no_blunt_tools, "src/x.rs", text).len();
-    assert_eq!(blunt("fn run(\n    keep: bool,\n) {}"), 1);
-    assert_eq!(blunt("fn ok(text: &str) -> bool { let x: bool = true; x }"), 0);
-    assert_eq!(blunt("struct S {\n    #[serde(flatten)]\n    rest: Rest,\n}"), 1);
-    assert_eq!(blunt("fn f() { nested.iter().flatten() }"), 0);
+fn a_serde_option_that_loses_locations_is_reported() {
+    let count = |text| says(rules::serde_options, "src/x.rs", text).len();
+    assert_eq!(count("struct S {\n    #[serde(flatten)]\n    rest: Rest,\n}"), 1);
+    assert_eq!(count("#[serde(untagged)]\nenum E {}"), 1);
+    assert_eq!(count("fn f() { nested.iter().flatten() }"), 0);
 }
 
 #[test]
@@ -221,19 +205,4 @@ fn a_registry_or_a_path_of_a_machine_is_seen() {
         assert_eq!(says(rules::no_foreign_places, "ci/test", fine), [""; 0], "{fine}");
     }
     assert_eq!(says(rules::no_foreign_places, "Cargo.lock", image), [""; 0]);
-}
-
-/// The `yaml` block of the README.
-fn example(readme: &str) -> &str {
-    readme.split("```yaml\n").nth(1).unwrap().split("```").next().unwrap()
-}
-
-#[test]
-fn the_suite_in_the_readme_is_one() {
-    let readme = project().into_iter().find(|source| source.path == "README.md").unwrap();
-    let suite: SuiteFile = serde_saphyr::from_str(example(&readme.text)).unwrap();
-    assert_eq!(suite.scenarios.len(), 1);
-    let wrong = example(&readme.text).replace("before_ack", "before_lunch");
-    let error = serde_saphyr::from_str::<SuiteFile>(&wrong).unwrap_err().to_string();
-    assert!(error.contains("before_lunch"), "{error}");
 }

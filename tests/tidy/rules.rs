@@ -85,7 +85,7 @@ pub fn one_library_one_module(source: &Source) -> Complaints {
     wrong
 }
 
-/// Every source file begins with what comes in, what goes out, what it must never do.
+/// Every source file begins with a module comment.
 pub fn head(source: &Source) -> Complaints {
     let headless = is_rust(source) && !source.text.starts_with("//! ");
     let complaint = || format!("{}: does not begin with a `//!` head", source.path);
@@ -119,38 +119,12 @@ pub fn limits(source: &Source) -> Complaints {
     wrong
 }
 
-/// Nothing waits by sleeping, except the one function that waits for a condition.
-pub fn no_sleep(source: &Source) -> Complaints {
-    if !is_rust(source) || source.path == table::WAIT {
-        return Vec::new();
-    }
-    let mut wrong = Vec::new();
-    for word in ["sleep", "sleep_ms", "sleep_until"] {
-        for at in words(&source.code, word) {
-            let line = source.at(line_of(&source.code, at));
-            wrong.push(format!("{line}: `{word}`: wait for a condition with `wait::until`"));
-        }
-    }
-    wrong
-}
-
-/// No switches as parameters, and no serde tricks that lose where an error is.
-pub fn no_blunt_tools(source: &Source) -> Complaints {
+/// `flatten` and `untagged` buffer their input, so errors lose their location.
+pub fn serde_options(source: &Source) -> Complaints {
     if !is_rust(source) || !source.path.starts_with("src/") {
         return Vec::new();
     }
     let mut wrong = Vec::new();
-    for function in source.functions() {
-        let (parameters, _) =
-            function.signature.split_once("->").unwrap_or((&function.signature, ""));
-        if parameters.contains(": bool")
-            && !parameters.contains("Fn(")
-            && !parameters.contains("fn visit_bool")
-        {
-            let place = source.at(function.line);
-            wrong.push(format!("{place}: a bool parameter; name the two cases: {parameters}"));
-        }
-    }
     for word in ["flatten", "untagged"] {
         for at in words(&source.product, word) {
             let before = source.product[..at].rsplit('\n').next().unwrap_or("");

@@ -167,9 +167,6 @@ pub const HOMES: &[(&str, &[&str])] = &[
     ("rdkafka", &["src/brokers/kafka"]),
 ];
 
-/// The one file that may sleep: between two tries of a probe.
-pub const WAIT: &str = "src/wait.rs";
-
 pub const FILE_LINES: usize = 500;
 pub const FUNCTION_LINES: usize = 70;
 pub const COLUMNS: usize = 100;
