@@ -7,6 +7,8 @@
 mod rules;
 #[path = "tidy/source.rs"]
 mod source;
+#[path = "tidy/syntax.rs"]
+mod syntax;
 #[path = "tidy/table.rs"]
 mod table;
 
@@ -28,9 +30,9 @@ fn says(rule: Rule, path: &str, text: &str) -> Complaints {
 
 #[test]
 fn the_project_is_found() {
-    let paths: Vec<_> = project().into_iter().map(|source| source.path).collect();
+    let paths: Vec<_> = project().iter().map(|source| source.path.as_str()).collect();
     for known in ["Cargo.toml", "src/names.rs", "src/checks/mod.rs", "tests/tidy/table.rs"] {
-        assert!(paths.iter().any(|path| path == known), "{known} was not read");
+        assert!(paths.contains(&known), "{known} was not read");
     }
     assert!(!paths.iter().any(|path| path.contains("target/")));
 }
@@ -140,7 +142,7 @@ fn every_source_file_has_a_head() {
 #[test]
 fn a_file_without_a_head_is_seen() {
     let expected = ["src/x.rs: does not begin with a `//!` head"];
-    assert_eq!(says(rules::head, "src/x.rs", "use std::fs;\n//! late\n"), expected);
+    assert_eq!(says(rules::head, "src/x.rs", "mod m {\n//! late\n}\n"), expected);
     assert_eq!(says(rules::head, "src/x.rs", "//! Head.\n"), [""; 0]);
 }
 
@@ -157,7 +159,7 @@ fn what_is_too_long_is_seen() {
     let line = format!("// {}", "ä".repeat(98));
     assert_eq!(says(rules::limits, "src/x.rs", &line), ["src/x.rs:1: 101 columns"]);
     let function = format!("\nfn long() {{\n{}}}\n", "    step();\n".repeat(69));
-    let complaint = "src/x.rs:2: 71 lines in one function: fn long()";
+    let complaint = "src/x.rs:2: 71 lines in one function: long";
     assert_eq!(says(rules::limits, "src/x.rs", &function), [complaint]);
     let function = format!("\nfn long() {{\n{}}}\n", "    step();\n".repeat(68));
     assert_eq!(says(rules::limits, "src/x.rs", &function), [""; 0]);

@@ -2,7 +2,7 @@
 //! A source file comes in; sentences that say what is wrong, where, and what to do come out.
 //! A rule must never look at more than the one file that it is given.
 
-use super::source::{Source, line_of, words};
+use super::source::Source;
 use super::table;
 
 /// What a rule says about one file.
@@ -53,13 +53,13 @@ pub fn purity(source: &Source) -> Complaints {
     }
     let mut wrong = Vec::new();
     for library in table::IMPURE {
-        for at in words(&source.product, library) {
-            let line = source.at(line_of(&source.product, at));
+        for line in source.mentions(library) {
+            let line = source.at(line);
             wrong.push(format!("{line}: a pure module must not name `{library}`"));
         }
     }
     for (line, path) in source.paths("std") {
-        if table::IMPURE_STD.iter().any(|pattern| covers(pattern, &path)) {
+        if table::IMPURE_STD.iter().any(|pattern| covers(pattern, path)) {
             let line = source.at(line);
             wrong.push(format!("{line}: a pure module must not name `std::{path}`"));
         }
@@ -77,8 +77,8 @@ pub fn one_library_one_module(source: &Source) -> Complaints {
         if homes.iter().any(|home| source.path.starts_with(home)) {
             continue;
         }
-        for at in words(&source.product, library) {
-            let line = source.at(line_of(&source.product, at));
+        for line in source.mentions(library) {
+            let line = source.at(line);
             wrong.push(format!("{line}: `{library}` belongs into {} only", homes.join(" and ")));
         }
     }
@@ -87,14 +87,14 @@ pub fn one_library_one_module(source: &Source) -> Complaints {
 
 /// Every source file begins with a module comment.
 pub fn head(source: &Source) -> Complaints {
-    let headless = is_rust(source) && !source.text.starts_with("//! ");
+    let headless = source.is_rust() && !source.text.starts_with("//! ");
     let complaint = || format!("{}: does not begin with a `//!` head", source.path);
     headless.then(complaint).into_iter().collect()
 }
 
 /// Files, columns and functions stay readable.
 pub fn limits(source: &Source) -> Complaints {
-    if !is_rust(source) {
+    if !source.is_rust() {
         return Vec::new();
     }
     let mut wrong = Vec::new();
@@ -109,11 +109,11 @@ pub fn limits(source: &Source) -> Complaints {
             wrong.push(format!("{}: {columns} columns", source.at(index + 1)));
         }
     }
-    for function in source.functions() {
+    for function in &source.syntax.functions {
         if function.lines > table::FUNCTION_LINES {
             let place = source.at(function.line);
-            let (signature, lines) = (&function.signature, function.lines);
-            wrong.push(format!("{place}: {lines} lines in one function: {signature}"));
+            let (name, lines) = (&function.name, function.lines);
+            wrong.push(format!("{place}: {lines} lines in one function: {name}"));
         }
     }
     wrong
@@ -121,17 +121,13 @@ pub fn limits(source: &Source) -> Complaints {
 
 /// `flatten` and `untagged` buffer their input, so errors lose their location.
 pub fn serde_options(source: &Source) -> Complaints {
-    if !is_rust(source) || !source.path.starts_with("src/") {
+    if !source.is_rust() || !source.path.starts_with("src/") {
         return Vec::new();
     }
     let mut wrong = Vec::new();
-    for word in ["flatten", "untagged"] {
-        for at in words(&source.product, word) {
-            let before = source.product[..at].rsplit('\n').next().unwrap_or("");
-            if before.contains("#[serde(") {
-                let line = source.at(line_of(&source.product, at));
-                wrong.push(format!("{line}: serde `{word}` loses where an error is"));
-            }
+    for (line, option) in &source.syntax.serde_options {
+        if matches!(option.as_str(), "flatten" | "untagged") {
+            wrong.push(format!("{}: serde `{option}` loses error locations", source.at(*line)));
         }
     }
     wrong
@@ -168,9 +164,4 @@ pub fn no_foreign_places(source: &Source) -> Complaints {
 fn starts_a_path(line: &str, place: &str) -> bool {
     let inside = |c: char| c.is_alphanumeric() || "._-/}$".contains(c);
     line.match_indices(place).any(|(at, _)| !line[..at].chars().next_back().is_some_and(inside))
-}
-
-fn is_rust(source: &Source) -> bool {
-    let ours = source.path.starts_with("src/") || source.path.starts_with("tests/");
-    ours && source.path.ends_with(".rs")
 }
