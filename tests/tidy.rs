@@ -3,6 +3,8 @@
 //! It must never need a server or the network, and every rule is shown red on a bad example.
 #![allow(clippy::unwrap_used)]
 
+#[path = "tidy/layers.rs"]
+mod layers;
 #[path = "tidy/rules.rs"]
 mod rules;
 #[path = "tidy/source.rs"]
@@ -38,55 +40,50 @@ fn the_project_is_found() {
 }
 
 #[test]
-fn modules_import_only_what_the_table_allows() {
-    tidy(rules::imports);
+fn no_chain_of_imports_leads_to_a_higher_layer() {
+    let complaints = layers::violations(project());
+    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
+/// With the test above, this keeps every judging module away from servers.
 #[test]
-fn a_forbidden_import_is_seen() {
-    let text = "//! x\nuse crate::brokers::Broker;\nuse crate::evidence::History;\n";
-    let expected = ["src/checks/effects.rs:2: `checks` must not import `crate::brokers::Broker`"];
-    assert_eq!(says(rules::imports, "src/checks/effects.rs", text), expected);
-    let forbidden = [
-        ("src/names.rs", "use crate::plan::Plan;"),
-        ("src/checks/x.rs", "use super::super::env::Link;"),
-        ("src/checks/x.rs", "fn f() { crate::run::go() }"),
-        ("src/reports/x.rs", "use crate::checks::{Check, Finding};"),
-        ("src/reports/x.rs", "use crate::evidence::History;"),
-        ("src/reports/x.rs", "use crate::checks::*;"),
-        ("src/suite/x.rs", "use crate::checks::Check;"),
-        ("src/suite/x.rs", "use crate::faults::kill::inject;"),
-        ("src/run/x.rs", "use crate::verdict::judge;"),
-        ("src/run/x.rs", "use crate::reports::write_all;"),
-        ("src/brokers/kafka/x.rs", "use crate::env::ledger::Ledger;"),
-        ("src/new_module.rs", "//! not in the table"),
-    ];
-    for (path, text) in forbidden {
-        assert_eq!(says(rules::imports, path, text).len(), 1, "{path}: {text}");
-    }
-    let allowed = [
-        ("src/reports/x.rs", "use crate::checks::{Finding, FindingResult};\nuse super::text;"),
-        ("src/suite/x.rs", "use crate::checks::effects::EffectsSpec;"),
-        ("src/cli/x.rs", "use crate::{checks, run};"),
-        ("src/checks/x.rs", "#[cfg(test)]\nmod tests { use crate::brokers; }"),
-        ("tests/live.rs", "use crate::anything;"),
-    ];
-    for (path, text) in allowed {
-        assert_eq!(says(rules::imports, path, text), [""; 0], "{path}: {text}");
-    }
-}
-
-/// The table itself: a check has no way to a broker, not even through what it may import.
-#[test]
-fn no_chain_of_imports_leads_from_a_judging_module_to_a_server() {
-    let outside = ["env", "brokers", "workers", "run"];
-    for judging in ["names", "evidence", "checks", "verdict", "reports"] {
-        let (_, lists) = table::IMPORTS.iter().find(|(name, _)| *name == judging).unwrap();
-        let modules = lists.iter().flat_map(|list| list.iter());
-        let modules = modules.map(|path| path.split("::").next().unwrap());
-        for module in modules {
-            assert!(!outside.contains(&module), "{judging} may import {module}");
+fn every_pure_layer_is_below_every_live_layer() {
+    for pure in table::PURE {
+        for live in table::LIVE {
+            assert!(layers::rank(pure).unwrap() < layers::rank(live).unwrap(), "{pure}, {live}");
         }
+    }
+}
+
+#[test]
+fn a_two_hop_violation_is_reported_with_its_chain() {
+    let sources = [
+        Source::new("src/checks/x.rs", "//! x\nuse crate::faults::FaultSpec;"),
+        Source::new("src/faults/mod.rs", "use crate::brokers::Broker;"),
+    ];
+    let expected = [
+        "src/checks/x.rs:2: upward import: checks -> faults",
+        "src/checks/x.rs:2: upward import: checks -> faults -> brokers",
+    ];
+    assert_eq!(layers::violations(&sources), expected);
+}
+
+#[test]
+fn upward_imports_and_unknown_modules_are_reported() {
+    for (path, text, complaints) in [
+        ("src/names.rs", "use crate::plan::Plan;", 1),
+        ("src/checks/x.rs", "use super::super::env::Link;", 1),
+        ("src/checks/x.rs", "fn f() { crate::run::go() }", 1),
+        ("src/checks/x.rs", "use crate::*;", 1),
+        ("src/suite/x.rs", "pub use crate::faults::kill::inject;", 1),
+        ("src/new_module.rs", "//! Has no layer.", 1),
+        ("src/reports/x.rs", "use crate::checks::Finding;\nuse super::text;", 0),
+        ("src/cli/x.rs", "use crate::{checks, run};", 0),
+        ("src/checks/x.rs", "#[cfg(test)]\nmod tests { use crate::brokers; }", 0),
+        ("tests/live.rs", "use crate::anything;", 0),
+    ] {
+        let found = layers::violations(&[Source::new(path, text)]);
+        assert_eq!(found.len(), complaints, "{path}: {text}: {found:?}");
     }
 }
 
@@ -101,6 +98,7 @@ fn impurity_is_seen() {
         ("src/checks/x.rs", "use std::time::{Duration, Instant};", 2),
         ("src/verdict.rs", "fn f() { std::time::SystemTime::now() }", 2),
         ("src/plan/mod.rs", "use std::{fs, net::TcpStream};", 1),
+        ("src/checks/x.rs", "use crate::wait::until;", 1),
         ("src/suite/x.rs", "use std::process::Command;", 1),
         ("src/reports/x.rs", "async fn f() { tokio::fs::write(a, b).await }", 1),
         ("src/evidence/history.rs", "use sqlx::PgPool;", 1),

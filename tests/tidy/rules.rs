@@ -8,41 +8,9 @@ use super::table;
 /// What a rule says about one file.
 pub type Complaints = Vec<String>;
 
-/// A module imports only what `table::IMPORTS` lists for it.
-pub fn imports(source: &Source) -> Complaints {
-    let Some(module) = source.module() else { return Vec::new() };
-    if table::FREE.contains(&module) {
-        return Vec::new();
-    }
-    let Some((_, lists)) = table::IMPORTS.iter().find(|(name, _)| *name == module) else {
-        return vec![format!("{}: module `{module}` is not in the table of imports", source.path)];
-    };
-    let allowed = |path: &str| {
-        path.split("::").next() == Some(module)
-            || lists.iter().flat_map(|list| list.iter()).any(|pattern| covers(pattern, path))
-    };
-    let paths = source.paths("crate").into_iter();
-    let foreign = paths.filter(|(_, path)| !allowed(path));
-    foreign
-        .map(|(line, path)| {
-            format!("{}: `{module}` must not import `crate::{path}`", source.at(line))
-        })
-        .collect()
-}
-
-/// Whether a pattern is the path or a beginning of it; `*` stands for any part of one name.
-fn covers(pattern: &str, path: &str) -> bool {
-    let mut names = path.split("::");
-    pattern.split("::").all(|wanted| names.next().is_some_and(|name| fits(wanted, name)))
-}
-
-fn fits(wanted: &str, name: &str) -> bool {
-    match wanted.split_once('*') {
-        Some((start, end)) => {
-            name.len() >= start.len() + end.len() && name.starts_with(start) && name.ends_with(end)
-        }
-        None => wanted == name,
-    }
+/// Whether `path` is `prefix` or an item below it.
+fn covers(prefix: &str, path: &str) -> bool {
+    path.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
 
 /// Pure modules name no network, no process, no clock and no async runtime.
@@ -58,10 +26,9 @@ pub fn purity(source: &Source) -> Complaints {
             wrong.push(format!("{line}: a pure module must not name `{library}`"));
         }
     }
-    for (line, path) in source.paths("std") {
-        if table::IMPURE_STD.iter().any(|pattern| covers(pattern, path)) {
-            let line = source.at(line);
-            wrong.push(format!("{line}: a pure module must not name `std::{path}`"));
+    for (line, path) in &source.syntax.paths {
+        if table::IMPURE_PATHS.iter().any(|prefix| covers(prefix, path)) {
+            wrong.push(format!("{}: a pure module must not name `{path}`", source.at(*line)));
         }
     }
     wrong

@@ -58,15 +58,6 @@ impl Source {
         format!("{}:{line}", self.path)
     }
 
-    /// Non-test paths below `root` (`crate` or `std`), without that prefix, and their lines.
-    pub fn paths(&self, root: &str) -> Vec<(usize, &str)> {
-        let prefix = format!("{root}::");
-        let paths = self.syntax.paths.iter();
-        paths
-            .filter_map(|(line, path)| Some((*line, path.strip_prefix(prefix.as_str())?)))
-            .collect()
-    }
-
     /// The line of each non-test path that has `name` as a segment.
     pub fn mentions(&self, name: &str) -> Vec<usize> {
         let paths = self.syntax.paths.iter();

@@ -1,136 +1,19 @@
-//! The one place that says who may import whom, and the other numbers and names of the house rules.
-//! Nothing comes in; constants come out that `rules` applies and `ARCHITECTURE.md` explains.
-//! It must never allow a way from `checks` to a broker, or from a report to a check's behaviour.
+//! The layer order, limits and names that the tidy rules enforce.
 
-/// Patterns of paths; `*` stands for any part of one name, and whatever is below is allowed too.
-type Paths = &'static [&'static str];
-
-/// What YAML says about checks, and what they answer: data without behaviour.
-const CHECK_DATA: Paths = &[
-    "checks::AlwaysOn",
-    "checks::Bound",
-    "checks::CHECKS",
-    "checks::CheckSpec",
-    "checks::Finding*",
-    "checks::Need",
-    "checks::Pin*",
-    "checks::Scope",
-    "checks::check_names",
-    "checks::*::*Spec",
-    "checks::dead_letters::Fidelity",
-    "checks::not_redelivered::Since",
-    "checks::order::OrderBy",
+/// Top-level modules, lowest first. A module may depend only on those before it.
+pub const LAYERS: &[&str] = &[
+    "names", "wait", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict",
+    "reports", "saved", "env", "brokers", "workers", "faults", "run", "cli", "lib", "main",
 ];
 
-/// What YAML says about faults.
-const FAULT_DATA: Paths = &[
-    "faults::EventRef",
-    "faults::FaultSpec",
-    "faults::PointTrigger",
-    "faults::*::*Spec",
-    "faults::admin::AdminAction",
-    "faults::cut::Begin",
-    "faults::cut::HowCut",
-    "faults::cut::Pace",
-    "faults::cut::Server",
-    "faults::frame::AfterFrame",
-    "faults::frame::FrameAction",
-    "faults::frame::Since",
-    "faults::frame::Which",
-    "faults::kill::AfterKill",
-    "faults::restart::HowDown",
-    "faults::unbuilt",
-    "faults::stall::StallEnd",
-    "faults::swap::End",
-    "faults::swap::Ending",
-    "faults::withhold::Piece",
-];
-
-/// What the runner writes down about itself.
-const RUN_RECORD: Paths = &[
-    "verdict::Host",
-    "verdict::RunRecord",
-    "verdict::ServerRun",
-    "verdict::UnitRun",
-    "verdict::WorkerRun",
-];
-
-/// Module by module, in data-flow order: what it may import beside itself.
-pub const IMPORTS: &[(&str, &[Paths])] = &[
-    ("names", &[]),
-    ("wait", &[&["names"]]),
-    ("wire", &[&["names"]]),
-    ("suite", &[&["names", "wire::answered", "wire::kinds"], CHECK_DATA, FAULT_DATA]),
-    ("plan", &[&["names", "suite", "evidence::seal::sha256_of"], CHECK_DATA, FAULT_DATA]),
-    ("evidence", &[&["names"]]),
-    ("crash", &[&["names", "wire", "plan", "evidence"], FAULT_DATA]),
-    ("env", &[&["names", "wait", "wire", "evidence", "plan", "suite::vocabulary::is_image"]]),
-    (
-        "brokers",
-        &[&["names", "wait", "wire", "evidence", "env::container", "suite::model"], FAULT_DATA],
-    ),
-    (
-        "workers",
-        &[&[
-            "names",
-            "wait",
-            "evidence",
-            "env",
-            "suite::model",
-            "suite::manifest",
-            "suite::handler",
-        ]],
-    ),
-    (
-        "faults",
-        &[
-            &["names", "wait", "evidence", "env", "brokers", "workers", "run"],
-            &["suite::model", "suite::schema", "suite::time"],
-        ],
-    ),
-    (
-        "run",
-        &[
-            &["names", "wait", "wire", "suite", "plan", "evidence", "env", "brokers", "workers"],
-            &["faults"],
-            &["reports::progress"],
-            CHECK_DATA,
-            RUN_RECORD,
-        ],
-    ),
-    ("checks", &[&["names", "evidence"], FAULT_DATA]),
-    (
-        "verdict",
-        &[
-            &["names", "checks", "evidence", "plan", "suite::manifest::Lack", "suite::model"],
-            &["suite::change", "suite::share", "suite::workload"],
-            &["suite::deviations::Occurs", "suite::handler", "suite::versions::Coverage"],
-            FAULT_DATA,
-        ],
-    ),
-    (
-        "reports",
-        &[&[
-            "names",
-            "verdict",
-            "evidence::secrets::hide",
-            "suite::deviations::Occurs",
-            "suite::manifest::Lack",
-            "suite::change::Defect",
-            "suite::vocabulary::CONTRACT_VERSION",
-            "checks::Finding*",
-            "plan::CrashPoint",
-            "plan::Moment",
-        ]],
-    ),
-];
-
-/// Modules that put the others together and may import all of them.
-pub const FREE: [&str; 3] = ["cli", "main", "lib"];
+/// Modules that control servers or processes. No pure module may reach them.
+pub const LIVE: [&str; 5] = ["env", "brokers", "workers", "faults", "run"];
 
 /// Modules that give the same answer for the same input, today and from disk.
-pub const PURE: [&str; 9] =
-    ["names", "wire", "suite", "plan", "evidence", "crash", "checks", "verdict", "reports"];
+pub const PURE: &[&str] = &[
+    "names", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict", "reports",
+    "saved",
+];
 
 /// The one file of a pure module that has a clock: it gives every record its time.
 pub const RECORDER: &str = "src/evidence/recorder.rs";
@@ -150,8 +33,15 @@ pub const IMPURE: [&str; 11] = [
     "SystemTime",
 ];
 
-/// The same for the standard library, below `std::`.
-pub const IMPURE_STD: [&str; 5] = ["net", "process", "thread", "time::Instant", "time::SystemTime"];
+/// Paths that no pure module may use. `wait` is a low layer, but it reads the clock.
+pub const IMPURE_PATHS: [&str; 6] = [
+    "crate::wait",
+    "std::net",
+    "std::process",
+    "std::thread",
+    "std::time::Instant",
+    "std::time::SystemTime",
+];
 
 /// Where a library is at home; elsewhere it is not named.
 pub const HOMES: &[(&str, &[&str])] = &[

@@ -1,0 +1,64 @@
+//! Checks that no chain of imports leads from a top-level module to a higher layer.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use super::rules::Complaints;
+use super::source::Source;
+use super::table::LAYERS;
+
+/// For each module, the modules that it imports and the location of the first such import.
+type Graph<'a> = BTreeMap<&'a str, BTreeMap<&'a str, String>>;
+
+pub fn rank(module: &str) -> Option<usize> {
+    LAYERS.iter().position(|layer| *layer == module)
+}
+
+/// Reports modules that have no layer, then upward chains with the shortest first.
+pub fn violations(sources: &[Source]) -> Complaints {
+    let mut graph = Graph::new();
+    let mut complaints = Vec::new();
+    for source in sources {
+        let Some(module) = source.module() else { continue };
+        if rank(module).is_none() {
+            complaints.push(format!("{}: `{module}` is not in `LAYERS`", source.path));
+            continue;
+        }
+        for (line, path) in &source.syntax.paths {
+            let Some(path) = path.strip_prefix("crate::") else { continue };
+            let target = path.split_once("::").map_or(path, |(first, _)| first);
+            let place = source.at(*line);
+            if rank(target).is_some() {
+                graph.entry(module).or_default().entry(target).or_insert(place);
+            } else if module != "lib" {
+                // A glob or re-export at the crate root would hide the real dependency.
+                complaints.push(format!("{place}: `{target}` is not in `LAYERS`"));
+            }
+        }
+    }
+    let mut chains: Vec<_> = graph.keys().flat_map(|start| upward_chains(&graph, start)).collect();
+    chains.sort_by_key(Vec::len);
+    for chain in chains {
+        let place = &graph[chain[0]][chain[1]];
+        complaints.push(format!("{place}: upward import: {}", chain.join(" -> ")));
+    }
+    complaints
+}
+
+/// The shortest chain from `start` to each higher layer that it reaches.
+fn upward_chains<'a>(graph: &Graph<'a>, start: &'a str) -> Vec<Vec<&'a str>> {
+    let mut found = Vec::new();
+    let mut seen = BTreeSet::from([start]);
+    let mut queue = VecDeque::from([(start, Vec::new())]);
+    while let Some((module, mut chain)) = queue.pop_front() {
+        chain.push(module);
+        for &next in graph.get(module).into_iter().flat_map(BTreeMap::keys) {
+            if seen.insert(next) {
+                queue.push_back((next, chain.clone()));
+            }
+        }
+        if rank(module) > rank(start) {
+            found.push(chain);
+        }
+    }
+    found
+}
