@@ -15,6 +15,7 @@ mod runs {
     mod interrupted;
     mod locked;
     mod long;
+    mod options;
     mod programs;
     mod stories;
     mod sweep;

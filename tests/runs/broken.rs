@@ -3,10 +3,10 @@
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 
-use super::engine::{docker, left_of};
+use super::engine::docker;
 use super::program::{Ended, command, ended, run, run_with};
 
-const KAFKA_STORY: &str = "id(at-least-once/sigkill-before-ack@kafka*)";
+pub const KAFKA_STORY: &str = "id(at-least-once/sigkill-before-ack@kafka*)";
 
 fn expect_cause(ended: &Ended, start: &str, cause: &str) {
     let cell = ended.cell(start);
@@ -167,7 +167,7 @@ fn variables_that_cannot_be_read_are_all_named_and_nothing_is_run() {
 /// A range that holds the ports of the database and not those of the broker as well.
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn ports_that_the_user_fixed_are_the_only_ones() {
+fn a_port_range_that_is_too_narrow_is_reported() {
     let narrow =
         run_with(&["run", "suites", "--filter", KAFKA_STORY], &[("ACKPROOF_PORTS", "19200-19202")]);
     narrow.expect_code(3).expect_strict_xml();
@@ -175,28 +175,6 @@ fn ports_that_the_user_fixed_are_the_only_ones() {
     for words in ["ACKPROOF_PORTS=19200-19202", "wider range"] {
         assert!(narrow.stdout.contains(words), "{}", narrow.stdout);
     }
-    let enough = run_with(
-        &["run", "suites", "--filter", KAFKA_STORY, "--keep"],
-        &[("ACKPROOF_PORTS", "19200-19209")],
-    );
-    let report = enough.report();
-    let label = format!("label=dev.ackproof.run={}", report["run"]["id"].as_str().expect("an id"));
-    let ports = docker(&["ps", "--filter", &label, "--format", "{{.Ports}}"]);
-    let ids = docker(&["ps", "-q", "--filter", &label]);
-    let links: Vec<String> = ids
-        .lines()
-        .map(|id| docker(&["inspect", "--format", "{{.Config.Env}}", id]))
-        .filter_map(|env| Some(env.split("LINK://127.0.0.1:").nth(1)?.split(',').next()?.into()))
-        .collect();
-    run(&["clean", "--all"]).expect_code(0);
-    enough.expect_code(0);
-    let published = ports
-        .split("127.0.0.1:")
-        .skip(1)
-        .map(|rest| rest[..rest.find('-').expect("->")].to_owned());
-    let all: Vec<u16> = published.chain(links).map(|port| port.parse().expect("a port")).collect();
-    assert_eq!(all.len(), 4, "{ports}");
-    assert!(all.iter().all(|port| (19200..=19209).contains(port)), "{all:?}");
 }
 
 #[test]
@@ -243,25 +221,6 @@ fn an_image_that_nobody_has_is_named_with_every_way_that_was_tried() {
 }
 
 #[test]
-#[ignore = "starts containers and a registry; ci/test runs it"]
-fn upstream_images_are_pulled_from_the_registry_that_the_environment_names() {
-    let (mut ours, out) = command(&["run", "suites", "--filter", KAFKA_STORY]);
-    ours.args(["--images", "upstream"]);
-    let mut check = std::process::Command::new("ci/images/registry-check");
-    check.current_dir(env!("CARGO_MANIFEST_DIR")).arg("--");
-    check.arg(ours.get_program()).args(ours.get_args());
-    let ended = ended(check.output().expect("it runs"), out);
-    ended.expect_code(0);
-    let report = ended.report();
-    let servers = report["run"]["servers"].as_array().expect("servers").clone();
-    assert_eq!(servers.len(), 2);
-    for server in servers {
-        assert_eq!(server["source"], "upstream", "{server:#}");
-        assert!(server["image"].as_str().is_some_and(|image| image.starts_with("127.0.0.1:")));
-    }
-}
-
-#[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn a_server_that_never_gets_ready_is_named_with_the_end_of_its_log() {
     docker(&["tag", "ackproof/base-jre:bookworm-17", "ackproof/postgres:17.98"]);
@@ -281,18 +240,4 @@ fn a_server_that_never_gets_ready_is_named_with_the_end_of_its_log() {
     expect_cause(&ended, "violations/control-that-passes", "environment");
     // Its story never began: the wait for the server is no time of the cell.
     assert_eq!(ended.cell("violations/control-that-passes")["duration_ms"], 0);
-}
-
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn a_kept_run_is_spared_until_it_is_asked_for() {
-    let ended = run(&["run", "suites", "--filter", KAFKA_STORY, "--keep"]);
-    ended.expect_code(0);
-    let report = ended.report();
-    let id = report["run"]["id"].as_str().expect("an id");
-    assert!(!left_of(id).is_empty(), "a kept run keeps its containers");
-    run(&["clean"]).expect_code(0);
-    assert!(!left_of(id).is_empty(), "a sweep spares a kept run");
-    run(&["clean", "--all"]).expect_code(0);
-    assert_eq!(left_of(id), Vec::<String>::new());
 }
