@@ -11,7 +11,10 @@ use super::program::run;
 /// Debian's Go is too old to read the worker's modules: the one toolchain that may be missing.
 fn has_go() -> bool {
     let modules = Command::new("go").args(["-C", "fixtures/workers/go", "list", "-m"]).output();
-    modules.is_ok_and(|output| output.status.success())
+    let usable = modules.is_ok_and(|output| output.status.success());
+    let in_ci = std::env::var_os("CI").is_some_and(|value| !value.is_empty());
+    assert!(usable || !in_ci, "CI needs the Go version of fixtures/workers/go/go.mod");
+    usable
 }
 
 #[test]
