@@ -32,22 +32,17 @@ fn run_judge(ended: &Ended) -> Ended {
     run(&["judge", ended.out.path().to_str().expect("UTF-8")])
 }
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn the_quick_profile_is_green_on_both_brokers() {
-    let ended = run(&["run", "suites", "--profile", "quick"]);
-    expect_green(&ended, 11);
-    let cells = ended.cells();
+/// The cells of the quick profile cover both brokers, with confirmed faults and non-empty checks.
+pub fn expect_quick_evidence(cells: &[serde_json::Value]) {
     let brokers: BTreeSet<&str> =
         cells.iter().filter_map(|cell| cell["broker"]["name"].as_str()).collect();
     assert_eq!(brokers, BTreeSet::from(["kafka", "pulsar"]));
-    for cell in &cells {
+    for cell in cells {
         let faults = cell["faults"].as_array().expect("faults");
         assert!(faults.iter().all(|fault| fault["landed"] == true), "{cell:#}");
         let findings = cell["findings"].as_array().expect("findings");
         assert!(!findings.is_empty() && findings.iter().all(|f| f["examined"].as_u64() > Some(0)));
     }
-    a_changed_history_is_not_believed(&ended);
 }
 
 /// One byte of a history changed afterwards spoils its cell, and only its own.
@@ -72,6 +67,8 @@ fn the_quick_profile_is_green_on_the_previous_versions() {
     let attested = |start: &str| ended.cell(start)["broker"]["attested"].clone();
     assert_eq!(attested("redrive/interrupted@kafka"), "4.1.2");
     assert_eq!(attested("redrive/interrupted@pulsar"), "4.0.7");
+    expect_quick_evidence(&ended.cells());
+    a_changed_history_is_not_believed(&ended);
 }
 
 #[test]

@@ -1,0 +1,95 @@
+//! Runs the whole `core` profile and every implemented fault kind with the Rust worker.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use serde_json::Value;
+
+use super::engine::left_of;
+use super::program::run;
+use super::stories::expect_quick_evidence;
+
+/// Fault kinds that parse, but are planned as unsupported.
+const NOT_IMPLEMENTED: [&str; 1] = ["skew"];
+
+/// Scenarios for the fault kinds that `core` does not inject: `restart` and `swap`.
+const BEYOND_CORE: &str =
+    "broker(kafka) and (id(at-least-once/database-killed) or id(upgrade/database))";
+
+static CORE: LazyLock<Vec<Value>> = LazyLock::new(|| run_cells(["--profile", "core"]));
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().expect("a list")
+}
+
+/// Runs a selection of the shipped suites, which must succeed, and returns its cells.
+fn run_cells([flag, value]: [&str; 2]) -> Vec<Value> {
+    let ended = run(&["run", "suites", flag, value]);
+    ended.expect_code(0).expect_strict_xml();
+    let report = ended.report();
+    assert!(report["summary"]["controls"].as_u64() > Some(0));
+    assert_eq!(report["summary"]["controls"], report["summary"]["controls_caught"]);
+    assert_eq!(left_of(report["run"]["id"].as_str().expect("an id")), Vec::<String>::new());
+    run(&["verify", ended.out.path().to_str().expect("UTF-8")]).expect_code(0);
+    ended.cells()
+}
+
+fn planned_cells(profile: &str) -> Vec<Value> {
+    let ended = run(&["plan", "suites", "--profile", profile, "--json"]);
+    let plan: Value = serde_json::from_str(&ended.expect_code(0).stdout).expect("JSON");
+    list(&plan["cells"]).to_vec()
+}
+
+fn core_result(planned: &Value) -> Value {
+    let found = CORE.iter().find(|cell| cell["id"] == planned["id"]);
+    found.unwrap_or_else(|| panic!("{} is not in the core report", planned["id"])).clone()
+}
+
+fn implemented_fault_kinds() -> BTreeSet<String> {
+    let ended = run(&["schema", "suite"]);
+    let schema: Value = serde_json::from_str(&ended.expect_code(0).stdout).expect("JSON");
+    let variants = list(&schema["$defs"]["FaultSpec"]["oneOf"]).iter();
+    let kinds = variants.map(|variant| variant["required"][0].as_str().expect("a fault kind"));
+    kinds.filter(|kind| !NOT_IMPLEMENTED.contains(kind)).map(str::to_owned).collect()
+}
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn every_supported_cell_of_the_core_profile_passes() {
+    let planned = planned_cells("core");
+    assert_eq!(CORE.len(), planned.len());
+    for cell in &planned {
+        let expected = if cell["unsupported"].is_null() { "pass" } else { "unsupported" };
+        let result = core_result(cell);
+        assert_eq!(result["outcome"], expected, "{result:#}");
+    }
+    // The plan alone would not reveal cells that were dropped or became unsupported.
+    let passed = CORE.iter().filter(|cell| cell["outcome"] == "pass").count();
+    assert!(passed >= 128, "only {passed} cells passed");
+}
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn the_cells_of_the_quick_profile_pass_on_both_brokers() {
+    let cells: Vec<Value> = planned_cells("quick").iter().map(core_result).collect();
+    assert_eq!(cells.len(), 11);
+    for cell in &cells {
+        assert_eq!(cell["outcome"], "pass", "{cell:#}");
+    }
+    expect_quick_evidence(&cells);
+}
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn every_implemented_fault_kind_is_confirmed_in_a_passing_cell() {
+    let more = run_cells(["--filter", BEYOND_CORE]);
+    let confirmed: BTreeSet<String> = CORE
+        .iter()
+        .chain(&more)
+        .filter(|cell| cell["outcome"] == "pass")
+        .flat_map(|cell| list(&cell["faults"]))
+        .filter(|fault| fault["landed"] == true)
+        .map(|fault| fault["kind"].as_str().expect("a fault kind").to_owned())
+        .collect();
+    assert_eq!(confirmed, implemented_fault_kinds(), "add a scenario to BEYOND_CORE");
+}
