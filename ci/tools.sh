@@ -1,0 +1,34 @@
+# shellcheck shell=bash
+# Installs pinned Python and Node.js packages into the ackproof cache. Source it from a script.
+
+cache=$(realpath -m "${ACKPROOF_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/ackproof}")
+
+# cached RUNTIME INSTALLER FILE...: print the folder that `INSTALLER FOLDER FILE...` filled.
+# A new runtime version, a changed file or an interrupted installation causes a fresh one.
+cached() (
+  local runtime=$1 installer=$2 key folder
+  shift 2
+  key=$({ "$runtime" --version && cat "$@"; } | sha256sum) || exit
+  folder=$cache/tools/$runtime-${key:0:16}
+  mkdir -p "$cache/tools" && exec 9>"$folder.lock" && flock 9 || exit
+  if [ ! -f "$folder/complete" ]; then
+    rm -rf "$folder" && "$installer" "$folder" "$@" >&2 && touch "$folder/complete" || exit
+  fi
+  echo "$folder"
+)
+
+install_venv() {
+  python3 -m venv "$1" && "$1/bin/pip" install --quiet --disable-pip-version-check -r "$2"
+}
+
+install_node_modules() {
+  mkdir "$1" && cp "${@:2}" "$1" &&
+    npm ci --prefix "$1" --ignore-scripts --no-audit --no-fund --loglevel=error
+}
+
+# Export the bin folder of a virtual environment that can run the programs in fixtures/consumers.
+provide_consumer_python() {
+  local venv
+  venv=$(cached python3 install_venv fixtures/consumers/requirements.txt) || return
+  export ACKPROOF_TEST_PYTHON_BIN=$venv/bin
+}
