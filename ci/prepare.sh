@@ -8,9 +8,10 @@ images_log=
 images_job=
 here=${here:?set by the script that sources this}
 
+trap 'finish $?' EXIT
+trap 'exit 130' INT TERM
+
 prepare() {
-  trap finish EXIT
-  trap 'exit 130' INT TERM
   "$here/prerequisites" engine build || exit $?
   local engine
   engine=$("$here/engine" ensure) || exit $?
@@ -66,8 +67,9 @@ wait_for_images() {
   rm -f "$images_log"
 }
 
+# finish EXIT_CODE
 finish() {
-  local code=$?
+  local code=$1
   trap - EXIT
   if [ -n "$images_job" ]; then
     kill -TERM -- "-$images_job" 2>/dev/null || true
