@@ -14,6 +14,7 @@ pub const NO_SPACE: &str = "No space left on device";
 pub fn fill(broker: &str, server: &str, folder: &str, words: &[&str]) {
     let story = format!("id(full-disk/story@{broker}*)");
     let (mut ours, out) = command(&["run", "fixtures/suites/full-disk", "--filter", &story]);
+    ours.arg("--verbose");
     ours.env("ACKPROOF_DATA_SIZE_MB", "160").stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = ours.spawn().expect("it starts");
     let mut lines = stderr(&mut child);

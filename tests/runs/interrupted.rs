@@ -97,7 +97,7 @@ fn ctrl_c_ends_a_fault_that_holds_a_worker() {
     ended(child.wait_with_output().expect("it ends"), out).expect_code(130);
     let rest = rest.join().expect("drained").expect("read");
     let interrupted = rest.split_once("interrupted: ").expect("it is told").1;
-    assert!(!interrupted.contains("struck"), "{interrupted}");
+    assert!(!interrupted.contains("injected"), "{interrupted}");
 }
 
 /// Were boots not given up, the program would wait for a database that is never ready, far longer
@@ -113,6 +113,7 @@ fn ctrl_c_while_servers_boot_gives_the_boots_up() {
     let story = "id(violations/control-that-passes)";
     let (mut ours, out) =
         command(&["run", "fixtures/suites/violations", "--set", "stuck", "--filter", story]);
+    ours.arg("--verbose");
     ours.env("ACKPROOF_BOOT_DEADLINE_S", "3600").stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = ours.spawn().expect("it starts");
     let mut lines = stderr(&mut child);

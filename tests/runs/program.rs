@@ -41,9 +41,12 @@ pub fn run_with(arguments: &[&str], variables: &[(&str, &str)]) -> Ended {
     ended(command.output().expect("the program runs"), out)
 }
 
-/// Starts the program and does not wait for it.
+/// Starts the program without waiting for it. A `run` prints detailed progress to wait on.
 pub fn start(arguments: &[&str]) -> (Child, TempDir) {
     let (mut command, out) = command(arguments);
+    if arguments.first() == Some(&"run") {
+        command.arg("--verbose");
+    }
     let child =
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts");
     (child, out)
