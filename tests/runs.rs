@@ -10,11 +10,13 @@ mod runs {
     mod broken;
     mod clients;
     mod conformance;
+    mod coverage;
     mod full_disk;
     mod hostile;
     mod interrupted;
     mod locked;
     mod long;
+    mod options;
     mod programs;
     mod stories;
     mod sweep;

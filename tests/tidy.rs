@@ -3,14 +3,17 @@
 //! It must never need a server or the network, and every rule is shown red on a bad example.
 #![allow(clippy::unwrap_used)]
 
+#[path = "tidy/layers.rs"]
+mod layers;
 #[path = "tidy/rules.rs"]
 mod rules;
 #[path = "tidy/source.rs"]
 mod source;
+#[path = "tidy/syntax.rs"]
+mod syntax;
 #[path = "tidy/table.rs"]
 mod table;
 
-use ackproof::suite::model::SuiteFile;
 use rules::Complaints;
 use source::{Source, project};
 
@@ -29,63 +32,58 @@ fn says(rule: Rule, path: &str, text: &str) -> Complaints {
 
 #[test]
 fn the_project_is_found() {
-    let paths: Vec<_> = project().into_iter().map(|source| source.path).collect();
+    let paths: Vec<_> = project().iter().map(|source| source.path.as_str()).collect();
     for known in ["Cargo.toml", "src/names.rs", "src/checks/mod.rs", "tests/tidy/table.rs"] {
-        assert!(paths.iter().any(|path| path == known), "{known} was not read");
+        assert!(paths.contains(&known), "{known} was not read");
     }
     assert!(!paths.iter().any(|path| path.contains("target/")));
 }
 
 #[test]
-fn modules_import_only_what_the_table_allows() {
-    tidy(rules::imports);
+fn no_chain_of_imports_leads_to_a_higher_layer() {
+    let complaints = layers::violations(project());
+    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
+/// With the test above, this keeps every judging module away from servers.
 #[test]
-fn a_forbidden_import_is_seen() {
-    let text = "//! x\nuse crate::brokers::Broker;\nuse crate::evidence::History;\n";
-    let expected = ["src/checks/effects.rs:2: `checks` must not import `crate::brokers::Broker`"];
-    assert_eq!(says(rules::imports, "src/checks/effects.rs", text), expected);
-    let forbidden = [
-        ("src/names.rs", "use crate::plan::Plan;"),
-        ("src/checks/x.rs", "use super::super::env::Link;"),
-        ("src/checks/x.rs", "fn f() { crate::run::go() }"),
-        ("src/reports/x.rs", "use crate::checks::{Check, Finding};"),
-        ("src/reports/x.rs", "use crate::evidence::History;"),
-        ("src/reports/x.rs", "use crate::checks::*;"),
-        ("src/suite/x.rs", "use crate::checks::Check;"),
-        ("src/suite/x.rs", "use crate::faults::kill::inject;"),
-        ("src/run/x.rs", "use crate::verdict::judge;"),
-        ("src/run/x.rs", "use crate::reports::write_all;"),
-        ("src/brokers/kafka/x.rs", "use crate::env::ledger::Ledger;"),
-        ("src/new_module.rs", "//! not in the table"),
-    ];
-    for (path, text) in forbidden {
-        assert_eq!(says(rules::imports, path, text).len(), 1, "{path}: {text}");
-    }
-    let allowed = [
-        ("src/reports/x.rs", "use crate::checks::{Finding, FindingResult};\nuse super::text;"),
-        ("src/suite/x.rs", "use crate::checks::effects::EffectsSpec;"),
-        ("src/cli/x.rs", "use crate::{checks, run};"),
-        ("src/checks/x.rs", "#[cfg(test)]\nmod tests { use crate::brokers; }"),
-        ("tests/live.rs", "use crate::anything;"),
-    ];
-    for (path, text) in allowed {
-        assert_eq!(says(rules::imports, path, text), [""; 0], "{path}: {text}");
-    }
-}
-
-/// The table itself: a check has no way to a broker, not even through what it may import.
-#[test]
-fn no_chain_of_imports_leads_from_a_judging_module_to_a_server() {
-    let outside = ["env", "brokers", "workers", "run"];
-    for judging in ["names", "evidence", "checks", "verdict", "reports"] {
-        let (_, lists) = table::IMPORTS.iter().find(|(name, _)| *name == judging).unwrap();
-        let modules = lists.iter().flat_map(|list| list.iter());
-        let modules = modules.map(|path| path.split("::").next().unwrap());
-        for module in modules {
-            assert!(!outside.contains(&module), "{judging} may import {module}");
+fn every_pure_layer_is_below_every_live_layer() {
+    for pure in table::PURE {
+        for live in table::LIVE {
+            assert!(layers::rank(pure).unwrap() < layers::rank(live).unwrap(), "{pure}, {live}");
         }
+    }
+}
+
+#[test]
+fn a_two_hop_violation_is_reported_with_its_chain() {
+    let sources = [
+        Source::new("src/checks/x.rs", "//! x\nuse crate::faults::FaultSpec;"),
+        Source::new("src/faults/mod.rs", "use crate::brokers::Broker;"),
+    ];
+    let expected = [
+        "src/checks/x.rs:2: upward import: checks -> faults",
+        "src/checks/x.rs:2: upward import: checks -> faults -> brokers",
+    ];
+    assert_eq!(layers::violations(&sources), expected);
+}
+
+#[test]
+fn upward_imports_and_unknown_modules_are_reported() {
+    for (path, text, complaints) in [
+        ("src/names.rs", "use crate::plan::Plan;", 1),
+        ("src/checks/x.rs", "use super::super::env::Link;", 1),
+        ("src/checks/x.rs", "fn f() { crate::run::go() }", 1),
+        ("src/checks/x.rs", "use crate::*;", 1),
+        ("src/suite/x.rs", "pub use crate::faults::kill::inject;", 1),
+        ("src/new_module.rs", "//! Has no layer.", 1),
+        ("src/reports/x.rs", "use crate::checks::Finding;\nuse super::text;", 0),
+        ("src/cli/x.rs", "use crate::{checks, run};", 0),
+        ("src/checks/x.rs", "#[cfg(test)]\nmod tests { use crate::brokers; }", 0),
+        ("tests/live.rs", "use crate::anything;", 0),
+    ] {
+        let found = layers::violations(&[Source::new(path, text)]);
+        assert_eq!(found.len(), complaints, "{path}: {text}: {found:?}");
     }
 }
 
@@ -100,6 +98,7 @@ fn impurity_is_seen() {
         ("src/checks/x.rs", "use std::time::{Duration, Instant};", 2),
         ("src/verdict.rs", "fn f() { std::time::SystemTime::now() }", 2),
         ("src/plan/mod.rs", "use std::{fs, net::TcpStream};", 1),
+        ("src/checks/x.rs", "use crate::wait::until;", 1),
         ("src/suite/x.rs", "use std::process::Command;", 1),
         ("src/reports/x.rs", "async fn f() { tokio::fs::write(a, b).await }", 1),
         ("src/evidence/history.rs", "use sqlx::PgPool;", 1),
@@ -141,7 +140,7 @@ fn every_source_file_has_a_head() {
 #[test]
 fn a_file_without_a_head_is_seen() {
     let expected = ["src/x.rs: does not begin with a `//!` head"];
-    assert_eq!(says(rules::head, "src/x.rs", "use std::fs;\n//! late\n"), expected);
+    assert_eq!(says(rules::head, "src/x.rs", "mod m {\n//! late\n}\n"), expected);
     assert_eq!(says(rules::head, "src/x.rs", "//! Head.\n"), [""; 0]);
 }
 
@@ -158,38 +157,23 @@ fn what_is_too_long_is_seen() {
     let line = format!("// {}", "ä".repeat(98));
     assert_eq!(says(rules::limits, "src/x.rs", &line), ["src/x.rs:1: 101 columns"]);
     let function = format!("\nfn long() {{\n{}}}\n", "    step();\n".repeat(69));
-    let complaint = "src/x.rs:2: 71 lines in one function: fn long()";
+    let complaint = "src/x.rs:2: 71 lines in one function: long";
     assert_eq!(says(rules::limits, "src/x.rs", &function), [complaint]);
     let function = format!("\nfn long() {{\n{}}}\n", "    step();\n".repeat(68));
     assert_eq!(says(rules::limits, "src/x.rs", &function), [""; 0]);
 }
 
 #[test]
-fn nothing_sleeps() {
-    tidy(rules::no_sleep);
+fn serde_attributes_keep_error_locations() {
+    tidy(rules::serde_options);
 }
 
 #[test]
-fn a_sleep_is_seen() {
-    let nap = "async fn f() { tokio::time::sleep(d).await; } // sleep";
-    let expected = ["src/run/x.rs:1: `sleep`: wait for a condition with `wait::until`"];
-    assert_eq!(says(rules::no_sleep, "src/run/x.rs", nap), expected);
-    assert_eq!(says(rules::no_sleep, "src/wait.rs", nap), [""; 0]);
-    assert_eq!(says(rules::no_sleep, "src/run/x.rs", "let s = \"sleep\";"), [""; 0]);
-}
-
-#[test]
-fn no_bool_parameters_and_no_serde_tricks() {
-    tidy(rules::no_blunt_tools);
-}
-
-#[test]
-fn a_blunt_tool_is_seen() {
-    let blunt = |text| says(rules::no_blunt_tools, "src/x.rs", text).len();
-    assert_eq!(blunt("fn run(\n    keep: bool,\n) {}"), 1);
-    assert_eq!(blunt("fn ok(text: &str) -> bool { let x: bool = true; x }"), 0);
-    assert_eq!(blunt("struct S {\n    #[serde(flatten)]\n    rest: Rest,\n}"), 1);
-    assert_eq!(blunt("fn f() { nested.iter().flatten() }"), 0);
+fn a_serde_option_that_loses_locations_is_reported() {
+    let count = |text| says(rules::serde_options, "src/x.rs", text).len();
+    assert_eq!(count("struct S {\n    #[serde(flatten)]\n    rest: Rest,\n}"), 1);
+    assert_eq!(count("#[serde(untagged)]\nenum E {}"), 1);
+    assert_eq!(count("fn f() { nested.iter().flatten() }"), 0);
 }
 
 #[test]
@@ -221,19 +205,4 @@ fn a_registry_or_a_path_of_a_machine_is_seen() {
         assert_eq!(says(rules::no_foreign_places, "ci/test", fine), [""; 0], "{fine}");
     }
     assert_eq!(says(rules::no_foreign_places, "Cargo.lock", image), [""; 0]);
-}
-
-/// The `yaml` block of the README.
-fn example(readme: &str) -> &str {
-    readme.split("```yaml\n").nth(1).unwrap().split("```").next().unwrap()
-}
-
-#[test]
-fn the_suite_in_the_readme_is_one() {
-    let readme = project().into_iter().find(|source| source.path == "README.md").unwrap();
-    let suite: SuiteFile = serde_saphyr::from_str(example(&readme.text)).unwrap();
-    assert_eq!(suite.scenarios.len(), 1);
-    let wrong = example(&readme.text).replace("before_ack", "before_lunch");
-    let error = serde_saphyr::from_str::<SuiteFile>(&wrong).unwrap_err().to_string();
-    assert!(error.contains("before_lunch"), "{error}");
 }
