@@ -13,7 +13,7 @@ use super::diff::Baseline;
 use super::evidence::OutputDirectory;
 use super::fail_fast::{self, FirstFailure};
 use super::select::Selected;
-use super::{evidence, exit, interrupt, lock, output, programs, record, select};
+use super::{evidence, exit, interrupt, lock, output, programs, record, select, verbosity};
 use crate::env::EnvError;
 use crate::env::engine::Engine;
 use crate::env::image::{ImageChoice, recipes_folder};
@@ -144,7 +144,7 @@ async fn run_plan(
     let run_lock = RunLock::take(manner.keep).map_err(|e| e.to_string())?;
     let out = &claimed.path;
     let mut record = record::begun(&run_lock, command, manner.known);
-    let (notices, showing) = show_progress(manner.progress);
+    let (notices, showing) = show_progress(verbosity::progress(manner.progress, plan));
     let _ =
         notices.send(ProgressEvent::PlanReady { cells: plan.cells.len(), units: plan.units.len() });
     let mut cancel = interrupt::on_signal("stopping units, removing servers, writing reports");
@@ -247,13 +247,9 @@ async fn sweep_dead_runs(engine: &Engine, notices: &Notices) {
 }
 
 /// Shows progress until the last sender is gone.
-fn show_progress(shown: Shown) -> (Notices, tokio::task::JoinHandle<()>) {
+fn show_progress(progress: Progress) -> (Notices, tokio::task::JoinHandle<()>) {
     let (sender, mut events) = mpsc::unbounded_channel();
     let showing = tokio::spawn(async move {
-        let progress = match shown {
-            Shown::Everything => Progress::on_stderr(),
-            Shown::Nothing => Progress::quiet(),
-        };
         while let Some(event) = events.recv().await {
             progress.tell(&event);
         }
