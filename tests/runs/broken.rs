@@ -38,7 +38,7 @@ fn a_lie_a_fault_that_does_not_land_and_a_control_that_passes_are_no_pass() {
     assert_eq!(liar["outcome"], "fail");
     assert_eq!(liar["faults"][0]["landed"], false);
     let receipt = liar["faults"][0]["receipt"].as_str().expect("a receipt");
-    assert!(receipt.contains("the ledger shows no effect"), "{receipt}");
+    assert!(receipt.contains("the database has no effect"), "{receipt}");
     expect_cause(&ended, "violations/fault-that-does-not-land", "fault_not_landed");
     expect_cause(&ended, "violations/control-that-passes", "control_not_caught");
     // Most events have no effect yet, and none of them is lost.
@@ -185,7 +185,7 @@ fn a_folder_that_holds_something_else_is_not_touched() {
     std::fs::write(out.path().join("plan.json"), "{}").expect("written");
     let ended = ended(ours.output().expect("it runs"), out);
     ended.expect_code(2);
-    assert!(ended.stderr.contains("no run's output"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("not ackproof output"), "{}", ended.stderr);
     assert_eq!(ended.text("logs/mine.log"), "mine");
     assert_eq!(ended.text("plan.json"), "{}");
 }
@@ -198,7 +198,7 @@ fn a_folder_that_another_run_writes_into_is_refused() {
     let ended = ended(ours.output().expect("it runs"), out);
     drop(held);
     ended.expect_code(2);
-    assert!(ended.stderr.contains("another run writes into it"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("in use by another run"), "{}", ended.stderr);
 }
 
 #[test]

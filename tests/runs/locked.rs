@@ -36,7 +36,7 @@ fn a_locked_run_wants_what_is_locked_and_nothing_else() {
     let missing = verb(&["run", "--locked"], &suites);
     assert_eq!(missing.code, 3, "{}", missing.stderr);
     assert!(missing.stderr.contains("pins.lock"), "{}", missing.stderr);
-    let next = format!("`ackproof images --lock {}` writes", suites.path().display());
+    let next = format!("`ackproof images --lock {}` to lock", suites.path().display());
     assert!(missing.stderr.contains(&next), "{}", missing.stderr);
     assert!(!missing.path("junit.xml").exists(), "nothing was run");
 
@@ -54,13 +54,13 @@ fn a_locked_run_wants_what_is_locked_and_nothing_else() {
     std::fs::write(&file, lock.replace(hash, &other)).expect("written");
     let refused = verb(&["run", "--locked"], &suites);
     assert_eq!(refused.code, 3, "{}", refused.stderr);
-    let said = format!("kafka-4.3.1: locked is sha256 {other}, here is {hash}");
+    let said = format!("kafka-4.3.1: expected sha256 {other}, found {hash}");
     assert!(refused.stderr.contains(&said), "{}", refused.stderr);
     assert!(!refused.path("junit.xml").exists(), "nothing was run");
 
     std::fs::write(&file, lock.replace("\"rdkafka\": \"", "\"rdkafka\": \"9")).expect("written");
     let refused = verb(&["run", "--locked"], &suites);
     assert_eq!(refused.code, 3, "{}", refused.stderr);
-    assert!(refused.stderr.contains("worker rust: locked is rdkafka 9"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("worker rust: expected rdkafka 9"), "{}", refused.stderr);
     assert_eq!(runs(), before);
 }

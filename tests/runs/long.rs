@@ -55,9 +55,9 @@ fn versions_and_brokers_that_do_otherwise_than_a_story_says_are_red() {
     let ended = run(&["run", "fixtures/suites/upgrades"]);
     ended.expect_code(1);
     for (story, seen) in [
-        ("refusal-not-expected", "4.1.2 refuses the data: "),
-        ("refusal-that-does-not-come", "4.3.1 takes the data over, and was to refuse them"),
-        ("what-is-forgotten", "billing was done with it before"),
+        ("refusal-not-expected", "4.1.2 rejected the data: "),
+        ("refusal-that-does-not-come", "4.3.1 accepted data that it should reject"),
+        ("what-is-forgotten", "the ACK from `billing` was lost"),
     ] {
         let cell = ended.cell(&format!("upgrades/{story}"));
         assert_eq!(cell["outcome"], "fail", "{}", ended.stdout);
