@@ -1,12 +1,12 @@
 # yaml-language-server: $schema=../fixtures/schemas/deviations.schema.json
-# What single clients do otherwise in several scenarios, each seen in a run.
+# Known client deviations across scenarios. Each was observed in a run.
 kind: deviations
 deviations:
   - &dead-batch
     scenarios: [reports/b14-*, reports/b16-*]
     check: dead_letters
     for: {client: pulsar-client-python, versions: "<=3.13.0"}
-    reason: a dead letter takes the acknowledged messages of its batch along
+    reason: dead-lettering one message also sends the acknowledged messages of its batch to the DLQ
     url: https://github.com/apache/pulsar-client-cpp/blob/v4.2.0/lib/ConsumerImpl.cc
     expires: 2027-06-30
     occurs: always
@@ -17,8 +17,8 @@ deviations:
     check: messages
     for: {client: kafkajs, versions: "<=2.2.4"}
     reason: >
-      after a lost answer the next record gets the number of the one before it: the broker takes it for a copy and
-      confirms it, and it is nowhere
+      after a lost response the next record reuses the previous sequence number, so the broker
+      acknowledges it as a duplicate and never stores it
     url: https://github.com/tulios/kafkajs/blob/v2.2.4/src/producer/sendMessages.js
     expires: 2027-06-30
     occurs: sometimes
@@ -28,14 +28,14 @@ deviations:
     check: conserved
   - <<: *number-used-twice
     check: published
-  # Seen once in 18 restarts: the session timed out, and the client never joined its group again.
+  # Observed once in 18 restarts: the session timed out, and the client never rejoined its group.
   - &out-of-its-group
     scenarios: [upgrade/there-and-back, upgrade/killed, upgrade/rolling, reports/b71-broker-restarted]
     check: drained
     for: {client: rdkafka, versions: "<=0.39.0"}
     reason: >
-      after a restart of the group's coordinator the client gives up its partitions and never joins again
-      (librdkafka 2.12.1); it has to be started anew
+      after the group coordinator restarts, the client loses its partitions and never rejoins
+      (librdkafka 2.12.1); it must be restarted
     url: https://github.com/confluentinc/confluent-kafka-dotnet/issues/1726
     expires: 2027-06-30
     occurs: sometimes
@@ -44,7 +44,7 @@ deviations:
   - scenarios: [reports/b61-producer-goes-on]
     check: order
     for: {client: kafkajs, versions: "<=2.2.4"}
-    reason: each message is sent and tried again by itself, in any order
+    reason: each message is sent and retried separately, in any order
     url: https://github.com/tulios/kafkajs/blob/v2.2.4/src/producer/sendMessages.js
     expires: 2027-06-30
     occurs: sometimes

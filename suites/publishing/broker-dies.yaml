@@ -1,28 +1,28 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# The broker has the message, and dies before it can say so.
+# The broker stores a message and crashes before the producer receives the acknowledgment.
 kind: suite
 property: publishing
 include: [../fragments/billing.yaml]
 scenarios:
   - id: broker-dies-unheard
-    title: A broker that dies before it confirms leaves an unknown, and the second copy changes nothing
+    title: A broker crash before the acknowledgment duplicates the message but not its effect
     about: >
-      The first publication has reached the broker, which is killed while its confirmation is on the way.
-      The producer cannot know what was kept: its client sends the message again once the broker is
-      back. There are two copies under one event id, and the inbox lets one effect through.
+      The broker receives the first message and is killed while its acknowledgment is in flight. The
+      producer cannot tell whether the message was stored, so its client resends it after the
+      restart. The topic holds two copies with one event id, and the inbox allows one effect.
     clauses: [PRD-2]
     level: extended
     brokers: [pulsar, kafka]
     topology: *one-destination
-    # One event: any other one on its way would be sent again, too.
+    # Only one event, because any other in-flight event would also be resent.
     workload: &workload {events: 1, keys: 1, payload_bytes: 256}
     workers:
       producer:
         role: producer
         options:
-          # Else Kafka knows the second copy for what it is; see below.
+          # With idempotence Kafka would discard the second copy; see the next scenario.
           kafka: {enable.idempotence: false}
-          # Longer than the broker takes to come back on a busy machine.
+          # Longer than a broker restart takes on a busy machine.
           pulsar: {operation_timeout_ms: 60000}
         client_options: &patient
           kafkajs: {retries: 60, retry.backoff.max.ms: 1000}
@@ -54,10 +54,11 @@ scenarios:
         caught_by: effects
 
   - id: broker-remembers
-    title: What a broker knows of a producer's numbers outlives it, and one copy is kept
+    title: Producer sequence numbers survive a broker crash, so the resend is deduplicated
     about: >
-      The same death, and the producer's messages are numbered: by an idempotent producer on Kafka, for the
-      deduplication of a namespace on Pulsar. The broker comes back from its log and knows the second copy.
+      The broker is killed while its acknowledgment is in flight. Messages carry sequence numbers,
+      from an idempotent producer on Kafka and for namespace deduplication on Pulsar. The broker
+      recovers them from its log and discards the second copy.
     clauses: [PRO-2, PRD-3]
     level: extended
     brokers: [pulsar, kafka]
@@ -77,7 +78,7 @@ scenarios:
     phases: *phases
     faults: *faults
     checks:
-      # Pulsar forgets with the broker how many messages came in: its log cannot decide.
+      # Pulsar resets its incoming message count on restart, so check deliveries instead.
       - deliveries: {of: all, count: {exactly: 1}}
       - confirmed: {of: all, count: {exactly: 1}}
       - effects: {of: all, count: {exactly: 1}}

@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# The broker has the message, and its confirmation never reaches the producer.
+# The broker stores a message, and its acknowledgment never reaches the producer.
 kind: suite
 property: publishing
 include: [../fragments/billing.yaml]
 scenarios:
   - id: confirmation-lost
-    title: A confirmation that was lost means unknown, and the second copy changes nothing
+    title: A lost producer acknowledgment duplicates the message but not its effect
     about: >
-      The connection ends in the place of the last confirmation. The client connects again and sends
-      the message again: two copies under one event id. The inbox lets one effect through.
+      The connection closes instead of delivering the last acknowledgment. The client reconnects and
+      resends the message, so the topic holds two copies with one event id. The inbox allows one
+      effect.
     clauses: [PRD-2]
     level: core
     brokers: [pulsar, kafka]
@@ -18,16 +19,16 @@ scenarios:
       producer:
         role: producer
         options:
-          # Else Kafka knows the second copy for what it is; see below.
+          # With idempotence Kafka would discard the second copy; see the next scenario.
           kafka: {enable.idempotence: false}
         client_options: &one-at-a-time
-          # It sends each message by itself, in any order: others would be cut off with the last one.
+          # kafkajs sends messages separately and in any order, so the fault could also hit others.
           kafkajs: {max.in.flight.requests.per.connection: 1}
       consumer: *inbox-consumer
     phases:
       - {name: flow, start: [consumer, producer], until: drained}
     faults:
-      # The last one: all other confirmations have arrived by then, and are not lost with it.
+      # Use the last event, so that all other acknowledgments have already arrived.
       - frame:
           id: confirmation
           worker: producer
@@ -49,10 +50,10 @@ scenarios:
         caught_by: effects
 
   - id: resend-recognised
-    title: A broker that numbers a producer's records keeps one copy of what the client sends again
+    title: Kafka stores one copy of an idempotent producer's resend
     about: >
-      The same story with idempotence: the broker knows the record by its number and only confirms it
-      once more.
+      The last acknowledgment is lost and an idempotent producer resends the record. The broker
+      recognises the sequence number and acknowledges the record without storing it again.
     clauses: [PRO-2]
     level: core
     brokers: [kafka]
@@ -89,10 +90,10 @@ scenarios:
         caught_by: messages
 
   - id: deduplicated
-    title: A broker that remembers a producer's numbers keeps one copy of what the client sends again
+    title: Pulsar deduplication stores one copy of a producer's resend
     about: >
-      The same story on Pulsar, with deduplication of the namespace and a producer that has a name: the
-      broker knows the second copy by its sequence id.
+      The last acknowledgment is lost and a named producer resends the message. Namespace
+      deduplication is enabled, so the broker recognises the second copy by its sequence id.
     clauses: [PRD-3]
     level: core
     brokers: [pulsar]
@@ -115,7 +116,7 @@ scenarios:
           which: {event: 10}
           action: sever
     checks:
-      # The broker counts what it leaves out among the messages that came in: its log cannot decide.
+      # Pulsar's incoming message count includes discarded duplicates, so check deliveries instead.
       - deliveries: {of: all, count: {exactly: 1}}
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
@@ -129,10 +130,10 @@ scenarios:
         caught_by: deliveries
 
   - id: deduplication-is-no-inbox
-    title: What the application sends again under another name is a second message
+    title: Broker deduplication does not catch a resend from another producer
     about: >
-      The broker removes duplicates, and another producer publishes the same events once more: to the broker
-      they are new. The inbox lets one effect through.
+      Broker deduplication is enabled, and a second producer publishes the same events again. The
+      broker treats them as new messages. The inbox allows one effect.
     clauses: [PRD-3, PRO-2]
     level: core
     brokers: [pulsar, kafka]

@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A confirmation is the broker's word about its log. What became of the event has to be asked for.
+# A producer acknowledgment covers only the broker's log. The processing result needs a lookup.
 kind: suite
 property: publishing
 include: [../fragments/billing.yaml]
 scenarios:
   - id: confirmed-is-not-done
-    title: Everything is confirmed, and nothing has happened yet
+    title: A producer acknowledgment does not mean that the event was processed
     about: >
-      All events are confirmed while no consumer runs: there is no effect. The consumer starts later and stores a result with each
-      effect, which whoever has published can ask for by event id.
+      The broker acknowledges all events while no consumer runs, so there are no effects. The
+      consumer starts later and stores a result with each effect, which the publisher can look up by
+      event id.
     clauses: [PRD-4]
     level: core
     brokers: [pulsar, kafka]
@@ -41,7 +42,7 @@ scenarios:
             - confirmed: {of: all, count: {exactly: 0}}
         caught_by: confirmed
         strikes: all
-      # Has its effects, and nobody can ask what became of an event.
+      # Writes the effects but stores no result to look up.
       - id: no-inbox
         defect: wrong_worker
         change: {workers: {consumer: {pattern: no-inbox}}}

@@ -1,20 +1,21 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# Between an application and its broker lies the client's own queue, and that has an end.
+# The client buffers messages in a bounded queue between the application and the broker.
 kind: suite
 property: publishing
 include: [../fragments/billing.yaml]
 scenarios:
   - id: full-queue
-    title: What the client's own queue has no room for is told to the application
+    title: A full producer queue is reported to the application
     about: >
-      The broker's first confirmation is late, and the client has room for five events that wait for theirs. It refuses the next ones:
-      the application knows at once that they were not published. The five are confirmed and handled.
+      The broker's first acknowledgment is delayed, and the client queue holds five unacknowledged
+      events. The client rejects further events, so the application knows immediately that they were
+      not published. The first five are acknowledged and processed.
     clauses: [PRD-1]
     level: core
-    # Pulsar's client for Rust counts no messages that wait for their confirmation.
+    # The Rust Pulsar client does not count messages that await acknowledgment.
     brokers: [kafka]
     topology: *one-destination
-    # Marked: those that find the queue full.
+    # The marked events find the queue full.
     workload: {events: 8, keys: 4, payload_bytes: 256, marked: [6, 7, 8]}
     workers:
       producer:
@@ -40,7 +41,7 @@ scenarios:
       - conserved: {}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
-      # Lost in silence: whoever asked takes them for published.
+      # Drops the events silently and reports them as published.
       - id: drop-when-full
         defect: wrong_worker
         change: {workers: {producer: {pattern: drop-when-full}}}

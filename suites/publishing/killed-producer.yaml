@@ -1,19 +1,19 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# A send that has returned says that the client has the message, and nothing about the broker.
+# When send returns, the client has the message, but the broker may not.
 kind: suite
 property: publishing
 include: [../fragments/billing.yaml]
 scenarios:
   - id: killed-and-not-there
-    title: A producer dies after its send returned, and the broker never had the event
+    title: A producer crashes after send returns, and the broker never receives the event
     about: >
-      The last event is handed to the client, which sends it. It never arrives, and the producer is killed. Nobody can say that
-      this event was published, and so nobody may call it lost.
+      The client sends the last event, the request is dropped, and the producer is killed. The event
+      was never acknowledged, so it does not count as lost.
     clauses: [PRD-1]
     level: core
     brokers: [pulsar, kafka]
     topology: *one-destination
-    # Marked: the event of the producer that dies.
+    # The marked event belongs to the producer that is killed.
     workload: &workload {events: 8, keys: 4, payload_bytes: 256, marked: [8]}
     workers: &workers
       first: {role: producer, publishes: unmarked}
@@ -28,7 +28,7 @@ scenarios:
           id: death
           worker: doomed
           frame: {pulsar: Send, kafka: ProduceRequest}
-          # The only one of this producer.
+          # This producer sends only one request.
           which: {nth: 1}
           action: drop
           then: stay_dead
@@ -49,10 +49,10 @@ scenarios:
         strikes: marked
 
   - id: killed-and-there
-    title: A producer dies before its confirmation, and the event is there all the same
+    title: A producer crashes before the acknowledgment, but the event is stored
     about: >
-      The same death, and only the broker's answer is lost. Nobody confirmed the event, and it has its one effect: it is no lost
-      one, and no doubled one.
+      The broker's response is dropped and the producer is killed. The event was never acknowledged,
+      but it has exactly one effect: it is neither lost nor duplicated.
     clauses: [PRD-1]
     level: core
     brokers: [pulsar, kafka]

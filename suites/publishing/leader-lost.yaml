@@ -1,22 +1,23 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# The broker that leads a partition dies with what it alone has.
+# The partition leader crashes with unreplicated records.
 kind: suite
 property: publishing
 include: [../fragments/billing.yaml]
 scenarios:
-  # PRO-1, and the control of K-08
+  # Covers PRO-1, with an acks=1 negative control.
   - id: leader-lost
-    title: What the copies have confirmed outlives the broker that led them
+    title: Records acknowledged with acks=all survive the loss of the partition leader
     about: >
-      Two of three brokers are frozen while ten events are published to the third, which is killed
-      then. It could confirm none of them without the others: the client sends them to the next one.
+      Two of three brokers are frozen while ten events are published to the leader, which is then
+      killed. The leader cannot acknowledge them without its followers, so the client resends them
+      to the new leader.
     clauses: [PRO-1]
     level: extended
     brokers: [kafka]
     topology:
       <<: *one-destination
       nodes: 3
-      # A broker that was frozen for less is still one of them.
+      # Longer than the freeze, so that the followers stay in the cluster.
       server: {kafka: {broker.session.timeout.ms: 6000}}
       settings: {kafka: {min.insync.replicas: 2}}
     workload: {events: 20, keys: 5, payload_bytes: 256}
@@ -34,7 +35,7 @@ scenarios:
       - {name: alone, start: [producer], until: {exited: producer}}
       - {name: rest, start: [consumer], until: drained}
     faults:
-      # Down until the others have chosen the next one.
+      # The leader stays down until the other brokers have elected a new one.
       - restart:
           {id: leader, target: broker, how: killed, in_phase: alone, alone_for: 2 s, down_for: 15 s}
     checks:
@@ -45,7 +46,7 @@ scenarios:
       - conserved: {}
     limits: {deadline_s: 120, deliveries: 100}
     controls:
-      # Confirmed, and gone with the broker that had them.
+      # With acks=1 the records are acknowledged and then lost with the leader.
       - id: confirmed-by-one
         defect: wrong_setting
         change:

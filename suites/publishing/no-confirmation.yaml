@@ -1,19 +1,20 @@
 # yaml-language-server: $schema=../../fixtures/schemas/suite.schema.json
-# The broker has the message and says so, and the producer never hears of it.
+# The broker stores and acknowledges a message, but the producer times out waiting.
 kind: suite
 property: publishing
 include: [../fragments/billing.yaml]
 scenarios:
   - id: timed-out
-    title: A send that timed out is unknown and not failed, and one more under the same id changes nothing
+    title: A timed-out send is reported as unknown, and a resend has no second effect
     about: >
-      The confirmation of the last event never arrives, and the client gives up waiting. It cannot say that the event failed: it is
-      there. The application sends it once more under its id, and the inbox lets one effect through.
+      The acknowledgment of the last event never arrives, and the client times out. It must not
+      report a failure, because the event is stored. The application resends it with the same id,
+      and the inbox allows one effect.
     clauses: [PRD-2]
     level: core
     brokers: [pulsar, kafka]
     topology: *one-destination
-    # Marked: the event whose confirmation is lost.
+    # The marked event loses its acknowledgment.
     workload: {events: 6, keys: 3, payload_bytes: 256, marked: [6], again: [{event: 6, payload: same}]}
     workers:
       first: {role: producer, publishes: unmarked}
@@ -22,7 +23,7 @@ scenarios:
         publishes: marked
         options:
           pulsar: {operation_timeout_ms: 2000}
-          # Some clients never give up what they could send again unharmed.
+          # With idempotence, some clients retry forever.
           kafka: {enable.idempotence: false}
         client_options:
           rdkafka: {message.timeout.ms: 2000}
