@@ -70,7 +70,7 @@ impl<'a> Runs<'a> {
         }
         let open = tally.into_iter().find_map(|(run, standing)| {
             let of_run =
-                |Problem { cause, why }| Problem::new(cause, format!("{}: {why}", run.unit.id));
+                |Problem { cause, why, .. }| Problem::new(cause, format!("{}: {why}", run.unit.id));
             match standing {
                 Standing::Invalid(problem) => Some(Standing::Invalid(of_run(problem))),
                 Standing::Open(problem) => Some(Standing::Open(of_run(problem))),
