@@ -12,7 +12,7 @@ use crate::names::BrokerKind;
 use crate::wait::{self, Seen};
 
 /// Bound of one request; the server's own admin timeouts are longer.
-const REQUEST_LIMIT: Duration = Duration::from_secs(9);
+pub(super) const REQUEST_LIMIT: Duration = Duration::from_secs(9);
 const CONNECT_LIMIT: Duration = Duration::from_secs(2);
 const IDLE_LIMIT: Duration = Duration::from_secs(5);
 /// How often something that is about to change is looked at again.
@@ -87,6 +87,8 @@ impl Admin {
             // The server closes idle connections, at times just as a request is sent on one: this
             // is long before. With a new one each, thousands of closed ones fill kernel tables.
             .pool_idle_timeout(IDLE_LIMIT)
+            // Pulsar 3.0 puts property keys in header names, even keys that HTTP does not allow.
+            .http1_ignore_invalid_headers_in_responses(true)
             .timeout(REQUEST_LIMIT)
             .connect_timeout(CONNECT_LIMIT)
             .build()

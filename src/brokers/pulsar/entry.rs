@@ -15,12 +15,12 @@ use crate::wire::EVENT_ID;
 use crate::wire::batch::{self, InBatch};
 
 /// All properties as one JSON object; `{}` for a batch, whose messages carry their own.
-const PROPERTIES: &str = "x-pulsar-property";
+pub(super) const PROPERTIES: &str = "x-pulsar-property";
 const PARTITION_KEY: &str = "x-pulsar-partition-key";
 /// RFC 3339 with milliseconds, in the server's time zone.
 const EVENT_TIME: &str = "x-pulsar-event-time";
 /// Present exactly if the payload is a batch, also of one message.
-const BATCH: &str = "x-pulsar-num-batch-message";
+pub(super) const BATCH: &str = "x-pulsar-num-batch-message";
 const ENCRYPTED: &str = "x-pulsar-is-encrypted";
 /// Entries that the broker wrote for itself (commits and aborts of transactions).
 const MARKER: &str = "x-pulsar-marker-type";
@@ -31,7 +31,7 @@ const UNCOMMITTED: &str = "x-pulsar-txn-uncommitted";
 /// Of a message that was too large for one entry: its name, how many entries have it, and which one
 /// this is (from 0).
 const MESSAGE: &str = "x-pulsar-uuid";
-const CHUNKS: &str = "x-pulsar-num-chunks-from-msg";
+pub(super) const CHUNKS: &str = "x-pulsar-num-chunks-from-msg";
 const CHUNK: &str = "x-pulsar-chunk-id";
 /// More messages than any client puts into a batch.
 const MOST_IN_BATCH: usize = 100_000;
@@ -50,7 +50,7 @@ enum End {
 /// The part of the answer that describes the entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct EntryHead {
-    properties: Properties,
+    pub properties: Properties,
     key: Option<String>,
     event_time_ms: Option<i64>,
     batch: Option<usize>,
@@ -146,7 +146,7 @@ impl EntryHead {
 }
 
 /// Jetty writes header values as ISO 8859-1 and puts a space for every character beyond it.
-fn latin1(bytes: &[u8]) -> String {
+pub(super) fn latin1(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| char::from(*byte)).collect()
 }
 

@@ -5,6 +5,7 @@
 mod admin;
 mod compaction;
 mod entry;
+mod legacy_properties;
 mod server;
 mod stats;
 mod topic;

@@ -10,6 +10,7 @@ use reqwest::Method;
 
 use super::admin::{Admin, reply, trouble, with_causes};
 use super::entry::{self, Chunks, EntryHead};
+use super::legacy_properties;
 use super::stats::{Internal, Partitioned, Stats};
 use crate::brokers::BrokerError;
 use crate::evidence::cursor::EntryId;
@@ -162,13 +163,18 @@ impl<'a> Topic<'a> {
             let passing = status.is_server_error();
             return Err(if passing { Failure::Passing(wrong(shown)) } else { lasting(shown) });
         }
-        let head = EntryHead::of(response.headers()).map_err(lasting)?;
+        let mut head = EntryHead::of(response.headers()).map_err(lasting)?;
         if head.is_undecided() {
             // Only the end of the transaction tells whether readers will ever be given it.
             let why = "the entry's transaction, or an earlier one, is still open";
             return Err(Failure::Passing(wrong(why.to_owned())));
         }
+        let legacy = legacy_properties::are_in(response.headers()).then(|| response.url().clone());
         let body = response.bytes().await.map_err(|e| Failure::Passing(wrong(with_causes(&e))))?;
+        if let Some(url) = legacy {
+            let properties = legacy_properties::fetch(&url).await;
+            head.properties = properties.map_err(|why| Failure::Passing(wrong(why)))?;
+        }
         Ok((head, body.into()))
     }
 }
@@ -215,6 +221,49 @@ mod tests {
             let read = topic.entry(topic.name, (3, 0), deadline).await;
             read.map(|(_, body)| body).map_err(|error| error.to_string())
         })
+    }
+
+    /// Captured from Pulsar 3.0.7, without unrelated headers: one message, alone and in a batch.
+    const PULSAR_3_0: [&[u8]; 2] = [
+        b"X-Pulsar-PROPERTY-ce_id: e-0001\r\n\
+          X-Pulsar-PROPERTY-REAL_TOPIC: persistent://public/default/t\r\n\
+          X-Pulsar-PROPERTY-traceId: a: \xfc\r\nX-Pulsar-PROPERTY-two words:  x \r\n\
+          X-Pulsar-PROPERTY-empty: \r\nContent-Length: 2\r\n\r\n{}",
+        b"X-Pulsar-num-batch-message: 1\r\nContent-Length: 119\r\n\r\n\
+          \x00\x00\x00q\n\x0f\n\x05ce_id\x12\x06e-0001\n+\n\nREAL_TOPIC\x12\x1d\
+          persistent://public/default/t\n\x10\n\x07traceId\x12\x05a: \xc3\xbc\
+          \n\x10\n\ttwo words\x12\x03 x \n\t\n\x05empty\x12\x00\x18\x02@\x00{}",
+    ];
+
+    #[tokio::test]
+    async fn properties_from_pulsar_3_0_keep_their_spelling() {
+        let expected = [
+            ("ce_id", "e-0001"),
+            ("REAL_TOPIC", "persistent://public/default/t"),
+            ("traceId", "a: ü"),
+            ("two words", " x "),
+            ("empty", ""),
+        ];
+        let expected = expected.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let expected = crate::names::Properties::from(expected);
+        for (response, requests) in PULSAR_3_0.into_iter().zip([2, 1]) {
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let admin = Admin::new(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+            std::thread::spawn(move || {
+                for _ in 0..requests {
+                    let (mut stream, _) = listener.accept().unwrap();
+                    assert!(stream.read(&mut [0; 4096]).unwrap() > 0);
+                    stream.write_all(b"HTTP/1.1 200 OK\r\n").unwrap();
+                    stream.write_all(response).unwrap();
+                }
+            });
+            let topic = Topic::new(&admin, "public/default/t");
+            let deadline = Instant::now() + RETRY_LIMIT;
+            let (head, body) = topic.entry(topic.name, (3, 8), deadline).await.unwrap();
+            let read = entry::messages(TopicRole::Source, topic.name, (3, 8), head, &body).unwrap();
+            assert_eq!(read[0].event.as_deref(), Some("e-0001"));
+            assert_eq!(read[0].properties, expected);
+        }
     }
 
     #[test]

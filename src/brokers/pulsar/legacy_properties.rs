@@ -1,0 +1,83 @@
+//! Message properties as Pulsar 3.0 returns them: one `X-Pulsar-PROPERTY-<key>` header each.
+//! Keys are case-sensitive and the HTTP client lower-cases header names, so this reads raw HTTP.
+
+use std::io;
+
+use reqwest::Url;
+use reqwest::header::HeaderMap;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::admin::REQUEST_LIMIT;
+use super::entry::{BATCH, CHUNKS, PROPERTIES, latin1};
+use crate::names::Properties;
+
+const PREFIX: &str = "x-pulsar-property-";
+/// The broker adds these to each chunk of a large message. They are not message properties.
+const CHUNK_KEYS: [&str; 2] = ["TOTAL-CHUNKS", "CHUNK-ID"];
+
+/// Whether the entry's properties are in this form. A batch has them in its body instead.
+pub(super) fn are_in(headers: &HeaderMap) -> bool {
+    !headers.contains_key(PROPERTIES)
+        && !headers.contains_key(BATCH)
+        && headers.keys().any(|name| name.as_str().starts_with(PREFIX))
+}
+
+/// Requests the entry at `url` again and returns its properties.
+pub(super) async fn fetch(url: &Url) -> Result<Properties, String> {
+    let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(80));
+    let request = format!("GET {} HTTP/1.0\r\nHost: {host}:{port}\r\n\r\n", url.path());
+    let exchange = async {
+        let mut stream = TcpStream::connect((host, port)).await?;
+        stream.write_all(request.as_bytes()).await?;
+        let mut response = Vec::new();
+        stream.read_to_end(&mut response).await?;
+        Ok::<_, io::Error>(response)
+    };
+    let response = timeout(REQUEST_LIMIT, exchange)
+        .await
+        .map_err(|_| format!("no response within {} ms", REQUEST_LIMIT.as_millis()))?
+        .map_err(|error| error.to_string())?;
+    parse(&response)
+}
+
+fn parse(response: &[u8]) -> Result<Properties, String> {
+    let end = response.windows(4).position(|bytes| bytes == b"\r\n\r\n");
+    let head = latin1(&response[..end.ok_or("the response headers are incomplete")?]);
+    let mut lines = head.split("\r\n");
+    let status = lines.next().unwrap_or_default();
+    if status.split(' ').nth(1) != Some("200") {
+        return Err(format!("unexpected response: {status}"));
+    }
+    let headers: Vec<_> = lines.filter_map(|line| line.split_once(": ")).collect();
+    let is_chunk = headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(CHUNKS));
+    let properties = headers.into_iter().filter_map(|(name, value)| {
+        let (prefix, key) = name.split_at_checked(PREFIX.len())?;
+        let is_added = is_chunk && CHUNK_KEYS.contains(&key);
+        (prefix.eq_ignore_ascii_case(PREFIX) && !is_added)
+            .then(|| (key.to_owned(), value.to_owned()))
+    });
+    Ok(properties.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Captured from Pulsar 3.0.7, without unrelated headers.
+    const CHUNK: &[u8] = b"HTTP/1.1 200 OK\r\nX-Pulsar-PROPERTY-ce_id: e-0001\r\n\
+        X-Pulsar-PROPERTY-TOTAL-CHUNKS: 2\r\nX-Pulsar-PROPERTY-CHUNK-ID: 1\r\n\
+        X-Pulsar-num-chunks-from-msg: 2\r\nX-Pulsar-chunk-id: 1\r\n\r\n";
+
+    #[test]
+    fn chunk_headers_are_not_properties() {
+        assert_eq!(parse(CHUNK), Ok(Properties::from([("ce_id".into(), "e-0001".into())])));
+    }
+
+    #[test]
+    fn a_truncated_or_failed_response_is_an_error() {
+        assert!((0..CHUNK.len()).all(|end| parse(&CHUNK[..end]).is_err()));
+        assert!(parse(b"HTTP/1.1 307 Temporary Redirect\r\n\r\n").is_err());
+    }
+}
