@@ -37,6 +37,9 @@ pub mod names;
 pub mod wait;
 
 #[doc(hidden)]
+pub mod spec;
+
+#[doc(hidden)]
 pub mod suite;
 
 #[doc(hidden)]

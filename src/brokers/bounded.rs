@@ -11,9 +11,9 @@ use async_trait::async_trait;
 use super::{Answer, Attestation, Broker, BrokerError, UnitNames};
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, TopicCounts};
-use crate::faults::admin::AdminAction;
-use crate::faults::withhold::Piece;
 use crate::names::{BrokerKind, TopicRole};
+use crate::spec::admin::AdminAction;
+use crate::spec::withhold::Piece;
 use crate::suite::model::Topology;
 
 /// The contract of [`Broker`].

@@ -17,9 +17,9 @@ use async_trait::async_trait;
 
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, TopicCounts};
-use crate::faults::admin::AdminAction;
-use crate::faults::withhold::Piece;
 use crate::names::{BrokerKind, Grade, TopicRole};
+use crate::spec::admin::AdminAction;
+use crate::spec::withhold::Piece;
 use crate::suite::model::Topology;
 
 #[cfg(feature = "servers")]

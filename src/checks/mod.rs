@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::evidence::History;
 use crate::evidence::event::Process;
-use crate::faults::FaultSpec;
-use crate::faults::swap::PathSpec;
 use crate::names::{Grade, Role, ServerKind};
+use crate::spec::FaultSpec;
+use crate::spec::swap::PathSpec;
 
 pub(crate) mod aborted;
 mod absence;

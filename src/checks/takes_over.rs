@@ -9,9 +9,9 @@ use super::finding::{Tally, counted};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
-use crate::faults::FaultSpec;
-use crate::faults::swap::Ending;
 use crate::names::Grade;
+use crate::spec::FaultSpec;
+use crate::spec::swap::Ending;
 
 /// Requires each version to accept another version's data, or to reject it if the upgrade path
 /// declares that.

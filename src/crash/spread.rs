@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 
 use super::exchange::Turn;
-use crate::faults::FaultSpec;
-use crate::faults::frame::{AfterFrame, FrameAction, FrameSpec, Since, Which};
 use crate::plan::{Cell, CrashPoint, Moment, Plan, Unit, UnitKind};
+use crate::spec::FaultSpec;
+use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec, Since, Which};
 
 /// What happens at each moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,45 +6,15 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ground::Ground;
-use super::{Fault, PointTrigger, record, record_look, record_trigger};
+use super::{Fault, record, record_look, record_trigger};
 use crate::env::EnvError;
 use crate::evidence::event::{At, FaultStage, ProbeWhen, Process};
-use crate::names::ID_PATTERN;
+pub use crate::spec::barrier::BarrierSpec;
 use crate::wait::{self, Seen};
 
-/// Whom a barrier brings together, where, and with which event. Every process of its workers has to
-/// come: it is held at the point, or the database shows that it waits for one that is held there.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct BarrierSpec {
-    /// Name of the fault inside its scenario.
-    #[schemars(regex(pattern = ID_PATTERN))]
-    pub id: String,
-    /// Where they meet: a worker with all of its processes, the point, and the event.
-    pub when: PointTrigger,
-    /// Other workers that have to come as well, with all of their processes.
-    #[serde(default)]
-    #[schemars(inner(regex(pattern = ID_PATTERN)))]
-    pub with: Vec<String>,
-}
-
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-
-impl BarrierSpec {
-    /// Whether processes of this worker have to come.
-    pub fn wants(&self, worker: &str) -> bool {
-        self.when.worker == worker || self.with.iter().any(|name| name == worker)
-    }
-
-    /// Names of the workers that have to come, each once.
-    pub fn workers(&self) -> BTreeSet<&str> {
-        self.with.iter().chain([&self.when.worker]).map(String::as_str).collect()
-    }
-}
 
 #[async_trait]
 impl Fault for BarrierSpec {

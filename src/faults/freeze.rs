@@ -3,29 +3,13 @@
 //! It must never leave a process stopped, nor count the signal as proof that it took effect.
 
 use async_trait::async_trait;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ground::Ground;
-use super::stall::{StallEnd, until, was_held};
-use super::{Fault, PointTrigger, record, record_look, record_trigger};
+use super::stall::{until, was_held};
+use super::{Fault, record, record_look, record_trigger};
 use crate::env::EnvError;
 use crate::evidence::event::{At, FaultStage, ProbeWhen};
-use crate::names::ID_PATTERN;
-
-/// Whom a freeze stops, when, and how long. Unlike a stall it stops heartbeats, timers and
-/// acknowledgments of the client as well.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct FreezeSpec {
-    /// Name of the fault inside its scenario.
-    #[schemars(regex(pattern = ID_PATTERN))]
-    pub id: String,
-    /// What fires it.
-    pub when: PointTrigger,
-    /// What thaws it.
-    pub until: StallEnd,
-}
+pub use crate::spec::freeze::FreezeSpec;
 
 #[async_trait]
 impl Fault for FreezeSpec {

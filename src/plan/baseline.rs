@@ -8,8 +8,8 @@ use crate::checks::conserved::ConservedSpec;
 use crate::checks::drained::DrainedSpec;
 use crate::checks::effects::EffectsSpec;
 use crate::checks::{Bound, CheckSpec};
-use crate::faults::swap::End;
 use crate::names::{EventSet, Role};
+use crate::spec::swap::End;
 use crate::suite::control::Story;
 use crate::suite::model::{
     Destination, Limits, Phase, SubscriptionType, Topology, Until, WorkerSpec, Workload,

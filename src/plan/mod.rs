@@ -28,9 +28,9 @@ use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 
 use crate::checks::{CheckSpec, Need, PinSubject, Scope};
-use crate::faults::FaultSpec;
-use crate::faults::swap::End;
 use crate::names::{BrokerKind, EventSet, Level, ServerKind};
+use crate::spec::FaultSpec;
+use crate::spec::swap::End;
 use crate::suite::change::Defect;
 use crate::suite::deviations::Occurs;
 use crate::suite::handler::{CRASH_CODE, FATAL_CODE};

@@ -11,8 +11,8 @@ use std::num::NonZeroU32;
 use std::path::Path;
 
 use super::*;
-use crate::faults::FaultSpec;
 use crate::names::Point;
+use crate::spec::FaultSpec;
 use crate::suite::manifest::Manifest;
 use crate::suite::model::{OnDeadLetterFailure, Presence};
 use crate::suite::{Loaded, load};

@@ -6,9 +6,9 @@ use sha2::{Digest, Sha256};
 
 use super::{ClientPin, LeaseKind, OtherClient, REDRIVER, ServerKey, Unit, UnitKind};
 use crate::checks::{Pin, PinSubject, Scope};
-use crate::faults::FaultSpec;
-use crate::faults::swap::PathSpec;
 use crate::names::{BrokerKind, Role, ServerKind};
+use crate::spec::FaultSpec;
+use crate::spec::swap::PathSpec;
 use crate::suite::control::Story;
 use crate::suite::model::{Limits, Phase, Presence, Until, Workload};
 use crate::suite::waits;

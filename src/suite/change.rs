@@ -11,13 +11,13 @@ use super::handler::HandlerRule;
 use super::model::{DeadLetterMode, DeadLetterTopology, OnDeadLetterFailure, SubscriptionType};
 use super::program::ProgramSpec;
 use super::schema::{CheckName, Id, Instead, Keyed, PatternName, Scalar, Word};
-use super::time::Time;
 use crate::checks::CheckSpec;
-use crate::faults::EventRef;
-use crate::faults::cut::HowCut;
-use crate::faults::frame::{FrameAction, FrameSpec};
-use crate::faults::stall::StallEnd;
 use crate::names::{BrokerKind, EventSet, Point, ServerKind};
+use crate::spec::EventRef;
+use crate::spec::cut::HowCut;
+use crate::spec::frame::{FrameAction, FrameSpec};
+use crate::spec::stall::StallEnd;
+use crate::spec::time::Time;
 
 /// A negative control: a deliberate defect that a named check must catch.
 #[derive(Debug, Clone, Deserialize, serde::Serialize, JsonSchema)]

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use super::change::Change;
 use super::model::{Presence, Scenario, Topology, WorkerSpec};
 use crate::checks::CheckSpec;
-use crate::faults::FaultSpec;
-use crate::faults::withhold::Piece;
 use crate::names::{BrokerKind, Role};
+use crate::spec::FaultSpec;
+use crate::spec::withhold::Piece;
 
 /// The parts of a scenario that a control can change.
 #[derive(Debug, Clone, PartialEq)]

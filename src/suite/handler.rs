@@ -6,8 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::model::Workload;
-use super::time::Time;
 use crate::names::{BrokerKind, EventSet};
+use crate::spec::time::Time;
 
 /// Events of a workload at most; one beyond that is a problem of its own.
 pub const MOST_EVENTS: u32 = 100_000;

@@ -6,8 +6,8 @@ use super::manifest::Lack;
 use super::model::Scenario;
 use crate::checks::CheckSpec;
 use crate::checks::order::OrderBy;
-use crate::faults::{FaultSpec, unbuilt};
 use crate::names::Role;
+use crate::spec::{FaultSpec, unbuilt};
 
 /// Where a reader finds what is not built yet.
 const WHERE: &str = "docs/faults.md";

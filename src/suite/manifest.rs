@@ -9,13 +9,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::names::{BrokerKind, Role};
+use crate::spec::version::Version;
 use crate::suite::options::ClientOptions;
 use crate::suite::pins::is_pin;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::schema::{
-    CapabilityName, Keyed, PatternName, Scalar, URL_PATTERN, Version, Word,
-};
+use crate::suite::schema::{CapabilityName, Keyed, PatternName, Scalar, URL_PATTERN, Word};
 use crate::suite::source::{Route, Source};
 use crate::suite::vocabulary::{
     CAPABILITIES, SPECIAL_PATTERNS, concerns, is_image, is_url, is_word,

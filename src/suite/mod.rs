@@ -27,7 +27,6 @@ mod scene;
 pub mod schema;
 pub mod share;
 pub mod source;
-pub mod time;
 mod validate;
 mod variant;
 pub mod versions;
@@ -38,6 +37,7 @@ pub mod workload;
 
 use sha2::{Digest, Sha256};
 
+pub use crate::spec::time;
 use crate::suite::deviations::DeviationsFile;
 use crate::suite::library::Libraries;
 use crate::suite::manifest::Manifest;

@@ -13,9 +13,9 @@ use super::schema::{CapabilityName, ClauseId, Id, Instead, Keyed, PatternName, S
 use crate::checks::CheckSpec;
 
 use super::change::ControlSpec;
-use crate::faults::FaultSpec;
-use crate::faults::swap::End;
 use crate::names::{BrokerKind, Level, Role, TopicRole};
+use crate::spec::FaultSpec;
+use crate::spec::swap::End;
 use crate::suite::compose::{Combination, FragmentsFile};
 use crate::suite::deviations::{ExpectFor, KnownSpec};
 use crate::suite::program::ProgramSpec;

@@ -11,11 +11,12 @@ use serde_saphyr::Spanned;
 
 use super::problem::Problem;
 use super::rule::Rule;
-use super::schema::{Id, Keyed, Version, Word};
+use super::schema::{Id, Keyed, Word};
 use super::source::{Route, Source};
 use super::vocabulary::is_word;
-use crate::faults::swap::PathSpec;
 use crate::names::{Level, ServerKind};
+use crate::spec::swap::PathSpec;
+use crate::spec::version::Version;
 
 /// A pins file: named sets of versions that are tested together.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

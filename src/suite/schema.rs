@@ -189,12 +189,6 @@ text_schemas! {
         "type": "string",
         "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,59}$",
     });
-    /// A version; YAML reads `17` and `4.2` as numbers.
-    Version: json_schema!({
-        "title": "version, such as `4.3.1`, or major version, such as `17`",
-        "type": ["string", "number"],
-        "pattern": "^[0-9]+(\\.[0-9]+){0,3}(-[A-Za-z0-9.]+)?$",
-    });
     /// A piece of a suite, whatever it is.
     Piece: json_schema!({"title": "YAML fragment"});
     /// Whatever stands for a text where every value is one.

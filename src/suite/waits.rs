@@ -4,11 +4,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::faults::FaultSpec;
-use crate::faults::freeze::FreezeSpec;
-use crate::faults::kill::AfterKill;
-use crate::faults::stall::{StallEnd, StallSpec};
 use crate::names::{BrokerKind, Role};
+use crate::spec::FaultSpec;
+use crate::spec::freeze::FreezeSpec;
+use crate::spec::kill::AfterKill;
+use crate::spec::stall::{StallEnd, StallSpec};
 use crate::suite::control::Story;
 use crate::suite::handler::{Behaviour, HandlerRule, deciding};
 use crate::suite::lint::MOST_RULES;

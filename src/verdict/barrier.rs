@@ -8,8 +8,8 @@ use super::landing::{Fired, Landing, fired_by, steps};
 use crate::checks::counted;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::faults::barrier::BarrierSpec;
 use crate::names::Point;
+use crate::spec::barrier::BarrierSpec;
 
 /// Whether all that the barrier wanted were there together, before any of them went on.
 pub(super) fn barrier(spec: &BarrierSpec, history: &History) -> Landing {

@@ -5,9 +5,9 @@
 use super::landing::{Landing, steps};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ProbeWhen, ReadWhy};
-use crate::faults::frame::{FrameSpec, Which};
 use crate::names::event_id::event_id;
 use crate::names::{ACK, STATEMENT, goes_by};
+use crate::spec::frame::{FrameSpec, Which};
 
 /// The state that confirms or contradicts a kill; none where the fault implies no state.
 pub(super) fn confirmed(spec: &FrameSpec, history: &History) -> Option<Landing> {

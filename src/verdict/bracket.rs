@@ -7,8 +7,8 @@ use crate::checks::counted;
 use crate::checks::observed::role_of;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Exit, FaultStage, Probe, ProbeWhen};
-use crate::faults::kill::KillSpec;
 use crate::names::{Point, Role};
+use crate::spec::kill::KillSpec;
 
 /// SIGKILL, the only signal whose death proves that nothing more was done.
 pub(super) const KILL: i32 = 9;

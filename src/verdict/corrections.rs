@@ -8,8 +8,8 @@ use crate::checks::aborted::aborted_reads;
 use crate::checks::observed::{Publication, publications};
 use crate::checks::{CheckSpec, FindingResult};
 use crate::evidence::History;
-use crate::faults::FaultSpec;
 use crate::plan::{Cell, Plan, Unit, UnitKind};
+use crate::spec::FaultSpec;
 
 /// The corrected rules whose preconditions the evidence of a cell meets.
 pub(crate) fn applied(plan: &Plan, cell: &Cell, histories: &Histories) -> Vec<&'static str> {
@@ -29,17 +29,13 @@ pub(crate) fn applied(plan: &Plan, cell: &Cell, histories: &Histories) -> Vec<&'
 }
 
 fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str> {
-    let is_unconfirmed = |fault: &FaultSpec| {
-        matches!(fault, FaultSpec::Frame(spec) if matches!(black_box::confirmed(spec, history), Some(Err(_))))
-    };
+    let is_unconfirmed = |fault: &FaultSpec| matches!(fault, FaultSpec::Frame(spec) if matches!(black_box::confirmed(spec, history), Some(Err(_))));
     let is_late = |check: &CheckSpec| {
         matches!(check, CheckSpec::WithinLimit(_))
             && !matches!(unit.kind, UnitKind::Control(_))
             && check.examine(history, &unit.scope).result != FindingResult::Holds
     };
-    let is_self_reported = |check: &CheckSpec| {
-        matches!(check, CheckSpec::Deliveries(spec) if spec.lacks_support(history, &unit.scope))
-    };
+    let is_self_reported = |check: &CheckSpec| matches!(check, CheckSpec::Deliveries(spec) if spec.lacks_support(history, &unit.scope));
     let is_refused = publications(history).values().any(|own| *own == Publication::Refused);
     [
         (liveness::unfinished(unit, history).is_some(), "a missed deadline alone is not a failure"),

@@ -3,10 +3,10 @@
 use super::validity::Problem;
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::faults::frame::Which;
 use crate::names::event_id::event_id;
 use crate::names::{Cause, Role, goes_by};
 use crate::plan::Unit;
+use crate::spec::frame::Which;
 use crate::wire::is_acknowledgment;
 
 /// What the recording behind the unit of one crash point has missed.

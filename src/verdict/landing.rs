@@ -10,15 +10,15 @@ use super::wire::{cut, frame, wanted};
 use crate::checks::Scope;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::faults::admin::AdminSpec;
-use crate::faults::cut::Begin;
-use crate::faults::frame::AfterFrame;
-use crate::faults::freeze::FreezeSpec;
-use crate::faults::kill::AfterKill;
-use crate::faults::stall::{StallEnd, StallSpec};
-use crate::faults::withhold::WithholdSpec;
-use crate::faults::{EventRef, FaultSpec, PointTrigger, unbuilt};
 use crate::names::{Point, wire_name};
+use crate::spec::admin::AdminSpec;
+use crate::spec::cut::Begin;
+use crate::spec::frame::AfterFrame;
+use crate::spec::freeze::FreezeSpec;
+use crate::spec::kill::AfterKill;
+use crate::spec::stall::{StallEnd, StallSpec};
+use crate::spec::withhold::WithholdSpec;
+use crate::spec::{EventRef, FaultSpec, PointTrigger, unbuilt};
 
 /// Landed with its proof, or not with the reason.
 pub(super) type Landing = Result<String, String>;

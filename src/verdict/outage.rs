@@ -10,9 +10,9 @@ use super::wire::struck;
 use crate::checks::{Scope, counted};
 use crate::evidence::History;
 use crate::evidence::event::{At, CallResult, ContainerState, Event, FaultStage};
-use crate::faults::restart::{HowDown, RestartSpec};
-use crate::faults::swap::{Ending, PathSpec, SwapSpec};
 use crate::names::{Operation, ServerKind, wire_name};
+use crate::spec::restart::{HowDown, RestartSpec};
+use crate::spec::swap::{Ending, PathSpec, SwapSpec};
 
 /// What the engine gives as the exit code of a process that SIGKILL has ended.
 const KILLED: i64 = 137;

@@ -1,8 +1,8 @@
 //! The configured timers that can hold back a message from a protocol worker.
 
-use crate::faults::FaultSpec;
 use crate::names::BrokerKind;
 use crate::plan::Unit;
+use crate::spec::FaultSpec;
 use crate::suite::handler::Behaviour;
 use crate::suite::model::WorkerSpec;
 use crate::suite::waits::{limit, option_ms};

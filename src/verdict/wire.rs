@@ -7,9 +7,9 @@ use super::outage::is_met;
 use crate::checks::counted;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
-use crate::faults::cut::{Begin, CutSpec, HowCut, Pace};
-use crate::faults::frame::{FrameAction, FrameSpec, Since, Which};
 use crate::names::{goes_by, wire_name};
+use crate::spec::cut::{Begin, CutSpec, HowCut, Pace};
+use crate::spec::frame::{FrameAction, FrameSpec, Since, Which};
 
 /// Which frame a fault waits for, in words.
 pub(super) fn wanted(spec: &FrameSpec) -> String {

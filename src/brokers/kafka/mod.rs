@@ -24,9 +24,9 @@ pub use self::server::server_spec;
 use super::{Answer, Attestation, Broker, BrokerError, UnitNames};
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, ReadWhy, TopicCounts};
-use crate::faults::admin::AdminAction;
-use crate::faults::withhold::Piece;
 use crate::names::{BrokerKind, TopicRole};
+use crate::spec::admin::AdminAction;
+use crate::spec::withhold::Piece;
 use crate::suite::model::{SubscriptionType, Topology};
 use crate::wait::{self, Seen};
 

@@ -22,9 +22,9 @@ use self::topic::{Shape, Topic};
 use super::{Answer, Attestation, Broker, BrokerError, UnitNames};
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, ReadWhy, TopicCounts};
-use crate::faults::admin::AdminAction;
-use crate::faults::withhold::Piece;
 use crate::names::{BrokerKind, Grade, TopicRole};
+use crate::spec::admin::AdminAction;
+use crate::spec::withhold::Piece;
 use crate::suite::model::{Presence, Topology};
 use crate::wait::{self, Seen};
 

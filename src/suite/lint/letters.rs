@@ -4,9 +4,9 @@
 
 use super::contract;
 use crate::checks::CheckSpec;
-use crate::faults::FaultSpec;
-use crate::faults::withhold::Piece;
 use crate::names::BrokerKind;
+use crate::spec::FaultSpec;
+use crate::spec::withhold::Piece;
 use crate::suite::model::{DeadLetterMode, Presence, SubscriptionType, WorkerSpec};
 use crate::suite::problem::Words;
 use crate::suite::rule::Rule;

@@ -4,9 +4,9 @@
 
 use super::contract;
 use crate::checks::CheckSpec;
-use crate::faults::withhold::Piece;
-use crate::faults::{EventRef, FaultSpec, PointTrigger};
 use crate::names::{EventSet, Role, TopicRole};
+use crate::spec::withhold::Piece;
+use crate::spec::{EventRef, FaultSpec, PointTrigger};
 use crate::suite::handler::{Behaviour, Selection};
 use crate::suite::model::Until;
 use crate::suite::problem::Words;

@@ -6,22 +6,22 @@ use std::collections::BTreeSet;
 
 use super::bounds::{self, Bound};
 use super::stalls::stall;
-use crate::faults::admin::{AdminAction, AdminSpec};
-use crate::faults::barrier::BarrierSpec;
-use crate::faults::cut::{Begin, CutSpec, HowCut, Pace, Server};
-use crate::faults::frame::{AfterFrame, FrameAction, FrameSpec, Since, Which};
-use crate::faults::kill::{AfterKill, KillSpec};
-use crate::faults::restart::{HowDown, RestartSpec};
-use crate::faults::swap::{End, SwapSpec};
-use crate::faults::withhold::{Piece, WithholdSpec};
-use crate::faults::{EventRef, FaultSpec, PointTrigger};
 use crate::names::{BrokerKind, Point, Role, ServerKind, TopicRole, wire_name};
+use crate::spec::admin::{AdminAction, AdminSpec};
+use crate::spec::barrier::BarrierSpec;
+use crate::spec::cut::{Begin, CutSpec, HowCut, Pace, Server};
+use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec, Since, Which};
+use crate::spec::kill::{AfterKill, KillSpec};
+use crate::spec::restart::{HowDown, RestartSpec};
+use crate::spec::swap::{End, SwapSpec};
+use crate::spec::time::Time;
+use crate::spec::withhold::{Piece, WithholdSpec};
+use crate::spec::{EventRef, FaultSpec, PointTrigger};
 use crate::suite::model::{Presence, WorkerSpec};
 use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
 use crate::suite::scene::Scene;
 use crate::suite::source::Route;
-use crate::suite::time::Time;
 
 pub(super) fn validate(scene: &mut Scene) {
     let faults = scene.at("faults");

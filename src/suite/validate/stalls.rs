@@ -3,8 +3,8 @@
 //! It must never judge whether the story needs the stall: the contract lint does.
 
 use super::faults::phase;
-use crate::faults::EventRef;
-use crate::faults::stall::StallEnd;
+use crate::spec::EventRef;
+use crate::spec::stall::StallEnd;
 use crate::suite::handler::{Behaviour, rules_of};
 use crate::suite::lint::{comes_in_time, contract};
 use crate::suite::model::WorkerSpec;
