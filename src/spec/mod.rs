@@ -94,7 +94,15 @@ impl FaultSpec {
         match self {
             Self::Restart(spec) => Some((&spec.in_phase, spec.at.as_ref())),
             Self::Swap(spec) => Some((&spec.in_phase, spec.at.as_ref())),
-            _ => None,
+            Self::Kill(_)
+            | Self::Stall(_)
+            | Self::Freeze(_)
+            | Self::Barrier(_)
+            | Self::Withhold(_)
+            | Self::Admin(_)
+            | Self::Cut(_)
+            | Self::Frame(_)
+            | Self::Skew(_) => None,
         }
     }
 
@@ -109,7 +117,12 @@ impl FaultSpec {
                 cut::Begin::At(when) => Some(when),
                 cut::Begin::InPhase(_) => None,
             },
-            _ => None,
+            Self::Withhold(_)
+            | Self::Admin(_)
+            | Self::Frame(_)
+            | Self::Restart(_)
+            | Self::Skew(_)
+            | Self::Swap(_) => None,
         }
     }
 
@@ -123,7 +136,14 @@ impl FaultSpec {
         match self {
             Self::Frame(spec) => Some(&spec.worker),
             Self::Restart(_) | Self::Swap(_) => Some(&self.goes_down()?.1?.worker),
-            _ => self.trigger().map(|when| when.worker.as_str()),
+            Self::Kill(_)
+            | Self::Stall(_)
+            | Self::Freeze(_)
+            | Self::Barrier(_)
+            | Self::Withhold(_)
+            | Self::Admin(_)
+            | Self::Cut(_)
+            | Self::Skew(_) => self.trigger().map(|when| when.worker.as_str()),
         }
     }
 
@@ -132,7 +152,17 @@ impl FaultSpec {
         match self {
             Self::Kill(spec) if spec.then == AfterKill::Restart => Some(&spec.when.worker),
             Self::Frame(spec) if spec.then == Some(AfterFrame::Restart) => Some(&spec.worker),
-            _ => None,
+            Self::Kill(_)
+            | Self::Stall(_)
+            | Self::Freeze(_)
+            | Self::Barrier(_)
+            | Self::Withhold(_)
+            | Self::Admin(_)
+            | Self::Cut(_)
+            | Self::Frame(_)
+            | Self::Restart(_)
+            | Self::Skew(_)
+            | Self::Swap(_) => None,
         }
     }
 
@@ -140,7 +170,16 @@ impl FaultSpec {
     pub fn awaited_frame(&self) -> Option<(&BTreeMap<ServerKind, String>, frame::Which)> {
         match self {
             Self::Frame(spec) => Some((&spec.frame, spec.which)),
-            _ => self.goes_down()?.1.map(|at| (&at.frame, at.which)),
+            Self::Kill(_)
+            | Self::Stall(_)
+            | Self::Freeze(_)
+            | Self::Barrier(_)
+            | Self::Withhold(_)
+            | Self::Admin(_)
+            | Self::Cut(_)
+            | Self::Restart(_)
+            | Self::Skew(_)
+            | Self::Swap(_) => self.goes_down()?.1.map(|at| (&at.frame, at.which)),
         }
     }
 
@@ -149,7 +188,15 @@ impl FaultSpec {
         match self {
             Self::Barrier(spec) => spec.wants(worker).then(|| spec.when.clone()),
             Self::Frame(spec) => spec.hold().filter(|when| when.worker == worker),
-            _ => self.trigger().filter(|when| when.worker == worker).cloned(),
+            Self::Kill(_)
+            | Self::Stall(_)
+            | Self::Freeze(_)
+            | Self::Withhold(_)
+            | Self::Admin(_)
+            | Self::Cut(_)
+            | Self::Restart(_)
+            | Self::Skew(_)
+            | Self::Swap(_) => self.trigger().filter(|when| when.worker == worker).cloned(),
         }
     }
 
@@ -164,7 +211,12 @@ impl FaultSpec {
                 cut::Begin::At(when) => Some(when),
                 cut::Begin::InPhase(_) => None,
             },
-            _ => None,
+            Self::Withhold(_)
+            | Self::Admin(_)
+            | Self::Frame(_)
+            | Self::Restart(_)
+            | Self::Skew(_)
+            | Self::Swap(_) => None,
         }
     }
 
@@ -194,7 +246,13 @@ impl FaultSpec {
             Self::Freeze(spec) => spec.id = id,
             Self::Cut(spec) => spec.id = id,
             // No point triggers the others, or once alone.
-            _ => {}
+            Self::Barrier(_)
+            | Self::Withhold(_)
+            | Self::Admin(_)
+            | Self::Frame(_)
+            | Self::Restart(_)
+            | Self::Skew(_)
+            | Self::Swap(_) => {}
         }
     }
 }
