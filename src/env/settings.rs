@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::image::RECIPES;
 use super::link::WIRE;
-use crate::suite::vocabulary::is_image;
+use crate::names::syntax::is_image;
 
 /// Variable with the most memory that each server container gets, in MiB; unlimited without it.
 pub const MEMORY: &str = "ACKPROOF_SERVER_MEMORY_MB";

@@ -3,6 +3,8 @@
 //! It must never hold a rule: what a word means is known by workers, checks and the contract.
 
 use crate::checks::CheckSpec;
+use crate::names::syntax::MAX_NAME;
+pub use crate::names::syntax::{is_image, is_word};
 use crate::names::{BrokerKind, EventSet, Role};
 
 /// The consumer that has nothing to do with the database, and is given none.
@@ -168,9 +170,6 @@ pub fn ack_timeout_option(broker: BrokerKind) -> &'static str {
 /// The setting of a share group that limits a handling, and its default (Kafka 4.3.1).
 pub const RECORD_LOCK: (&str, u64) = ("share.record.lock.duration.ms", 30_000);
 
-/// Characters of a name at most: file systems take 255 bytes, and paths join several names.
-const MAX_NAME: usize = 60;
-
 /// What `is_id` asks for, in words.
 pub const ID_HELP: &str = "use at most 60 characters from a-z, 0-9 and `-`, starting with a-z: \
                            names are used in paths";
@@ -183,71 +182,8 @@ pub fn is_id(text: &str) -> bool {
         && text.chars().all(inner)
 }
 
-/// Whether a text of somebody else can stand there too: letters, digits, dots, dashes, and
-/// underscores, but no `..`.
-pub fn is_word(text: &str) -> bool {
-    text.len() <= MAX_NAME
-        && text.starts_with(|c: char| c.is_ascii_alphanumeric())
-        && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_'))
-}
-
 /// Whether a reader's browser could follow it.
 pub fn is_url(text: &str) -> bool {
     let place = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
     place.is_some_and(|place| !place.is_empty() && !text.contains(char::is_whitespace))
-}
-
-/// Whether a container engine could know an image by this text: `HOST:PORT/PATH/NAME:TAG@DIGEST`,
-/// of which the name alone has to be there.
-pub fn is_image(text: &str) -> bool {
-    let (text, digest) = parted(text, '@');
-    let (path, last) =
-        text.rsplit_once('/').map_or((None, text), |(path, last)| (Some(path), last));
-    let (name, tag) = parted(last, ':');
-    let mut parts: Vec<&str> = path.iter().flat_map(|path| path.split('/')).collect();
-    let is_host = |part: &&str| part.contains(['.', ':']) || **part == *"localhost";
-    if parts.first().is_some_and(is_host) {
-        let (host, port) = parted(parts.remove(0), ':');
-        let is_number = |port: &str| port.parse::<u16>().is_ok();
-        if !is_word(host) || !port.is_none_or(is_number) {
-            return false;
-        }
-    }
-    let is_lower = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
-    let is_part = |part: &&str| {
-        part.starts_with(is_lower)
-            && part.ends_with(is_lower)
-            && part.chars().all(|c| is_lower(c) || matches!(c, '.' | '_' | '-'))
-    };
-    let is_digest = |text: &str| {
-        let (kind, hash) = parted(text, ':');
-        let digits = |hash: &str| hash.len() >= 32 && hash.chars().all(|c| c.is_ascii_hexdigit());
-        is_word(kind) && hash.is_some_and(digits)
-    };
-    parts.iter().chain([&name]).all(is_part)
-        && tag.is_none_or(|tag| is_word(tag.trim_start_matches('_')))
-        && digest.is_none_or(is_digest)
-}
-
-fn parted(text: &str, at: char) -> (&str, Option<&str>) {
-    text.split_once(at).map_or((text, None), |(front, back)| (front, Some(back)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_image_is_what_an_engine_could_pull() {
-        let digest = format!("name@sha256:{}", "0a".repeat(32));
-        for image in ["name", "apache/kafka:4.3.1", "localhost/a:1", "127.0.0.1:5000/a/b-c:V_1"] {
-            assert!(is_image(image), "{image}");
-        }
-        assert!(is_image(&digest));
-        let wrong =
-            ["", " ", "--privileged", "a b", "Name", "a//b", "/a", "a/", "a:", "a:b:c", "a@b"];
-        for text in wrong.into_iter().chain(["host.org:x/a", "a@sha256:0a", "a;b", "a:-b"]) {
-            assert!(!is_image(text), "{text}");
-        }
-    }
 }
