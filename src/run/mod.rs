@@ -5,6 +5,7 @@
 pub mod board;
 pub mod execute;
 mod frames;
+mod ground;
 pub mod links;
 pub mod nemesis;
 pub mod node;
