@@ -7,6 +7,7 @@ use super::cut::Server;
 use super::frame::FrameTrigger;
 use super::restart::HowDown;
 use super::time::Time;
+use super::version::Version;
 use crate::names::{ID_PATTERN, ServerKind};
 
 /// Another version of a server on the same data; of a cluster, one broker after the other.

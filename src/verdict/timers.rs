@@ -41,7 +41,8 @@ pub(super) fn longest(unit: &Unit, spec: &WorkerSpec) -> (String, u64) {
     }
     for fault in &unit.faults {
         if let FaultSpec::Frame(frame) = fault {
-            add("delay", frame.delay(unit.scope.ack_timeout_ms).map(crate::wait::millis));
+            let delay = frame.delay(unit.scope.ack_timeout_ms);
+            add("delay", delay.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)));
         }
     }
     let kills = |fault: &FaultSpec| matches!(fault, FaultSpec::Frame(own) if own.then.is_some());
