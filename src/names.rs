@@ -3,6 +3,7 @@
 //! It must never import another module of this crate, nor know a clock, a file or a network.
 
 pub mod event_id;
+mod semantics;
 pub(crate) mod syntax;
 
 use std::collections::BTreeMap;

@@ -17,7 +17,7 @@ use super::observed::{
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, LogEntry, ReadWhy};
-use crate::names::{Operation, Place, Position, RowStatus, TopicRole};
+use crate::names::{Operation, Position, RowStatus, TopicRole};
 
 /// The result that an inbox stores for what came after a newer fact.
 const SUPERSEDED: &str = "superseded";
@@ -277,7 +277,8 @@ fn quarantined(history: &History) -> BTreeMap<EventAt, SetApart<'_>> {
 /// Whether the broker would hand this message to the destination again. A Pulsar subscription that
 /// is gone gets nothing; a Kafka group without a committed offset can still read the log.
 fn would_come_again(cursor: &Cursor, entry: &LogEntry) -> bool {
-    let nobody = matches!(entry.position.place, Place::Entry { .. }) && *cursor == Cursor::Absent;
+    let nobody =
+        entry.position.place.broker().semantics().needs_subscription && *cursor == Cursor::Absent;
     !nobody && !cursor.acknowledges(&entry.position)
 }
 
@@ -440,7 +441,7 @@ impl<'a> Letters<'a> {
         if self.redriver.is_some_and(|cursor| cursor.acknowledges(&entry.position)) {
             return Letter::PassedBy;
         }
-        let by_subscription = matches!(entry.position.place, Place::Entry { .. });
+        let by_subscription = entry.position.place.broker().semantics().needs_subscription;
         match (by_subscription && !self.subscribed, self.redriver_unread) {
             (true, _) => Letter::Unsubscribed,
             (false, true) => Letter::Unread,

@@ -47,13 +47,13 @@ pub fn written(history: &History, topic: TopicRole) -> impl Iterator<Item = &Log
 }
 
 /// Whether this broker keeps what was acknowledged (Kafka's log does; Pulsar with retention 0
-/// trims it). Told by the coordinates of its positions.
+/// trims it).
 pub fn keeps_acknowledged(history: &History) -> bool {
     let read = entries(history, TopicRole::Source).chain(entries(history, TopicRole::DeadLetter));
     let read = read.map(|entry| &entry.position);
     let confirmed =
         history.results(Operation::Publish).filter_map(|result| result.position.as_ref());
-    read.chain(confirmed).any(|position| matches!(position.place, Place::Offset { .. }))
+    read.chain(confirmed).any(|position| position.place.broker().semantics().keeps_acknowledged)
 }
 
 /// The message that a position is in: batches are acknowledged and read as a whole.

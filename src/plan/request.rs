@@ -275,7 +275,7 @@ fn names_of(manifest: &Manifest) -> impl Iterator<Item = &str> {
 }
 
 pub(super) fn without(request: &Request, problems: &mut Vec<Problem>) -> Without {
-    let brokers = [BrokerKind::Kafka, BrokerKind::Pulsar].map(|broker| broker.to_string());
+    let brokers = BrokerKind::ALL.map(|broker| broker.to_string());
     let workers = request.manifests.iter().flat_map(names_of);
     let known: BTreeSet<&str> = workers.chain(brokers.iter().map(String::as_str)).collect();
     for word in &request.without {

@@ -12,7 +12,7 @@ use crate::env::EnvError;
 use crate::evidence::event::{Attested, AttestedSubject, Event, ReadWhy};
 use crate::faults::FaultSpec;
 use crate::faults::withhold::Piece;
-use crate::names::{BrokerKind, Cause, Role, TopicRole};
+use crate::names::{Cause, Role, TopicRole};
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
 use crate::suite::model::{Phase, Until, WorkerSpec};
@@ -78,7 +78,8 @@ fn is_left_to_client(unit: &Unit, destination: &str) -> bool {
     let is_withheld = unit.faults.iter().any(
         |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == Piece::Subscription),
     );
-    unit.broker == BrokerKind::Pulsar && (is_withheld || unit.workers.values().any(sets_position))
+    unit.broker.semantics().needs_subscription
+        && (is_withheld || unit.workers.values().any(sets_position))
 }
 
 async fn play_phase(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
@@ -358,7 +359,7 @@ fn assigned(stage: &Stage, worker: &str) -> Seen<()> {
         return Seen::NotYet(format!("{worker} is being restarted"));
     }
     // Members of a share group have no partitions of their own.
-    let shares = stage.unit.broker == BrokerKind::Kafka
+    let shares = stage.unit.broker.semantics().assigns_partitions
         && spec.is_none_or(|spec| spec.program.is_none())
         && !spec.is_some_and(|spec| stage.unit.topology.is_shared_out(spec));
     let waiting: Vec<String> = stage

@@ -68,7 +68,7 @@ pub fn patterns() -> impl Iterator<Item = (&'static str, Role)> {
 
 const KAFKA: &[BrokerKind] = &[BrokerKind::Kafka];
 const PULSAR: &[BrokerKind] = &[BrokerKind::Pulsar];
-const BOTH: &[BrokerKind] = &[BrokerKind::Kafka, BrokerKind::Pulsar];
+const BOTH: &[BrokerKind] = &BrokerKind::ALL;
 
 /// What a client can do or lacks, and on which brokers the question makes sense.
 pub const CAPABILITIES: &[(&str, &[BrokerKind])] = &[

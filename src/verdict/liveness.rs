@@ -10,7 +10,7 @@ use crate::checks::named;
 use crate::checks::observed::{Publication, outbox_rows};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Exit, Process, Record, SettleStep};
-use crate::names::{BrokerKind, CallOutcome, Operation, Role};
+use crate::names::{CallOutcome, Operation, Role};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
 
@@ -62,7 +62,7 @@ pub(super) fn unfinished(unit: &Unit, history: &History) -> Option<Unfinished> {
             let mut later = accounts.range((event.clone(), destination.clone())..);
             later.any(|((_, own), later)| own == destination && responsible(unit, later).is_none())
         };
-        let may_be_nacked = unit.broker == BrokerKind::Pulsar
+        let may_be_nacked = unit.broker.semantics().has_per_message_acks
             && account.effects == 0
             && (is_overtaken() || accounts.keys().next_back().is_some_and(|last| last.0 == *event));
         let found = timeline.state(unit, &Pending { event, destination, role, may_be_nacked });

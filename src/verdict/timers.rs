@@ -1,6 +1,5 @@
 //! The configured timers that can hold back a message from a protocol worker.
 
-use crate::names::BrokerKind;
 use crate::plan::Unit;
 use crate::spec::FaultSpec;
 use crate::suite::handler::Behaviour;
@@ -46,7 +45,9 @@ pub(super) fn longest(unit: &Unit, spec: &WorkerSpec) -> (String, u64) {
         }
     }
     let kills = |fault: &FaultSpec| matches!(fault, FaultSpec::Frame(own) if own.then.is_some());
-    if unit.broker == BrokerKind::Kafka && (spec.may_crash() || unit.faults.iter().any(kills)) {
+    if unit.broker.semantics().assigns_partitions
+        && (spec.may_crash() || unit.faults.iter().any(kills))
+    {
         add(SESSION, option_ms(spec, unit.broker, SESSION));
     }
     let (name, ms) = timers.into_iter().max_by_key(|(_, ms)| *ms).unwrap_or_default();
