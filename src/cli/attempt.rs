@@ -29,40 +29,42 @@ const COMMAND: &str = "          command: [python3, consumer.py]\n";
 const SCHEMA: &str = "          schema: schema.sql\n";
 const EFFECTS: &str = "          effects: {table: column}\n";
 
-/// What is to be tried, and how it is told where things are.
+/// Options of `ackproof try`.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// The broker that it consumes from.
+    /// Use this broker: kafka or pulsar.
     #[arg(long, value_name = "BROKER")]
     pub broker: Option<String>,
-    /// File with the SQL that makes its tables.
+    /// Create the consumer's tables from this SQL file.
     #[arg(long, value_name = "FILE")]
     pub schema: Option<String>,
-    /// Where each event leaves one row, with the column that has its id, as `payments.order_id`.
+    /// Expect one row per event in this table, with the event id in this column, such as
+    /// `payments.order_id`.
     #[arg(long, value_name = "TABLE.COLUMN")]
     pub effects: Option<String>,
-    /// What a message says. `{event}` is its id (`e-0007`), or `{integer}` or `{uuid}` where the
-    /// column takes no text; `{key}` and `{amount}` are more values.
+    /// Build messages from this template. `{event}` is the event id (`e-0007`); use `{integer}` or
+    /// `{uuid}` for a non-text column. `{key}` and `{amount}` are also available.
     #[arg(long, value_name = "TEXT")]
     pub message: Option<String>,
-    /// A variable of its environment; may be given more than once. `{broker}`, `{topic}`, `{group}`
-    /// and `{database}` are filled in. It always has BROKER, TOPIC, GROUP and `DATABASE_URL`.
+    /// Set an environment variable for the consumer (repeatable). `{broker}`, `{topic}`, `{group}`
+    /// and `{database}` are substituted. `BROKER`, `TOPIC`, `GROUP` and `DATABASE_URL` are always
+    /// set.
     #[arg(long, value_name = "NAME=VALUE")]
     pub env: Vec<String>,
-    /// A new folder for the suite; the evidence goes to `out` in it.
+    /// Write the suite to this new directory, and the results to its `out` subdirectory.
     #[arg(long, default_value = "ackproof-try")]
     pub dir: PathBuf,
-    /// Folder of the worker that publishes, and plays the wrong consumers.
+    /// Use the worker in this directory as the producer and for negative controls.
     #[arg(long, env = select::WORKERS_VARIABLE, default_value = "fixtures/workers/rust")]
     #[arg(value_parser = select::in_checkout())]
     pub workers: PathBuf,
-    /// Which images to use.
+    /// Choose the source of server images.
     #[arg(long, value_enum, default_value = "auto")]
     pub images: ImageChoice,
-    /// Show no progress, only the result.
+    /// Print only the result, without progress.
     #[arg(long)]
     pub quiet: bool,
-    /// The consumer, as it is started from here.
+    /// Start the consumer with this command, in the current directory.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     pub command: Vec<String>,
 }
@@ -132,25 +134,32 @@ fn refuse_missing(arguments: &Arguments, answers: &Answers) -> Result<(), String
     let has_id = |text: &String| ids.iter().any(|id| text.contains(id));
     match answers.message.as_ref().is_none_or(has_id) {
         true => Ok(()),
-        false => Err(format!("the message says nowhere which event it is: {}", ids.join(" or "))),
+        false => Err(format!("--message has no event id placeholder: add {}", ids.join(" or "))),
     }
 }
 
 /// What was given, and on a terminal what is asked for.
 fn answers(arguments: &Arguments) -> Result<Answers, String> {
-    let broker = given(&arguments.broker, "--broker", "Which broker, kafka or pulsar?")?;
+    let broker = given(
+        &arguments.broker,
+        "--broker",
+        "Which broker does the consumer use (kafka or pulsar)?",
+    )?;
     let broker = match broker.as_str() {
         "kafka" => BrokerKind::Kafka,
         "pulsar" => BrokerKind::Pulsar,
-        other => return Err(format!("`{other}` is no broker: kafka or pulsar")),
+        other => return Err(format!("invalid broker `{other}`: expected kafka or pulsar")),
     };
-    let schema = given(&arguments.schema, "--schema", "Which file has the SQL of its tables?")?;
-    let question = "Where does an event leave one row, as TABLE.COLUMN with its id?";
+    let schema =
+        given(&arguments.schema, "--schema", "Which SQL file creates the consumer's tables?")?;
+    let question = "Which TABLE.COLUMN stores the event id, with one row per event?";
     let effects = given(&arguments.effects, "--effects", question)?;
     let Some((table, column)) = effects.split_once('.') else {
-        return Err(format!("`{effects}` is no TABLE.COLUMN, as `payments.order_id`"));
+        return Err(format!(
+            "invalid --effects `{effects}`: expected TABLE.COLUMN, such as `payments.order_id`"
+        ));
     };
-    let question = "What does a message say, with {event} for its id? (nothing: {\"event_id\": …})";
+    let question = "Message template, with {event} for the id (default: {\"event_id\": …}):";
     let message = arguments.message.clone().or_else(|| asked(question));
     let (table, column) = (table.to_owned(), column.to_owned());
     Ok(Answers { broker, schema, table, column, message })
@@ -186,7 +195,7 @@ fn suite(arguments: &Arguments, answers: &Answers) -> Result<String, String> {
     }
     for variable in &arguments.env {
         let Some((name, value)) = variable.split_once('=') else {
-            return Err(format!("`{variable}` is no NAME=VALUE"));
+            return Err(format!("invalid --env `{variable}`: expected NAME=VALUE"));
         };
         let _ = writeln!(program, "            {}: {}", text(name), text(value));
     }
@@ -213,12 +222,12 @@ fn write(arguments: &Arguments, answers: &Answers) -> Result<(), String> {
     let is_there = std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some());
     if is_there {
         return Err(format!(
-            "there is something in {shown} already: run it again with `ackproof run {shown} \
-             --workers {}`, or name a new folder with --dir",
-            arguments.workers.display()
+            "{shown} is not empty: rerun its suite with `{}`, or choose a new directory with \
+             --dir",
+            next_time(arguments).join(" ")
         ));
     }
-    let error = |e: std::io::Error| format!("{shown} cannot be written: {e}");
+    let error = |e: std::io::Error| format!("cannot write to {shown}: {e}");
     std::fs::create_dir_all(dir).map_err(error)?;
     std::fs::write(dir.join("pins.yaml"), without_schema(PINS)).map_err(error)?;
     std::fs::write(dir.join("try.yaml"), suite).map_err(error)
@@ -230,23 +239,23 @@ fn told(cells: &[CellReport], dir: &Path) -> String {
     for cell in cells {
         let _ = writeln!(text, "{}:\n  {}", cell.title, sentence(cell));
     }
-    let _ = write!(text, "\nthe suite for next time is {}", dir.join("try.yaml").display());
+    let _ = write!(text, "\nsuite saved to {}", dir.join("try.yaml").display());
     text
 }
 
 fn sentence(cell: &CellReport) -> String {
     let (lost, doubled) = (&cell.marks.lost, &cell.marks.doubled);
     let said = [
-        (lost, "lost: the broker has the ACK, and no row was written"),
-        (doubled, "done twice: it came again, and nothing in the database knew it"),
+        (lost, "lost: acknowledged to the broker, but no row was written"),
+        (doubled, "processed twice: delivered again and not deduplicated"),
     ];
     let said = said.into_iter().filter(|(events, _)| !events.is_empty());
     let said: Vec<String> =
         said.map(|(events, what)| format!("{} {what}", named(events))).collect();
     match cell.outcome {
-        Outcome::Pass => String::from("holds: nothing is lost, and nothing is done twice"),
-        Outcome::Fail if !said.is_empty() => format!("GOES WRONG: {}", said.join("; ")),
-        Outcome::Fail => format!("GOES WRONG: {}", cell.reason),
-        _ => format!("not decided: {}", cell.reason),
+        Outcome::Pass => String::from("passed: no event was lost or processed twice"),
+        Outcome::Fail if !said.is_empty() => format!("FAILED: {}", said.join("; ")),
+        Outcome::Fail => format!("FAILED: {}", cell.reason),
+        _ => format!("inconclusive: {}", cell.reason),
     }
 }

@@ -38,10 +38,13 @@ pub fn look_for(
     effects: &BTreeMap<String, String>,
 ) -> Result<(), String> {
     if let Some(program) = command.first().filter(|program| !is_there(program)) {
-        return Err(format!("there is no program `{program}`, seen from this folder"));
+        return Err(format!(
+            "program `{program}` not found: check PATH, or give its path relative to the current \
+             directory"
+        ));
     }
     let script = fs::read_to_string(schema)
-        .map_err(|e| format!("`{schema}`, with the SQL of its tables, cannot be read: {e}"))?;
+        .map_err(|e| format!("cannot read schema file `{schema}`: {e}"))?;
     let script = script.to_lowercase();
     let is_named = |name: &str| {
         let own = name.rsplit('.').next().unwrap_or(name).trim_matches('"');
@@ -49,7 +52,9 @@ pub fn look_for(
     };
     let mut names = effects.iter().flat_map(|(table, column)| [table, column]);
     match names.find(|name| !is_named(name)) {
-        Some(name) => Err(format!("`{schema}` makes no `{name}`, which is to have its effects")),
+        Some(name) => Err(format!(
+            "schema file `{schema}` does not define `{name}`: check the effects table and column"
+        )),
         None => Ok(()),
     }
 }

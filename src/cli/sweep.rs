@@ -26,35 +26,36 @@ const STORY: &str = "suites/at-least-once/any-frame.yaml";
 /// The worker of a sweep, unless another one is named.
 const WORKER: &str = "fixtures/workers/rust";
 
-/// Whose crashes, in which story.
+/// Options of `ackproof sweep`.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// The broker that the worker consumes from.
+    /// Use this broker.
     #[arg(long, value_enum, default_value = "kafka")]
     broker: Broker,
-    /// Folder of the worker (it has a worker.yaml).
+    /// Test the worker in this directory, which must contain a worker.yaml.
     #[arg(long, default_value = WORKER, value_parser = select::in_checkout())]
     worker: PathBuf,
-    /// A suite with one scenario, whose only fault strikes a frame of the worker.
+    /// Use this suite. It must have one scenario, whose only fault is a `frame` fault on the
+    /// worker.
     #[arg(long, default_value = STORY, value_parser = select::in_checkout())]
     suite: PathBuf,
-    /// How the worker handles events, in the place of what the suite says.
+    /// Override the worker's processing pattern.
     #[arg(long, value_name = "NAME")]
     pattern: Option<String>,
-    /// End the connection at each moment, and let the worker live.
+    /// Close the connection at each crash point instead of killing the worker.
     #[arg(long)]
     cut: bool,
-    /// Which versions: a set of pins.yaml.
+    /// Use this version set from pins.yaml.
     #[arg(long, value_name = "NAME")]
     set: Option<String>,
-    /// Another version of one server or client library, as `kafka=4.4.0`; may be given more than
-    /// once, for different names.
+    /// Override a server or client library version, such as `kafka=4.4.0` (repeatable for different
+    /// names).
     #[arg(long = "pin", value_name = "NAME=VERSION", value_delimiter = ',')]
     pins: Vec<String>,
-    /// Only some of the moments, as `run` has it: `id(*commit*)`. May be given more than once.
+    /// Run only matching crash points, such as `id(*commit*)` (repeatable; same syntax as `run`).
     #[arg(long, value_name = "EXPRESSION")]
     filter: Vec<String>,
-    /// Where evidence and reports go.
+    /// Write evidence and reports to this directory.
     #[arg(long, default_value = "ackproof-sweep")]
     out: PathBuf,
     #[command(flatten)]
@@ -142,7 +143,7 @@ struct Sweep {
 impl Sweep {
     /// Plans a unit for each moment, writes the whole plan down, and gives the units that are new.
     fn go_on(self, written: &OnceLock<String>) -> Result<Vec<Unit>, EnvError> {
-        let error = |why: String| EnvError::new("the exchange cannot be swept", why);
+        let error = |why: String| EnvError::new("cannot plan the crash-point sweep", why);
         let Swept { recording, event, worker, .. } = &self.swept;
         let history = History::read(&self.out.join(format!("histories/{recording}.ndjson")));
         // The cell is about the recording until now: it says what went wrong.
@@ -154,7 +155,7 @@ impl Sweep {
         let planned = history.planned().nth(ordinal).map(|planned| planned.event.clone());
         let turns = crash::exchange(&history, &planned.unwrap_or_default());
         if turns.is_empty() {
-            let why = format!("no frame of `{worker}` is about event {event}");
+            let why = format!("no frame of `{worker}` refers to event {event}");
             return Err(error(format!("{why}: see histories/{recording}.ndjson")));
         }
         let whole = crash::spread(&self.told, &self.first, &self.swept, &turns, self.how);

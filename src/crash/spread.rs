@@ -37,20 +37,25 @@ pub struct Swept {
 pub fn recording(plan: &Plan) -> Result<(Plan, Swept), String> {
     let [cell] = plan.cells.as_slice() else {
         let ids: Vec<&str> = plan.cells.iter().map(|cell| cell.id.as_str()).collect();
-        return Err(format!("a sweep tells one story, and these are {}", ids.join(", ")));
+        return Err(format!(
+            "a sweep needs exactly one cell, but found [{}]: pass a suite with one scenario to \
+             --suite",
+            ids.join(", ")
+        ));
     };
     if let Some(lack) = &cell.unsupported {
-        return Err(format!("{}: no {}: {}", cell.id, lack.capability, lack.reason));
+        return Err(format!("{}: {} is not supported: {}", cell.id, lack.capability, lack.reason));
     }
     let subject = plan.units.iter().find(|unit| unit.id == cell.subject);
-    let subject = subject.ok_or_else(|| format!("{} has no unit of its own", cell.id))?;
+    let subject = subject.ok_or_else(|| format!("the plan has no unit for cell {}", cell.id))?;
     let [FaultSpec::Frame(fault)] = subject.faults.as_slice() else {
-        let why = "has to have one fault, which strikes a `frame` of the worker to be swept";
+        let why = "must have exactly one fault: a `frame` fault on the worker under test";
         return Err(format!("{} {why}", cell.scenario));
     };
     let event = fault.which.event();
-    let event = event
-        .ok_or_else(|| format!("fault {} has to name an event: `which: {{event: 1}}`", fault.id))?;
+    let event = event.ok_or_else(|| {
+        format!("fault {} must select an event, for example `which: {{event: 1}}`", fault.id)
+    })?;
     let swept = Swept {
         fault: fault.id.clone(),
         worker: fault.worker.clone(),
@@ -140,7 +145,7 @@ fn at(cell: &Cell, unit: &str, tail: &str, point: CrashPoint, how: How) -> Cell 
     let Cell { id, scenario, title, about, .. } = cell;
     let happens = match how {
         How::Kill => "the worker is killed",
-        How::Cut => "the connection ends",
+        How::Cut => "the connection is closed",
     };
     let CrashPoint { frame, nth, moment, server, .. } = &point;
     let side = match moment {
@@ -151,7 +156,7 @@ fn at(cell: &Cell, unit: &str, tail: &str, point: CrashPoint, how: How) -> Cell 
         id: tailed(id, tail),
         scenario: format!("{scenario}{tail}"),
         title: format!("{title}: {side} {frame} {nth} ({server})"),
-        about: format!("{about} Here {happens} {side} {frame} {nth} of {server}."),
+        about: format!("{about} At this crash point, {happens} {side} {frame} {nth} ({server})."),
         subject: unit.to_owned(),
         crash_point: Some(point),
         ..cell.clone()

@@ -26,7 +26,7 @@ impl Fault for BarrierSpec {
         let met = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
             match self.look(held, ground).await {
                 Ok(there) if there.count() >= wanted as usize => Seen::Done(there),
-                Ok(there) => Seen::NotYet(format!("{} of {wanted} are there", there.count())),
+                Ok(there) => Seen::NotYet(format!("{} of {wanted} have arrived", there.count())),
                 Err(error) => Seen::NotYet(error.to_string()),
             }
         })

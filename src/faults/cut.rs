@@ -10,6 +10,7 @@ use super::ground::Ground;
 use super::{Fault, length, middle, record, record_trigger};
 use crate::env::{EnvError, Traffic};
 use crate::evidence::event::{At, FaultStage, Process};
+use crate::names::wire_name;
 pub use crate::spec::cut::{Begin, CutSpec, HowCut, Pace, Server};
 use crate::wait::{self, Seen};
 
@@ -64,15 +65,15 @@ impl CutSpec {
             _ => FaultStage::Cut { connections, lasted_ms },
         };
         record(ground, &self.id, stage);
-        let what = format!("the {:?} to be heard again", self.link);
+        let what = format!("traffic from the {} to resume", wire_name(&self.link));
         let heard = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
             match ground.traffic(self.link).to_workers - before.to_workers {
-                0 => Seen::NotYet(String::from("no byte has come through")),
+                0 => Seen::NotYet(String::from("no bytes received")),
                 bytes => Seen::Done(bytes),
             }
         });
         let (proof, verified) = match heard.await {
-            Ok(bytes) => (format!("{bytes} bytes came through the link again"), true),
+            Ok(bytes) => (format!("traffic resumed: {bytes} bytes passed through the proxy"), true),
             Err(error) => (error.to_string(), false),
         };
         record(ground, &self.id, FaultStage::Healed { proof, verified });

@@ -84,11 +84,11 @@ impl FrameSpec {
         if !ground.last_at(process).is_some_and(handles) {
             return;
         }
-        let what = format!("the worker's word on its events, for fault {}", self.id);
+        let what = format!("the worker to report its events for fault {}", self.id);
         // Where it never comes, the looks say what is known.
         let _ = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
             match events.iter().find(|event| !ground.has_received(process, event)) {
-                Some(event) => Seen::NotYet(format!("nothing of {event}")),
+                Some(event) => Seen::NotYet(format!("{event} has not been reported")),
                 None => Seen::Done(()),
             }
         })

@@ -48,7 +48,8 @@ async fn ack_visible(fault: &str, held: &At, ground: &dyn Ground) -> Result<(), 
     wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
         match ground.probe(fault, ProbeWhen::Before, held).await {
             Ok(probe) if probe.acked == Some(true) => Seen::Done(()),
-            Ok(probe) => Seen::NotYet(format!("acked {:?}", probe.acked)),
+            Ok(probe) if probe.acked.is_none() => Seen::NotYet(String::from("ACK state unknown")),
+            Ok(_) => Seen::NotYet(String::from("not acknowledged")),
             Err(error) => Seen::NotYet(error.to_string()),
         }
     })

@@ -124,7 +124,7 @@ async fn record_look(
 /// that: without a trigger in its history the fault has not landed.
 async fn middle(fault: &str, ground: &dyn Ground) -> bool {
     let wanted = ground.middle_from(ground.events_passed());
-    let what = format!("the middle of the phase, for fault {fault}");
+    let what = format!("the phase midpoint that triggers fault {fault}");
     let reached = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
         match ground.events_passed() {
             passed if passed >= wanted => Seen::Done(()),
@@ -136,7 +136,13 @@ async fn middle(fault: &str, ground: &dyn Ground) -> bool {
 
 /// How long a fault lasts.
 fn length(fault: &str, time: Time, ground: &dyn Ground) -> Result<Duration, EnvError> {
-    let unknown = || EnvError::new(format!("fault {fault}"), "no ack timeout is configured");
+    let unknown = || {
+        EnvError::new(
+            format!("fault {fault}"),
+            "the duration is relative to the ACK timeout, which is not set: set `ack_timeout_ms` \
+         (Pulsar) or `max.poll.interval.ms` (Kafka)",
+        )
+    };
     time.ms(ground.ack_timeout_ms()).map(Duration::from_millis).ok_or_else(unknown)
 }
 

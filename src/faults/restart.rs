@@ -55,9 +55,10 @@ impl Fault for RestartSpec {
         came_back(&self.id, now, down, answer, ground);
         let started = Instant::now();
         let (proof, verified) = match machine.ready(READY).await {
-            Ok(()) => {
-                (format!("its probe succeeded {} ms later", started.elapsed().as_millis()), true)
-            }
+            Ok(()) => (
+                format!("the readiness probe succeeded {} ms later", started.elapsed().as_millis()),
+                true,
+            ),
             Err(error) => (error.to_string(), false),
         };
         record(ground, &self.id, FaultStage::Healed { proof, verified });
@@ -77,11 +78,11 @@ impl Fault for RestartSpec {
 
 /// Holds the frame over which a server goes down until it is down.
 pub(super) async fn until_down(fault: &str, ground: &dyn Ground) {
-    let what = format!("the server to be down, for fault {fault}");
+    let what = format!("fault {fault} to take the server down");
     // Where it never is, the history has no receipt of that.
     let _ = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
         match ground.is_frame_held(fault) {
-            true => Seen::NotYet(String::from("it is up")),
+            true => Seen::NotYet(String::from("the server is still up")),
             false => Seen::Done(()),
         }
     })
@@ -90,11 +91,11 @@ pub(super) async fn until_down(fault: &str, ground: &dyn Ground) {
 
 /// Waits until the frame over which a server goes down is held on its link.
 pub(super) async fn meets_frame(fault: &str, ground: &dyn Ground) -> bool {
-    let what = format!("the frame of fault {fault}");
+    let what = format!("the frame that triggers fault {fault}");
     let held = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
         match ground.is_frame_held(fault) {
             true => Seen::Done(()),
-            false => Seen::NotYet(String::from("no such frame")),
+            false => Seen::NotYet(String::from("no matching frame")),
         }
     });
     held.await.is_ok()
@@ -134,7 +135,7 @@ pub(super) async fn unanswered(machine: &dyn Machine, end: Instant) -> Result<St
     let answer = tokio::select! {
         biased;
         answer = machine.ask() => answer,
-        () = wait::late(end) => Err(String::from("no answer")),
+        () = wait::late(end) => Err(String::from("no response")),
     };
     wait::late(end).await;
     answer
@@ -148,7 +149,7 @@ impl RestartSpec {
         }
         let Some(alone_for) = self.alone_for else { return Ok(middle(&self.id, ground).await) };
         let end = Instant::now() + length(&self.id, alone_for, ground)?;
-        let what = format!("every event to be confirmed, for fault {}", self.id);
+        let what = format!("the broker to acknowledge every publish before fault {}", self.id);
         // Where the broker needs the others to confirm anything, the time decides.
         let _ = wait::until(&what, end, LOOK_EVERY, || async {
             match ground.events_passed() {

@@ -51,13 +51,17 @@ pub(super) async fn until(
         StallEnd::AnotherAtWork => another_at_work(held, ground).await?,
         StallEnd::PercentOfAckTimeout(percent) => {
             let limit = ground.ack_timeout_ms().ok_or_else(|| {
-                EnvError::new(format!("fault {}", first.fault), "no ack timeout is configured")
+                EnvError::new(
+                    format!("fault {}", first.fault),
+                    "`percent_of_ack_timeout` needs an ACK timeout: set `ack_timeout_ms` \
+                     (Pulsar) or `max.poll.interval.ms` (Kafka)",
+                )
             })?;
             let share = Duration::from_millis(limit * u64::from(*percent) / 100);
-            passed(share, "of the ack timeout", started).await
+            passed(share, "of the ACK timeout", started).await
         }
         StallEnd::AfterMs(ms) => {
-            passed(Duration::from_millis(u64::from(*ms)), "in all", started).await
+            passed(Duration::from_millis(u64::from(*ms)), "in total", started).await
         }
         StallEnd::Phase(name) => begun(name, ground).await,
     };
@@ -77,25 +81,27 @@ async fn received_elsewhere(
         if ground.received_elsewhere(held) {
             Seen::Done(())
         } else {
-            Seen::NotYet(String::from("nobody else received it"))
+            Seen::NotYet(String::from("no other worker has received it"))
         }
     })
     .await?;
     if !held.point.is_before_commit() {
-        return Ok(String::from("another worker received it; the holder has committed"));
+        return Ok(String::from(
+            "another worker received the event after the paused worker committed",
+        ));
     }
-    let what = format!("another worker in {} at the database", held.event);
+    let what = format!("another worker to process {} in the database", held.event);
     wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
         match ground.record_blocked(held).await {
             Ok(pairs) if pairs.iter().any(|pair| pair.blocker == held.process) => {
-                return Seen::Done(String::from("another worker waits for the holder"));
+                return Seen::Done(String::from("another worker was blocked by the paused worker"));
             }
             Ok(_) => {}
             Err(error) => return Seen::NotYet(error.to_string()),
         }
         match ground.probe(&first.fault, ProbeWhen::After, held).await {
             Ok(probe) if probe.effects > first.effects => {
-                Seen::Done(String::from("another worker's effect is there"))
+                Seen::Done(String::from("another worker committed an effect"))
             }
             Ok(_) => Seen::NotYet(String::from("neither a blocked backend nor a new effect")),
             Err(error) => Seen::NotYet(error.to_string()),
@@ -109,7 +115,7 @@ async fn begun(phase: &str, ground: &dyn Ground) -> Result<String, WaitError> {
     wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
         match ground.has_begun(phase) {
             true => Seen::Done(format!("phase {phase} had begun")),
-            false => Seen::NotYet(String::from("an earlier one goes on")),
+            false => Seen::NotYet(String::from("an earlier phase is still running")),
         }
     })
     .await
@@ -121,17 +127,19 @@ async fn another_at_work(
     ground: &dyn Ground,
 ) -> Result<Result<String, WaitError>, EnvError> {
     let before = ground.effects().await?;
-    let what = format!("another worker beside {}", held.process);
+    let what = format!("another worker to run concurrently with {}", held.process);
     let seen = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
         match ground.record_blocked(held).await {
             Ok(pairs) if pairs.iter().any(|pair| pair.blocker == held.process) => {
-                return Seen::Done(String::from("another worker waits for the holder"));
+                return Seen::Done(String::from("another worker was blocked by the paused worker"));
             }
             Ok(_) => {}
             Err(error) => return Seen::NotYet(error.to_string()),
         }
         match ground.effects().await {
-            Ok(now) if now > before => Seen::Done(format!("{} effects beside it", now - before)),
+            Ok(now) if now > before => {
+                Seen::Done(format!("other workers committed {} effects", now - before))
+            }
             Ok(_) => Seen::NotYet(String::from("neither a blocked backend nor a new effect")),
             Err(error) => Seen::NotYet(error.to_string()),
         }
@@ -146,9 +154,9 @@ async fn passed(time: Duration, of: &str, started: Instant) -> Result<String, Wa
     wait::until(&what, patience, LOOK_EVERY, || async {
         let now = Instant::now();
         if now >= end {
-            Seen::Done(format!("{what} had passed"))
+            Seen::Done(format!("{what} had elapsed"))
         } else {
-            Seen::NotYet(format!("{} ms are left", end.duration_since(now).as_millis()))
+            Seen::NotYet(format!("{} ms remaining", end.duration_since(now).as_millis()))
         }
     })
     .await

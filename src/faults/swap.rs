@@ -20,7 +20,12 @@ impl Fault for SwapSpec {
         if self.in_phase != phase || !self.is_due(ground).await {
             return Ok(());
         }
-        let unknown = || EnvError::new(format!("fault {}", self.id), "the plan names no path");
+        let unknown = || {
+            EnvError::new(
+                format!("fault {}", self.id),
+                "the plan has no upgrade path: add one under `paths` in the pins file",
+            )
+        };
         let path = ground.path().ok_or_else(unknown)?;
         record(ground, &self.id, FaultStage::Triggered { process: None, point: None, event: None });
         ground.sample_sockets(&self.id);
@@ -98,7 +103,12 @@ impl SwapSpec {
         let (proof, verified) = match ready {
             Ok(()) => {
                 self.attest(machine, ground).await?;
-                (format!("its probe succeeded {down_ms} ms after it went down"), true)
+                (
+                    format!(
+                        "the readiness probe succeeded {down_ms} ms after the server went down"
+                    ),
+                    true,
+                )
             }
             Err(error) => (error.to_string(), false),
         };

@@ -9,14 +9,14 @@ use crate::verdict::crash_map::{CrashMap, CrashRow, Harm, Window};
 
 /// Heads of the columns.
 pub const HEADS: [&str; 8] = [
-    "the worker is struck",
+    "crash point",
     "lost",
     "duplicate effect",
     "duplicate delivery",
     "conflict",
     "stuck",
     "clean",
-    "at, ms",
+    "time (ms)",
 ];
 const COLUMNS: [Harm; 5] =
     [Harm::Lost, Harm::DuplicateEffect, Harm::DuplicateDelivery, Harm::Conflict, Harm::Stuck];
@@ -57,11 +57,13 @@ pub fn sentences(map: &CrashMap) -> Vec<String> {
     let all = map.rows.len();
     if sentences.is_empty() && open < all {
         let decided = all - open;
-        sentences
-            .push(format!("No harm at {decided} of {all} moments: no event is lost or doubled."));
+        sentences.push(format!(
+            "No event was lost or processed twice at the crash points tested ({decided} of \
+                 {all} selected)."
+        ));
     }
     if open > 0 {
-        sentences.push(format!("{open} of {all} moments are not decided."));
+        sentences.push(format!("No verdict for {open} of {all} selected crash points."));
     }
     sentences
 }
@@ -69,12 +71,15 @@ pub fn sentences(map: &CrashMap) -> Vec<String> {
 fn window(window: &Window) -> String {
     let harm = match window.harm {
         Harm::Lost => "An event is lost",
-        Harm::DuplicateEffect => "An event has two effects",
-        Harm::Conflict => "An event is set apart as a conflict",
-        Harm::Stuck => "The story does not go on",
+        Harm::DuplicateEffect => "An event is processed twice",
+        Harm::Conflict => "An event is quarantined as a conflict",
+        Harm::Stuck => "Processing stalls",
         Harm::DuplicateDelivery => "An event is delivered twice",
     };
     let (least, most) = (milliseconds(window.least_us), milliseconds(window.most_us));
     let (opens, closes) = (text::line(&window.opens(), 120), text::line(&window.closes(), 120));
-    format!("{harm} if it happens between {opens} and {closes}, a window of {least} to {most} ms.")
+    format!(
+        "{harm} at each tested crash point between {opens} and {closes}, a window of {least} to \
+         {most} ms."
+    )
 }

@@ -32,7 +32,8 @@ impl Stage {
 
     /// A worker that is to be told something.
     fn told(&self, process: &Process, what: &str) -> Result<Arc<LiveWorker>, EnvError> {
-        let error = || EnvError::new(format!("cannot {what} {process}"), "it was not started");
+        let error =
+            || EnvError::new(format!("cannot {what} {process}"), "the process was never started");
         self.worker(process).ok_or_else(error)
     }
 
@@ -98,11 +99,10 @@ impl Ground for Stage {
             Some(_) if role.is_some_and(Role::publishes) => None,
             None => None,
             Some(position) => {
-                let cursor = self
-                    .broker
-                    .cursor(&self.names, topic, &group)
-                    .await
-                    .map_err(|e| EnvError::new("bracket", e))?;
+                let cursor =
+                    self.broker.cursor(&self.names, topic, &group).await.map_err(|e| {
+                        EnvError::new("cannot read the committed offset or cursor", e)
+                    })?;
                 Some(cursor.acknowledges(position))
             }
         };
@@ -163,7 +163,7 @@ impl Ground for Stage {
             };
             match self.all().iter().any(is_back) || self.board.halted().is_some() {
                 true => Seen::Done(()),
-                false => Seen::NotYet(String::from("it has not subscribed")),
+                false => Seen::NotYet(String::from("the worker has not subscribed")),
             }
         })
         .await;

@@ -48,8 +48,8 @@ fn too_much_came(stage: &Stage, process: Process, claims: u64) {
     if stage.board.halted().is_none() {
         let limits = &stage.unit.limits;
         let what = format!(
-            "it made more than {claims} claims, more than {} deliveries and {} s can come to, and \
-             was ended",
+            "killed after sending more than {claims} protocol messages, the limit for {} \
+             deliveries in {} s",
             limits.deliveries, limits.deadline_s
         );
         garbage_came(stage, process, what);
@@ -72,12 +72,13 @@ fn process_ended(stage: &Arc<Stage>, process: Process, exit: Exit) {
     }
     let log_tail = stage.worker(&process).map(|w| w.log_tail()).unwrap_or_default();
     if let Some(error) = stage.board.gave_up(&process) {
-        let detail = format!("{process} gave up: {error}; its stderr ends: {log_tail}");
+        let detail =
+            format!("{process} reported a fatal error: {error}; its stderr ends with: {log_tail}");
         trouble(stage, Cause::Environment, "worker", detail);
         return;
     }
-    let what = format!("it ended by itself with {exit}");
-    let detail = format!("{process}: {what}; its stderr ends: {log_tail}");
+    let what = format!("exited unexpectedly with {exit}");
+    let detail = format!("{process}: {what}; its stderr ends with: {log_tail}");
     stage.recorder.record(Event::WorkerMisbehaved { process, what, log_tail });
     let cause = if exit == Exit::Signal(9) { Cause::Oom } else { Cause::RunnerError };
     trouble(stage, cause, "worker", detail);
@@ -93,10 +94,10 @@ pub fn trouble(stage: &Stage, cause: Cause, place: &str, detail: String) {
 fn out_of_order(stage: &Stage, process: &Process, message: &FromWorker) -> Option<String> {
     let hello = matches!(message, FromWorker::Hello { .. });
     if stage.board.has_parted(process) {
-        return Some(String::from("it went on after its bye"));
+        return Some(String::from("sent a message after `bye`"));
     }
     if hello != stage.board.is_silent(process) {
-        let what = if hello { "it said hello twice" } else { "it spoke before its hello" };
+        let what = if hello { "sent `hello` twice" } else { "sent a message before `hello`" };
         return Some(String::from(what));
     }
     let event = match message {
@@ -108,7 +109,7 @@ fn out_of_order(stage: &Stage, process: &Process, message: &FromWorker) -> Optio
         (1..=known).any(|ordinal| super::workload::ids(&stage.unit, ordinal).contains(event));
     (!planned).then(|| {
         let shown: String = event.chars().take(40).flat_map(char::escape_default).collect();
-        format!("it names event '{shown}', which the workload does not have")
+        format!("reported event '{shown}', which is not in the workload")
     })
 }
 
@@ -180,7 +181,8 @@ fn hello(
 ) {
     stage.board.note_hello(&process);
     if protocol != PROTOCOL_VERSION {
-        let detail = format!("{process} speaks version {protocol}, not {PROTOCOL_VERSION}");
+        let detail =
+            format!("{process} uses protocol version {protocol}, expected {PROTOCOL_VERSION}");
         trouble(stage, Cause::RunnerError, "worker protocol", detail);
         return;
     }
@@ -191,7 +193,8 @@ fn hello(
     };
     let pin = stage.client_pin(&process);
     if client.version != pin {
-        let detail = format!("{process} loaded {} {}, not {pin}", client.library, client.version);
+        let detail =
+            format!("{process} loaded {} {}, but the pin is {pin}", client.library, client.version);
         trouble(stage, Cause::WrongVersion, "client", detail);
     }
     stage.recorder.record(Event::Attested(Attested {
@@ -217,7 +220,7 @@ fn capabilities_agree(
     if stated != *promised {
         let differ: Vec<&str> = stated.symmetric_difference(promised).map(String::as_str).collect();
         let detail = format!(
-            "{process} and its manifest disagree on what its {} client can do: {}",
+            "{process} and its manifest list different capabilities for the {} client: {}",
             stage.unit.broker,
             differ.join(", ")
         );

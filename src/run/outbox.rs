@@ -55,7 +55,9 @@ pub(super) async fn published_of(stage: &Stage, application: &str) -> Seen<()> {
     let outbox = of(stage, application).unwrap_or(application);
     match stage.ledger.waiting(outbox).await {
         Ok(0) => Seen::Done(()),
-        Ok(waiting) => Seen::NotYet(format!("{waiting} rows wait in the outbox of {outbox}")),
+        Ok(waiting) => {
+            Seen::NotYet(format!("{waiting} rows are pending in the outbox of {outbox}"))
+        }
         Err(error) => Seen::NotYet(error.to_string()),
     }
 }

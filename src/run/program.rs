@@ -83,7 +83,8 @@ pub(super) async fn command(
     let own = program.command.iter().map(|word| filled(word, &values));
     Ok(Program {
         command: WAITS.map(String::from).into_iter().chain(own).collect(),
-        folder: std::env::current_dir().map_err(|e| EnvError::new("where the run started", e))?,
+        folder: std::env::current_dir()
+            .map_err(|e| EnvError::new("cannot read the current directory", e))?,
         env,
         image: None,
     })
@@ -94,7 +95,7 @@ pub(super) async fn position(stage: &Stage, event: &str) -> Option<Position> {
     let (deadline, every) = (Instant::now() + Duration::from_secs(10), Duration::from_millis(5));
     let confirmed = wait::until("the producer's result", deadline, every, || async {
         match stage.board.confirmations(event) {
-            0 => Seen::NotYet(format!("{event} is not confirmed")),
+            0 => Seen::NotYet(format!("the publish of {event} is not acknowledged")),
             _ => Seen::Done(stage.board.place(event)),
         }
     });

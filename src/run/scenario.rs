@@ -168,7 +168,7 @@ async fn until(stage: &Arc<Stage>, phase: &str, condition: &Until) {
     let started = Instant::now();
     let outcome = wait::until(&what, stage.deadline.clone(), LOOK_EVERY, || async {
         if let Some(silent) = stage.board.silent_for(HELLO) {
-            let detail = format!("{silent} has not said hello for {} s", HELLO.as_secs());
+            let detail = format!("{silent} did not send `hello` within {} s", HELLO.as_secs());
             nemesis::trouble(stage, Cause::RunnerError, "worker protocol", detail);
         }
         if let Some(why) = stage.board.halted() {
@@ -197,7 +197,7 @@ async fn look(stage: &Stage, condition: &Until) -> Seen<()> {
             if stage.board.dead_letter_refused() {
                 Seen::Done(())
             } else {
-                Seen::NotYet(String::from("no dead letter was refused"))
+                Seen::NotYet(String::from("no DLQ publish has been rejected"))
             }
         }
         Until::Redriven => all_of(faults_done(stage), redriven(stage).await),
@@ -234,7 +234,7 @@ fn faults_done(stage: &Stage) -> Seen<()> {
     if open.is_empty() {
         return Seen::Done(());
     }
-    Seen::NotYet(format!("faults not done: {}", open.join(", ")))
+    Seen::NotYet(format!("faults still pending: {}", open.join(", ")))
 }
 
 /// Nobody is between the death of this worker and its next start.
@@ -242,7 +242,7 @@ fn back(stage: &Stage, worker: &str) -> Seen<()> {
     let mut faults = stage.unit.faults.iter().filter(|fault| fault.starts_again() == Some(worker));
     let is_open = |id: &str| stage.board.has_fired(id) && !stage.board.is_done(id);
     match faults.find(|fault| is_open(fault.id())) {
-        Some(fault) => Seen::NotYet(format!("{worker} is to start again after {}", fault.id())),
+        Some(fault) => Seen::NotYet(format!("{worker} has not yet restarted after {}", fault.id())),
         None => Seen::Done(()),
     }
 }
@@ -279,10 +279,10 @@ async fn published(stage: &Stage) -> Seen<()> {
     }
     let (confirmed, planned) = (stage.board.confirmed(), stage.unit.workload.events as usize);
     if confirmed < planned {
-        return Seen::NotYet(format!("{confirmed} of {planned} events are confirmed"));
+        return Seen::NotYet(format!("{confirmed} of {planned} publishes are acknowledged"));
     }
     match missing_copy(stage) {
-        Some(event) => Seen::NotYet(format!("the second publication of {event} is not confirmed")),
+        Some(event) => Seen::NotYet(format!("the second publish of {event} is not acknowledged")),
         None => Seen::Done(()),
     }
 }
@@ -321,18 +321,20 @@ async fn acknowledged(stage: &Stage, topic: TopicRole) -> Seen<()> {
 async fn empty(stage: &Stage, topic: TopicRole, destination: &str, group: &str) -> Seen<()> {
     match stage.broker.backlog(&stage.names, topic, group).await {
         Ok(0) => Seen::Done(()),
-        Ok(left) => Seen::NotYet(format!("{left} messages are left for {destination}")),
+        Ok(left) => Seen::NotYet(format!("{destination} has a backlog of {left} messages")),
         Err(error) => Seen::NotYet(error.to_string()),
     }
 }
 
 async fn forgotten(stage: &Stage, destination: &str) -> Seen<()> {
     let Some(group) = stage.names.destinations.get(destination) else {
-        return Seen::NotYet(format!("there is no destination {destination}"));
+        return Seen::NotYet(format!("`{destination}` is not listed in `topology.destinations`"));
     };
     match stage.broker.cursor(&stage.names, TopicRole::Source, group).await {
         Ok(cursor) if cursor.is_blank() => Seen::Done(()),
-        Ok(_) => Seen::NotYet(format!("the broker still knows where {destination} stands")),
+        Ok(_) => Seen::NotYet(format!(
+            "the broker still has a committed offset or cursor for {destination}"
+        )),
         Err(error) => Seen::NotYet(error.to_string()),
     }
 }
@@ -389,5 +391,5 @@ pub(super) fn exited(stage: &Stage, worker: &str) -> Seen<()> {
     if running.is_empty() {
         return Seen::Done(());
     }
-    Seen::NotYet(format!("{} still runs", running.join(", ")))
+    Seen::NotYet(format!("{} is still running", running.join(", ")))
 }

@@ -28,7 +28,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Settles a unit; a step that could not be done is recorded with its reason.
 pub async fn settle(stage: &Arc<Stage>) {
-    step(stage, SettleStep::Heal, Ok(String::from("every heal is recorded with its fault")));
+    step(stage, SettleStep::Heal, Ok(String::from("each fault records its own recovery")));
     step(stage, SettleStep::Expected, expected(stage).await);
     step(stage, SettleStep::StopWorkers, stop_workers(stage, None).await);
     if let Some(lanes) = stage.lanes.get() {
@@ -53,12 +53,12 @@ fn step(stage: &Stage, step: SettleStep, outcome: Result<String, EnvError>) {
 /// Waits for the end that the scenario promises, unless its story was stopped early.
 async fn expected(stage: &Arc<Stage>) -> Result<String, EnvError> {
     if let Some(why) = stage.board.halted() {
-        return Err(EnvError::new("the story was stopped early", why));
+        return Err(EnvError::new("the scenario was stopped early", why));
     }
     if !stage.unit.scope.drained {
-        return Ok(String::from("the scenario does not promise to be drained"));
+        return Ok(String::from("the scenario does not require an empty backlog"));
     }
-    let what = "the unit to be drained";
+    let what = "the backlog to drain";
     wait::until(what, stage.deadline.clone(), LOOK_EVERY, || async {
         match stage.board.halted() {
             Some(why) => Seen::Done(Err(EnvError::new("stopped early", why))),
@@ -102,24 +102,24 @@ pub async fn stop_workers(stage: &Stage, only: Option<&str>) -> Result<String, E
             stubborn.extend(has_promised.then(|| worker.process.to_string()));
             stage.kill(&worker.process).await?;
         } else if family_gone(worker, grace).await.is_err() {
-            stubborn.extend(has_promised.then(|| format!("a child of {}", worker.process)));
+            stubborn.extend(has_promised.then(|| format!("a child process of {}", worker.process)));
             worker.end_family();
         }
     }
     if stubborn.is_empty() {
-        return Ok(format!("{} processes ended in good order", workers.len()));
+        return Ok(format!("{} processes shut down cleanly", workers.len()));
     }
     let detail =
-        format!("{} did not end within {} s of SIGTERM", stubborn.join(", "), GRACE.as_secs());
+        format!("{} did not exit within {} s of SIGTERM", stubborn.join(", "), GRACE.as_secs());
     Err(EnvError::new("stop workers", detail))
 }
 
 /// A worker behind a launcher ends after the launcher has.
 async fn family_gone(worker: &LiveWorker, grace: Instant) -> Result<(), wait::WaitError> {
-    wait::until("the worker's children to end", grace, LOOK_EVERY, || async {
+    wait::until("the worker's child processes to exit", grace, LOOK_EVERY, || async {
         match worker.family().len() {
             0 => Seen::Done(()),
-            left => Seen::NotYet(format!("{left} live")),
+            left => Seen::NotYet(format!("{left} still running")),
         }
     })
     .await
@@ -127,18 +127,19 @@ async fn family_gone(worker: &LiveWorker, grace: Instant) -> Result<(), wait::Wa
 
 async fn no_backend(stage: &Stage) -> Result<String, EnvError> {
     let deadline = Instant::now() + BACKENDS_GONE;
-    let outcome = wait::until("the workers' backends to end", deadline, LOOK_EVERY, || async {
-        match stage.ledger.backends().await {
-            Ok(0) => Seen::Done(()),
-            Ok(left) => Seen::NotYet(format!("{left} backends are left")),
-            Err(error) => Seen::NotYet(error.to_string()),
-        }
-    })
-    .await;
+    let outcome =
+        wait::until("the workers' database connections to close", deadline, LOOK_EVERY, || async {
+            match stage.ledger.backends().await {
+                Ok(0) => Seen::Done(()),
+                Ok(left) => Seen::NotYet(format!("{left} database connections are still open")),
+                Err(error) => Seen::NotYet(error.to_string()),
+            }
+        })
+        .await;
     let left = stage.ledger.backends().await?;
     stage.recorder.record(Event::Backends { left });
     outcome.map_err(|e| EnvError::new("settle", e))?;
-    Ok(String::from("no backend of the unit is left"))
+    Ok(String::from("all database connections of the unit are closed"))
 }
 
 async fn final_reads(stage: &Stage) -> Result<String, EnvError> {
@@ -151,7 +152,7 @@ async fn final_reads(stage: &Stage) -> Result<String, EnvError> {
     for topic in stage.topics() {
         read_topic(stage, topic, ReadWhy::Final).await?;
     }
-    Ok(String::from("audit trail, tables, positions, counts and logs are read"))
+    Ok(String::from("read the audit table, data tables, positions, counts and logs"))
 }
 
 /// The audit trail and where everybody stands: what must not move any more after the final read.

@@ -84,11 +84,9 @@ pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Resul
 }
 
 fn spec<'a>(stage: &'a Stage, name: &str) -> Result<&'a WorkerSpec, EnvError> {
-    stage
-        .unit
-        .workers
-        .get(name)
-        .ok_or_else(|| EnvError::new(format!("worker {name}"), "the scenario has none"))
+    stage.unit.workers.get(name).ok_or_else(|| {
+        EnvError::new(format!("worker {name}"), "not defined under `workers` in the scenario")
+    })
 }
 
 fn start_message(stage: &Stage, name: &str, spec: &WorkerSpec, process: &Process) -> Start {

@@ -187,11 +187,11 @@ impl Stage {
     /// # Errors
     /// When it is not reaped by then.
     pub async fn reaped(&self, process: &Process, deadline: Instant) -> Result<Exit, EnvError> {
-        let what = format!("{process} to be reaped");
+        let what = format!("{process} to exit");
         wait::until(&what, deadline, LOOK_EVERY, || async {
             match self.board.ended(process) {
                 Some(exit) => Seen::Done(exit),
-                None => Seen::NotYet(String::from("it has not ended")),
+                None => Seen::NotYet(String::from("the process is still running")),
             }
         })
         .await

@@ -5,32 +5,32 @@ use serde::{Deserialize, Serialize};
 
 use crate::names::{ID_PATTERN, TopicRole};
 
-/// An administrative action and its time.
+/// An administrative action that runs after a phase.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AdminSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
-    /// What is done.
+    /// The action to perform.
     pub action: AdminAction,
-    /// The topic to which it is done.
+    /// The topic to act on.
     pub topic: TopicRole,
-    /// It is done when this phase has ended.
+    /// The phase after which the action runs.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub after: String,
 }
 
-/// What an administrator does.
+/// An administrative action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AdminAction {
-    /// Pulsar: close the topic, load it again, and trim what no subscription needs.
+    /// Pulsar: unload and reload the topic, then trim messages that no subscription needs.
     UnloadAndTrim,
-    /// Kafka: switch on for good what the running version has and earlier ones do not know. It is
-    /// done to the whole cluster, whatever the topic.
+    /// Kafka: permanently raise the feature levels to those of the running version. Applies to the
+    /// whole cluster, regardless of `topic`.
     RaiseFeatures,
-    /// Have the topic keep the newest message of each key: Pulsar is told to, Kafka does it by
-    /// itself where the topic's `cleanup.policy` is `compact`.
+    /// Compact the topic to the latest message per key. On Pulsar this triggers compaction. Kafka
+    /// compacts automatically if the topic's `cleanup.policy` is `compact`.
     Compact,
 }

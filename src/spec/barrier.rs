@@ -8,17 +8,17 @@ use serde::{Deserialize, Serialize};
 use super::PointTrigger;
 use crate::names::ID_PATTERN;
 
-/// Whom a barrier brings together, where, and with which event. Every process of its workers has to
-/// come: it is held at the point, or the database shows that it waits for one that is held there.
+/// Synchronizes workers on one event. Every process of these workers must either pause at the
+/// failpoint or be blocked in the database by a process that is paused there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BarrierSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
-    /// Where they meet: a worker with all of its processes, the point, and the event.
+    /// The worker (all of its processes), failpoint and event to synchronize on.
     pub when: PointTrigger,
-    /// Other workers that have to come as well, with all of their processes.
+    /// Additional workers whose processes must all reach the barrier.
     #[serde(default)]
     #[schemars(inner(regex(pattern = ID_PATTERN)))]
     pub with: Vec<String>,

@@ -7,41 +7,42 @@ use super::PointTrigger;
 use super::time::Time;
 use crate::names::{ID_PATTERN, ServerKind};
 
-/// A link that does not pass everything for a while: for one process that is held at a point, or
-/// for all workers in the middle of a phase.
+/// A temporary network fault, for one process at a failpoint or for all workers midway through a
+/// phase.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CutSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
-    /// The server at the end of the link.
+    /// The server whose connections are affected.
     pub link: Server,
-    /// What its connections see.
+    /// The type of network fault.
     pub how: HowCut,
-    /// Who loses them, and when.
+    /// When the fault starts, and which workers it affects.
     pub begins: Begin,
-    /// Time until the link is whole again.
+    /// Time until the fault is healed.
     pub lasts: Time,
 }
 
-/// What a cut begins with.
+/// The trigger of a network fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Begin {
-    /// One process comes to a point, and goes on at once with its links cut.
+    /// When a process reaches a failpoint. It continues immediately, with the fault active on its
+    /// connections.
     At(PointTrigger),
-    /// Half of the events were received in this phase; all workers are cut off.
+    /// When half of the events have been received in this phase. Affects all workers.
     InPhase(#[schemars(regex(pattern = ID_PATTERN))] String),
 }
 
-/// The server behind a link.
+/// The server that a fault targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Server {
     /// The broker of the scenario.
     Broker,
-    /// The database behind the workers.
+    /// The database that the workers write to.
     Database,
 }
 
@@ -52,32 +53,32 @@ impl Server {
     }
 }
 
-/// What happens to connections of a link.
+/// The effect of a network fault on proxied connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum HowCut {
-    /// Connections are reset, and so is every new one.
+    /// Reset existing and new connections.
     Refused,
-    /// Connections stay open and nothing passes; what was sent meanwhile arrives when it is over.
+    /// Keep connections open but block all traffic. Buffered data arrives when the fault heals.
     Silent,
-    /// The same, but the server is still heard.
+    /// Like `silent`, but block only traffic to the server.
     SilentToServer,
-    /// The same, but the worker is still heard.
+    /// Like `silent`, but block only traffic to the worker.
     SilentToWorker,
-    /// The server sees its connections end; the worker sees it only when the link is whole again.
+    /// Close the server side of each connection. The worker notices only when the fault heals.
     HalfOpen,
-    /// Everything passes, slowly and in small pieces.
+    /// Throttle traffic and forward it in small chunks.
     Slow(Pace),
 }
 
-/// How fast a slow link is, for each connection and direction.
+/// Bandwidth limit for each connection and direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pace {
-    /// Bytes that pass in a second, at most.
+    /// Maximum bytes per second.
     #[schemars(range(min = 1))]
     pub bytes_per_s: u32,
-    /// Bytes that arrive together, at most.
+    /// Maximum bytes per chunk.
     #[schemars(range(min = 1))]
     pub piece_bytes: u32,
 }

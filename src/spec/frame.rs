@@ -10,43 +10,47 @@ use super::time::Time;
 use super::{EventRef, PointTrigger};
 use crate::names::{ID_PATTERN, Point, ServerKind};
 
-/// Which frame on whose links is struck, and what happens to it.
+/// A fault that the proxy injects into a worker's protocol frames.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FrameSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
-    /// Name of the worker in the scenario whose links are watched.
+    /// The worker whose connections are watched.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub worker: String,
-    /// By server: the frame's name in its own protocol, for example `SendReceipt` on Pulsar,
-    /// `OffsetCommitRequest` on Kafka, `CommitComplete` on PostgreSQL.
+    /// Frame name for each server, such as `SendReceipt` (Pulsar), `OffsetCommitRequest` (Kafka) or
+    /// `CommitComplete` (PostgreSQL). There are three aliases: on PostgreSQL, `Statement` matches a
+    /// simple or prepared statement and `Commit` matches any commit, including an implicit one; on
+    /// Kafka, `Ack` matches any request that acknowledges messages.
     pub frame: BTreeMap<ServerKind, String>,
-    /// Which of the frames with that name.
+    /// Selects among the frames with that name.
     pub which: Which,
-    /// What happens to it.
+    /// The action to apply to the frame.
     pub action: FrameAction,
-    /// For how long it waits for a held frame before it is killed, as for a slow server; not at all
-    /// if left out.
+    /// How long the worker waits on a held frame before it is killed, to simulate a slow server.
+    /// Default: no wait.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_for: Option<Time>,
-    /// What follows for the worker, if anything.
+    /// Whether to kill the worker afterwards, and whether to restart it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub then: Option<AfterFrame>,
 }
 
-/// A frame comes by on the links of a worker.
+/// Triggers when a frame appears on a worker's connections.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FrameTrigger {
-    /// Name of the worker in the scenario whose links are watched.
+    /// The worker whose connections are watched.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub worker: String,
-    /// By server: the frame's name in its own protocol, for example `SendReceipt` on Pulsar,
-    /// `OffsetCommitRequest` on Kafka, `CommitComplete` on PostgreSQL.
+    /// Frame name for each server, such as `SendReceipt` (Pulsar), `OffsetCommitRequest` (Kafka) or
+    /// `CommitComplete` (PostgreSQL). There are three aliases: on PostgreSQL, `Statement` matches a
+    /// simple or prepared statement and `Commit` matches any commit, including an implicit one; on
+    /// Kafka, `Ack` matches any request that acknowledges messages.
     pub frame: BTreeMap<ServerKind, String>,
-    /// Which of the frames with that name.
+    /// Selects among the frames with that name.
     pub which: Which,
 }
 
@@ -59,32 +63,33 @@ impl FrameTrigger {
     }
 }
 
-/// Which frame is struck.
+/// Selects the affected frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Which {
-    /// The first one about this event of the workload, from 1. Batches that a client encrypts do
-    /// not tell their events.
+    /// The first frame that refers to this workload event (1-based). Events in batches that the
+    /// client encrypts cannot be identified.
     Event(#[schemars(range(min = 1))] u32),
-    /// The n-th one, from 1.
+    /// The n-th frame (1-based).
     Nth(#[schemars(range(min = 1))] u32),
-    /// The n-th one since the worker was handed an event: also one that does not tell of any.
+    /// The n-th frame after an event is delivered to the worker, including frames that refer to no
+    /// event.
     Since(Since),
     /// The n-th one that belongs to the handling of an event. Frames of other events are not
     /// counted, even if they were fetched together.
     During(Since),
-    /// Each one.
+    /// Every matching frame.
     Every,
 }
 
-/// A place in the exchange about an event.
+/// A frame position relative to an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Since {
-    /// The event of the workload, from 1.
+    /// The workload event (1-based).
     #[schemars(range(min = 1))]
     pub event: u32,
-    /// Which of the frames, from 1.
+    /// The frame number (1-based).
     #[schemars(range(min = 1))]
     pub nth: u32,
 }
@@ -101,34 +106,34 @@ impl Which {
     }
 }
 
-/// What happens to a frame.
+/// The action that the proxy applies to a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FrameAction {
-    /// It does not arrive.
+    /// Drop the frame.
     Drop,
-    /// It arrives twice.
+    /// Forward the frame twice.
     Duplicate,
-    /// It arrives so much later, and with it everything behind it.
+    /// Delay the frame, and the traffic behind it, by this duration.
     Delay(Time),
-    /// The connection ends in its place.
+    /// Close the connection instead of forwarding the frame.
     Sever,
-    /// It arrives, and the connection ends.
+    /// Forward the frame, then close the connection.
     SeverAfter,
-    /// It waits, and all behind it, until its worker is dead (`then: restart`), and arrives then.
-    /// What is for the worker itself arrives nowhere.
+    /// Hold the frame and the traffic behind it until the worker is killed (`then: restart`), then
+    /// forward them. Frames addressed to the worker are discarded.
     Hold,
-    /// It never arrives, nor does anything behind it, and its worker waits until it is killed
+    /// Discard the frame and the traffic behind it. The worker waits until it is killed
     /// (`then: restart`).
     Swallow,
-    /// The server never gets it, and the worker is told that all went well: a server that breaks
-    /// its word. Of Pulsar's frames `Send` and `Ack`, of Kafka's `ProduceRequest` and
-    /// `OffsetCommitRequest`.
+    /// Drop the request and report success to the worker, to simulate a server that loses an
+    /// acknowledged write. Supports `Send` and `Ack` on Pulsar, and `ProduceRequest` and
+    /// `OffsetCommitRequest` on Kafka.
     Forget,
-    /// The worker dies here, as far as any server can tell: neither this frame nor a later one
-    /// arrives, on no connection, nor does anything for it. `then` ends the process itself.
+    /// Simulate a crash just before this frame: block it and all later traffic in both directions,
+    /// on all of the worker's connections. `then` kills the process itself.
     DieBefore,
-    /// The same behind this frame, which still arrives.
+    /// Like `die_before`, but forward this frame first.
     DieAfter,
 }
 
@@ -139,14 +144,14 @@ impl FrameAction {
     }
 }
 
-/// What follows a struck frame.
+/// What happens to the worker after a frame fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AfterFrame {
-    /// The worker is killed and starts again. Until then it is held behind the ACK of the event,
-    /// so that nothing else is lost with it.
+    /// Kill and restart the worker. Until then it is paused after the event's ACK, so that the
+    /// crash affects no other event.
     Restart,
-    /// The worker is killed at once, and nobody takes its place.
+    /// Kill the worker immediately and do not restart it.
     StayDead,
 }
 

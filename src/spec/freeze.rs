@@ -7,16 +7,16 @@ use super::PointTrigger;
 use super::stall::StallEnd;
 use crate::names::ID_PATTERN;
 
-/// Whom a freeze stops, when, and how long. Unlike a stall it stops heartbeats, timers and
-/// acknowledgments of the client as well.
+/// Suspends a worker process (SIGSTOP). Unlike `stall`, this also stops the client's heartbeats,
+/// timers and acknowledgments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FreezeSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
-    /// What fires it.
+    /// The trigger of the fault.
     pub when: PointTrigger,
-    /// What thaws it.
+    /// The condition for resuming the process.
     pub until: StallEnd,
 }

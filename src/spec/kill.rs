@@ -6,37 +6,37 @@ use serde::{Deserialize, Serialize};
 use super::PointTrigger;
 use crate::names::ID_PATTERN;
 
-/// Whom a kill strikes, when, and what follows.
+/// Kills a worker process (SIGKILL) at a failpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KillSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
-    /// What fires it.
+    /// The trigger of the fault.
     pub when: PointTrigger,
-    /// What follows the death.
+    /// Whether the killed worker restarts.
     pub then: AfterKill,
-    /// What has to be so before the signal, beside the point.
+    /// A condition on earlier ACKs that must also be met before the kill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier_acks: Option<EarlierAcks>,
 }
 
-/// What is to be of the events that the process has acknowledged before.
+/// The required state of the ACKs that the process sent earlier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum EarlierAcks {
-    /// The broker shows all of them: clients gather ACKs, and those that have not left the process
-    /// would be lost with it, so that the kill strikes more than the event at the point.
+    /// Wait until the broker shows all earlier ACKs. Clients batch ACKs, so the kill could
+    /// otherwise lose unsent ones and affect more than the selected event.
     Visible,
 }
 
-/// What follows the death of a worker.
+/// Whether the killed worker restarts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AfterKill {
-    /// The same worker starts again, as its next incarnation.
+    /// Restart the worker as a new process.
     Restart,
-    /// Nobody takes its place; the others go on.
+    /// Do not restart the worker. Other workers continue.
     StayDead,
 }

@@ -26,32 +26,33 @@ use kill::AfterKill;
 
 use crate::names::{ID_PATTERN, Point, ServerKind};
 
-/// One fault of a scenario, by action.
+/// A fault to inject.
 // Match without wildcards, so that the compiler finds every place that a new fault affects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FaultSpec {
-    /// A worker is killed (SIGKILL) while it is held at a point.
+    /// Kill a worker (SIGKILL) at a failpoint.
     Kill(kill::KillSpec),
-    /// A handler is held at a point, past a limit or for a share of it.
+    /// Pause a handler at a failpoint, beyond a timeout or for part of it.
     Stall(stall::StallSpec),
-    /// A worker process is stopped at a point, with its timers and heartbeats, and thawed later.
+    /// Suspend a worker process at a failpoint, including its timers and heartbeats, and resume it
+    /// later.
     Freeze(freeze::FreezeSpec),
-    /// Several handlers are held at a point with the same event, and go on at once.
+    /// Pause several handlers at a failpoint with the same event, then release them together.
     Barrier(barrier::BarrierSpec),
-    /// A piece of topology is missing.
+    /// Leave a topic or subscription uncreated.
     Withhold(withhold::WithholdSpec),
-    /// An administrator does something to a topic.
+    /// Run an administrative action on a topic.
     Admin(admin::AdminSpec),
-    /// Connections to a server end, fall silent or are slow, for a while.
+    /// Inject a temporary network fault: reset, block or throttle the connections to a server.
     Cut(cut::CutSpec),
-    /// A message between a worker and a server is struck on the wire.
+    /// Drop, delay, duplicate or otherwise disrupt a protocol frame between a worker and a server.
     Frame(frame::FrameSpec),
-    /// A server goes down in the middle of a phase, and comes back on its own data.
+    /// Restart a server midway through a phase, with its data intact.
     Restart(restart::RestartSpec),
-    /// A worker's clock is wrong. Not built yet: such a cell is unsupported.
+    /// Not implemented: a cell that uses `skew` is reported as unsupported.
     Skew(unbuilt::SkewSpec),
-    /// A server goes down in the middle of a phase, and another version comes back on its data.
+    /// Upgrade or roll back a server midway through a phase, on the same data.
     Swap(swap::SwapSpec),
 }
 
@@ -257,19 +258,19 @@ impl FaultSpec {
     }
 }
 
-/// A worker reaches a point with an event.
+/// Triggers when a worker reaches a failpoint with an event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PointTrigger {
-    /// Name of the worker in the scenario; any of its processes.
+    /// The worker to watch. Any of its processes can trigger the fault.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub worker: String,
-    /// The moment at which the worker is held.
+    /// The failpoint at which the worker pauses.
     pub point: Point,
-    /// The event that the worker has in hand then.
+    /// The event that the worker is processing.
     pub event: EventRef,
-    /// How many times it strikes: at the next arrivals of the same event, or at each n-th arrival
-    /// of any (`arrival: 5` and `times: 3` are the 5th, the 10th and the 15th); once if left out.
+    /// Number of injections: on successive arrivals of the same event, or on every n-th arrival of
+    /// any event (`arrival: 5` with `times: 3` selects the 5th, 10th and 15th). Default: once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2, max = 64))]
     pub times: Option<u32>,
@@ -279,9 +280,9 @@ pub struct PointTrigger {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum EventRef {
-    /// The n-th event of the workload, from 1.
+    /// The n-th event of the workload (1-based).
     Ordinal(#[schemars(range(min = 1))] u32),
-    /// Whichever event is the n-th to arrive at the point, from 1.
+    /// The n-th event to reach the failpoint (1-based).
     Arrival(#[schemars(range(min = 1))] u32),
 }
 

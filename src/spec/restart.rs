@@ -8,29 +8,30 @@ use super::frame::FrameTrigger;
 use super::time::Time;
 use crate::names::ID_PATTERN;
 
-/// Restart of a server on its own data. Nobody else works there meanwhile.
+/// Restarts a server with its data intact. No other unit uses the server meanwhile.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RestartSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
-    /// Which server goes down.
+    /// The server to restart.
     pub target: Server,
-    /// How it goes down.
+    /// How the server is taken down.
     pub how: HowDown,
-    /// Phase in whose middle it happens; several in one phase follow each other.
+    /// The fault is injected midway through this phase. Several faults in one phase run in
+    /// sequence.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub in_phase: String,
-    /// The frame over which it happens instead, from that phase on: it waits on its link until the
-    /// server is down, and never arrives. Its connection ends in its place.
+    /// Trigger on this frame instead, in `in_phase` or later. The proxy holds the frame until the
+    /// server is down, then discards it and closes the connection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<FrameTrigger>,
-    /// Time until it is started again.
+    /// Time until the server is started again.
     pub down_for: Time,
-    /// Of a cluster: for how long the broker that leads every topic goes on alone before it goes
-    /// down. The others are frozen from the beginning of the phase until then, and have nothing of
-    /// what it takes meanwhile. It goes down earlier if it has confirmed every event.
+    /// Clusters only: how long the leader of all topics runs alone before it goes down. Its
+    /// followers are paused from the start of the phase until then, and replicate nothing. The
+    /// leader goes down earlier if it has acknowledged every event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alone_for: Option<Time>,
 }
@@ -39,10 +40,10 @@ pub struct RestartSpec {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum HowDown {
-    /// Asked to stop, and left to finish.
+    /// Shut down gracefully.
     Stopped,
-    /// Ended by SIGKILL, with nothing finished.
+    /// Kill with SIGKILL.
     Killed,
-    /// Frozen with all of its connections open.
+    /// Pause with all connections left open.
     Paused,
 }

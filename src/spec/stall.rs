@@ -6,32 +6,32 @@ use serde::{Deserialize, Serialize};
 use super::PointTrigger;
 use crate::names::ID_PATTERN;
 
-/// Whom a stall holds, when, and how long.
+/// Pauses a handler at a failpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StallSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
-    /// What fires it.
+    /// The trigger of the fault.
     pub when: PointTrigger,
-    /// What ends it.
+    /// The condition for resuming the handler.
     pub until: StallEnd,
 }
 
-/// What ends a stall.
+/// The condition that ends a `stall` or `freeze`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum StallEnd {
-    /// Another process received the same event: proof that the limit was passed.
+    /// Another process receives the same event, which proves that the timeout expired.
     ReceivedElsewhere,
-    /// Another process is at work beside it, with whichever event: it waits for the holder in the
-    /// database, or has had an effect meanwhile.
+    /// Another process handles any event concurrently: it is blocked in the database by the paused
+    /// process, or commits an effect.
     AnotherAtWork,
-    /// Percent of the worker's ack timeout (Pulsar) or max.poll.interval.ms (Kafka).
+    /// A percentage of the worker's ACK timeout (Pulsar) or `max.poll.interval.ms` (Kafka).
     PercentOfAckTimeout(#[schemars(range(min = 1, max = 1000))] u32),
-    /// Milliseconds, whatever the limits are: longer than a keep-alive, for example.
+    /// A fixed time in milliseconds, for example to outlast a keep-alive interval.
     AfterMs(#[schemars(range(min = 1, max = 120_000))] u32),
-    /// This phase begins: what the ones before it wait for has come meanwhile.
+    /// This phase begins, so the conditions of all earlier phases have been met.
     Phase(#[schemars(regex(pattern = ID_PATTERN))] String),
 }

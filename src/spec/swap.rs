@@ -10,41 +10,42 @@ use super::time::Time;
 use super::version::Version;
 use crate::names::{ID_PATTERN, ServerKind};
 
-/// Another version of a server on the same data; of a cluster, one broker after the other.
+/// Upgrades or rolls back a server on the same data. A cluster is changed one broker at a time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SwapSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
-    /// Which server is exchanged.
+    /// The server to upgrade or roll back.
     pub target: Server,
-    /// The end of the path that it comes back as.
+    /// The version of the upgrade path to switch to.
     pub to: End,
-    /// How it goes down.
+    /// How the server is taken down.
     pub how: HowDown,
-    /// Phase in whose middle it happens; several in one phase follow each other.
+    /// The fault is injected midway through this phase. Several faults in one phase run in
+    /// sequence.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub in_phase: String,
-    /// The frame over which it happens instead, from that phase on: it waits on its link until the
-    /// server is down, and never arrives. Its connection ends in its place.
+    /// Trigger on this frame instead, in `in_phase` or later. The proxy holds the frame until the
+    /// server is down, then discards it and closes the connection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<FrameTrigger>,
     /// Time until the other version is started.
     pub down_for: Time,
-    /// What that version does with the data here, where the story makes it do something else than
-    /// the path says.
+    /// Whether that version is expected to accept the data in this scenario. Overrides the upgrade
+    /// path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expects: Option<Ending>,
 }
 
-/// One of the two versions of a path.
+/// One of the two versions of an upgrade path.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum End {
-    /// The version from which the path leads, and with which the scenario begins.
+    /// The version before the upgrade, on which the scenario starts.
     Old,
-    /// The version that comes after it.
+    /// The version after the upgrade.
     #[default]
     New,
 }
@@ -56,34 +57,34 @@ impl End {
     }
 }
 
-/// A way from one version of a server to another one, on the same data.
+/// An upgrade path between two versions of a server, on the same data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PathSpec {
-    /// The server that is exchanged.
+    /// The server to upgrade.
     pub server: ServerKind,
-    /// The version before.
+    /// The version to upgrade from.
     #[schemars(with = "Version")]
     pub from: String,
-    /// The version after.
+    /// The version to upgrade to.
     #[schemars(with = "Version")]
     pub to: String,
-    /// What the new version does with the data of the old one; it takes them over if left out.
+    /// Whether the new version accepts the old version's data. Default: `takes_over`.
     #[serde(default, skip_serializing_if = "Ending::is_usual")]
     pub forth: Ending,
-    /// What the old version does with the data that the new one leaves, if anybody tries.
+    /// Whether the old version accepts the new version's data in a rollback.
     #[serde(default, skip_serializing_if = "Ending::is_usual")]
     pub back: Ending,
 }
 
-/// What a version does with the data of another one.
+/// How a server responds to data written by another version.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
-    /// It goes on with them.
+    /// The server starts and uses the data.
     #[default]
     TakesOver,
-    /// It ends by itself and says why.
+    /// The server exits with an error message.
     Refuses,
 }
 

@@ -8,24 +8,24 @@ use serde::{Deserialize, Serialize};
 use super::FaultSpec;
 use crate::names::ID_PATTERN;
 
-/// The clock of a worker runs ahead or behind.
+/// Clock skew for a worker. Not implemented.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SkewSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// Name of the worker in the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub worker: String,
-    /// Seconds; less than zero is behind.
+    /// Clock offset in seconds. A negative value sets the clock back.
     pub by_s: i32,
 }
 
 /// Why a fault cannot be injected yet; `None` for those that can.
 pub fn reason(fault: &FaultSpec) -> Option<&'static str> {
     match fault {
-        FaultSpec::Skew(_) => Some("workers cannot be started with another clock yet"),
+        FaultSpec::Skew(_) => Some("clock skew is not implemented"),
         FaultSpec::Kill(_)
         | FaultSpec::Stall(_)
         | FaultSpec::Freeze(_)

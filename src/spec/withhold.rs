@@ -5,22 +5,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::names::ID_PATTERN;
 
-/// Which piece is missing, and how long.
+/// Leaves a topic or subscription uncreated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WithholdSpec {
-    /// Name of the fault inside its scenario.
+    /// Fault id, unique within the scenario.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
-    /// What is missing.
+    /// The missing topic or subscription.
     pub piece: Piece,
-    /// The phase at whose start it is created; never, if absent.
+    /// Create it at the start of this phase. Default: never.
     #[serde(default)]
     #[schemars(regex(pattern = ID_PATTERN))]
     pub heal_in: Option<String>,
 }
 
-/// A piece of topology that can be missing.
+/// A topic or subscription that can be left uncreated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Piece {

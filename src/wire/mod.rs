@@ -77,7 +77,7 @@ const GLIMPSES_MAX: usize = 1 << 10;
 
 /// A frame is longer than anything that the protocol has; the connection cannot be followed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a frame of {length} bytes, and at most {FRAME_MAX} are waited for")]
+#[error("frame size of {length} bytes exceeds the limit of {FRAME_MAX}")]
 pub struct TooLong {
     pub length: usize,
 }

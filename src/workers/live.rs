@@ -130,7 +130,7 @@ impl LiveWorker {
     pub fn send(&self, message: &ToWorker) {
         match serde_json::to_string(message) {
             Ok(line) => self.say(line),
-            Err(error) => tracing::error!(%error, "a message to a worker is not JSON"),
+            Err(error) => tracing::error!(%error, "cannot encode a worker message as JSON"),
         }
     }
 

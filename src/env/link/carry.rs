@@ -103,7 +103,7 @@ pub(super) async fn both(
         line.whole().await;
     }
     let _ = worker.set_zero_linger();
-    Err(Error::new(ErrorKind::ConnectionAborted, "reset on purpose"))
+    Err(Error::new(ErrorKind::ConnectionAborted, "connection reset by fault injection"))
 }
 
 /// Ends a connection so that the server reads all that was sent: a reset could take it back.
@@ -191,7 +191,7 @@ impl Connection {
         line.saw(way, conversation.glimpses());
         line.asked_for(conversation.resources());
         if was_followed && let Some(error) = conversation.lost() {
-            tracing::warn!(%error, "a connection on a link is followed no more");
+            tracing::warn!(%error, "stopped decoding a proxied connection");
         }
         Taken { late, frames, is_midway: conversation.is_midway(way) }
     }

@@ -59,7 +59,7 @@ impl BoundLink {
     /// # Errors
     /// When it cannot be bound.
     pub async fn bind(port: u16) -> Result<Self, EnvError> {
-        let what = format!("cannot bind a link on 127.0.0.1:{port}");
+        let what = format!("cannot bind the proxy to 127.0.0.1:{port}");
         let error = |e: std::io::Error| EnvError::new(&what, e);
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(error)?;
         let port = listener.local_addr().map_err(error)?.port();
@@ -139,7 +139,7 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
                     connections.spawn(pass(worker, Arc::clone(&shared), number));
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "a link could not accept a connection");
+                    tracing::warn!(%error, "the proxy could not accept a connection");
                     // What is lacking now will be lacking in a moment, too.
                     wait::late(Instant::now() + AFTER_REFUSAL).await;
                 }
@@ -169,7 +169,7 @@ async fn pass(mut worker: TcpStream, shared: Arc<Shared>, number: u64) {
         (line, tape) => carry::both(worker, server, line, tape).await,
     };
     if let Err(error) = outcome {
-        tracing::debug!(%error, "a connection on a link ended");
+        tracing::debug!(%error, "a proxied connection closed");
     }
 }
 

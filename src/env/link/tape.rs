@@ -26,7 +26,7 @@ impl Tape {
         match File::create(&path) {
             Ok(file) => Some(Self(Mutex::new(file))),
             Err(error) => {
-                tracing::warn!(%error, path = %path.display(), "a connection is not recorded");
+                tracing::warn!(%error, path = %path.display(), "cannot start the traffic capture of a connection");
                 None
             }
         }
@@ -43,7 +43,7 @@ impl Tape {
         line.push('\n');
         let mut file = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Err(error) = file.write_all(line.as_bytes()) {
-            tracing::warn!(%error, "a part of a connection is not recorded");
+            tracing::warn!(%error, "cannot write part of a traffic capture");
         }
     }
 }
