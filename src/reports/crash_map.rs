@@ -53,7 +53,9 @@ fn milliseconds(us: u64) -> String {
 /// Where a crash hurts, a sentence each.
 pub fn sentences(map: &CrashMap) -> Vec<String> {
     let mut sentences: Vec<String> = map.windows.iter().map(window).collect();
-    let open = map.rows.iter().filter(|row| row.outcome == Outcome::Inconclusive).count();
+    let is_open =
+        |row: &&CrashRow| matches!(row.outcome, Outcome::Inconclusive | Outcome::Unsupported);
+    let open = map.rows.iter().filter(is_open).count();
     let all = map.rows.len();
     if sentences.is_empty() && open < all {
         let decided = all - open;
