@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use std::io::{BufRead, IsTerminal, Write, stderr, stdin};
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use serde_json::to_string as quoted;
 
 use super::run::{Known, Manner, OnFailure, Shown, run_selected};
@@ -123,7 +123,13 @@ pub async fn attempt(arguments: &Arguments) -> u8 {
 fn next_time(arguments: &Arguments) -> Vec<String> {
     let (dir, workers) = (arguments.dir.display(), arguments.workers.display());
     let words = ["ackproof", "run", &dir.to_string(), "--workers", &workers.to_string()];
-    words.map(str::to_owned).into()
+    let mut command = Vec::from(words.map(str::to_owned));
+    if arguments.images != ImageChoice::Auto
+        && let Some(images) = arguments.images.to_possible_value()
+    {
+        command.extend(["--images", images.get_name()].map(str::to_owned));
+    }
+    command
 }
 
 /// A typing mistake is told before servers are started for it.
@@ -254,8 +260,32 @@ fn sentence(cell: &CellReport) -> String {
         said.map(|(events, what)| format!("{} {what}", named(events))).collect();
     match cell.outcome {
         Outcome::Pass => String::from("passed: no event was lost or processed twice"),
-        Outcome::Fail if !said.is_empty() => format!("FAILED: {}", said.join("; ")),
+        // The reason can name a failure that the marks do not show, such as a crash loop.
+        Outcome::Fail if !said.is_empty() => {
+            format!("FAILED: {}\n  {}", said.join("; "), cell.reason)
+        }
         Outcome::Fail => format!("FAILED: {}", cell.reason),
         _ => format!("inconclusive: {}", cell.reason),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, FromArgMatches};
+
+    use super::*;
+
+    #[test]
+    fn the_rerun_command_keeps_the_image_source() {
+        let rerun = |images: &str| {
+            let parser = Arguments::augment_args(Command::new("try"));
+            let matches = parser
+                .try_get_matches_from(["try", "--images", images, "--", "true"])
+                .expect("valid options");
+            next_time(&Arguments::from_arg_matches(&matches).expect("valid options")).join(" ")
+        };
+        for images in ["local", "upstream"] {
+            assert_eq!(rerun(images), format!("{} --images {images}", rerun("auto")));
+        }
     }
 }
