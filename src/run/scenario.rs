@@ -343,7 +343,10 @@ async fn dead_lettered(stage: &Stage) -> Seen<()> {
     let wanted = stage.unit.workload.poison.len() as u64;
     match stage.broker.counts(&stage.names, TopicRole::DeadLetter).await {
         Ok(counts) if counts.messages_in.unwrap_or(0) >= wanted => drained(stage).await,
-        Ok(counts) => Seen::NotYet(format!("{:?} of {wanted} dead letters", counts.messages_in)),
+        Ok(counts) => Seen::NotYet(match counts.messages_in {
+            Some(count) => format!("{count} of {wanted} dead letters"),
+            None => format!("no DLQ message count is available, expected {wanted}"),
+        }),
         Err(error) => Seen::NotYet(error.to_string()),
     }
 }

@@ -26,7 +26,7 @@ impl Tape {
         match File::create(&path) {
             Ok(file) => Some(Self(Mutex::new(file))),
             Err(error) => {
-                tracing::warn!(%error, path = %path.display(), "cannot start the traffic capture of a connection");
+                tracing::warn!(%error, path = %path.display(), "cannot capture traffic");
                 None
             }
         }
