@@ -171,12 +171,12 @@ fn try_looks_for_everything_before_it_starts_anything() {
     let tables = "CREATE TABLE payments (order_id text PRIMARY KEY)";
     std::fs::write(folder.path().join("tables.sql"), tables).unwrap();
     for (schema, effects, message, command, words) in [
-        ("no.sql", "payments.order_id", "{event}", "sh", "`no.sql`, with the SQL of its tables"),
-        ("tables.sql", "payments.orderid", "{event}", "sh", "makes no `orderid`"),
-        ("tables.sql", "payment_s.order_id", "{event}", "sh", "makes no `payment_s`"),
-        ("tables.sql", "payments.order_id", "x", "sh", "which event it is: {event} or {integer}"),
-        ("tables.sql", "payments.order_id", "{event}", "shh", "there is no program `shh`"),
-        ("tables.sql", "payments.order_id", "{event}", "bin/sh", "there is no program `bin/sh`"),
+        ("no.sql", "payments.order_id", "{event}", "sh", "cannot read schema file `no.sql`"),
+        ("tables.sql", "payments.orderid", "{event}", "sh", "does not define `orderid`"),
+        ("tables.sql", "payment_s.order_id", "{event}", "sh", "does not define `payment_s`"),
+        ("tables.sql", "payments.order_id", "x", "sh", "placeholder: add {event} or {integer}"),
+        ("tables.sql", "payments.order_id", "{event}", "shh", "program `shh` not found"),
+        ("tables.sql", "payments.order_id", "{event}", "bin/sh", "program `bin/sh` not found"),
     ] {
         let mut arguments = vec!["try", "--broker", "kafka", "--schema", schema];
         arguments.extend(["--effects", effects, "--message", message, "--", command]);

@@ -160,7 +160,10 @@ fn a_frame_that_is_too_long_is_not_waited_for() {
         assert_eq!(frames.len(), 1, "{server}: it is held");
         assert_eq!((&frames[0].kind[..], &frames[0].bytes), (OTHER, &bytes));
         let lost = conversation.lost().expect("a reason");
-        assert!(lost.length > FRAME_MAX && lost.to_string().contains("at most"), "{lost}");
+        assert!(
+            lost.length > FRAME_MAX && lost.to_string().contains("exceeds the limit"),
+            "{lost}"
+        );
     }
 }
 

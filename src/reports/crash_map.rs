@@ -85,3 +85,43 @@ fn window(window: &Window) -> String {
          {most} ms."
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::names::ServerKind;
+
+    fn summary(outcomes: &[Outcome]) -> Vec<String> {
+        let point = CrashPoint {
+            place: 1,
+            server: ServerKind::Postgres,
+            frame: String::from("Commit"),
+            nth: 1,
+            moment: Moment::Before,
+            at_us: 0,
+        };
+        let rows = outcomes.iter().map(|&outcome| CrashRow {
+            cell: String::new(),
+            point: point.clone(),
+            outcome,
+            harms: Default::default(),
+        });
+        sentences(&CrashMap { rows: rows.collect(), windows: Vec::new() })
+    }
+
+    #[test]
+    fn the_summary_counts_only_crash_points_that_have_a_verdict() {
+        let expected = [
+            "No event was lost or processed twice at the crash points tested (1 of 3 selected).",
+            "No verdict for 2 of 3 selected crash points.",
+        ];
+        assert_eq!(
+            summary(&[Outcome::Pass, Outcome::Unsupported, Outcome::Inconclusive]),
+            expected
+        );
+        assert_eq!(
+            summary(&[Outcome::Unsupported]),
+            ["No verdict for 1 of 1 selected crash points."]
+        );
+    }
+}

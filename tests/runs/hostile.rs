@@ -17,11 +17,11 @@ const RUNS: [&[Case]; 3] = [
         Case("garbage", "garbage", "runner_error", "this is no JSON"),
         Case("megabyte-line", "megabyte-line", "runner_error", "longer than"),
         Case("dies-at-start", "dies-at-start", "runner_error", "cannot load the client library"),
-        Case("silent", "silent", "runner_error", "has not said hello"),
+        Case("silent", "silent", "runner_error", "did not send `hello`"),
         Case("wrong-version", "rdkafka", "wrong_version", "0.0.1"),
     ],
     &[Case("control-characters", "rdkafka", "runner_error", "not UTF-8")],
-    &[Case("flood", "rdkafka", "runner_error", "it made more than")],
+    &[Case("flood", "rdkafka", "runner_error", "killed after sending more than")],
 ];
 
 /// Copies the manifests below `root` and returns the folder to pass as `--workers`.

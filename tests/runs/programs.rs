@@ -63,8 +63,11 @@ fn a_command_is_tried_without_a_suite() {
     install();
     for id in [TEXT, ("uuid", r#""{uuid}""#), ("integer", "{integer}")] {
         let (code, said) = tried("fixtures/programs/payments/payments.js", id);
-        assert!(code == 0 && said.contains("nothing is lost") && !said.contains("WRONG"), "{said}");
+        assert!(
+            code == 0 && said.contains("no event was lost") && !said.contains("FAILED"),
+            "{said}"
+        );
     }
     let (code, said) = tried("fixtures/programs/payments/payments-hasty.js", TEXT);
-    assert!(code == 1 && said.contains("e-0007 lost: the broker has the ACK"), "{said}");
+    assert!(code == 1 && said.contains("e-0007 lost: acknowledged to the broker"), "{said}");
 }

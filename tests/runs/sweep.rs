@@ -51,7 +51,7 @@ fn the_safe_consumer_can_die_anywhere() {
             assert!(rows.iter().any(|row| row.starts_with(&moment)), "{moment}: {rows:#?}");
         }
         assert_eq!(windows(&ended), Vec::<String>::new());
-        assert!(ended.stdout.contains("no event is lost or doubled"), "{}", ended.stdout);
+        assert!(ended.stdout.contains("No event was lost or processed twice"), "{}", ended.stdout);
         // The same worker has the same table.
         assert_eq!(table(&sweep(broker, &[])), rows);
         let judged = run(&["judge", ended.out.path().to_str().expect("UTF-8")]);

@@ -138,7 +138,7 @@ fn an_ack_that_nobody_answers_is_seen_to_arrive() {
 #[test]
 fn a_plan_that_is_no_sweep_is_refused() {
     let refused = recording(&World::new().plan).unwrap_err();
-    assert!(refused.contains("one fault, which strikes a `frame`"), "{refused}");
+    assert!(refused.contains("exactly one fault: a `frame` fault"), "{refused}");
 }
 
 /// The same cell at three moments; at the one in the middle an event is doubled.
