@@ -5,57 +5,14 @@
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
-use super::cut::Server;
 use super::frame::FrameTrigger;
 use super::ground::{Ground, Machine};
 use super::{Fault, LOOK_EVERY, length, middle, record};
 use crate::env::EnvError;
 use crate::evidence::event::{ContainerState, FaultStage, Process};
-use crate::names::ID_PATTERN;
-use crate::suite::time::Time;
+pub use crate::spec::restart::{HowDown, RestartSpec};
 use crate::wait::{self, Seen};
-
-/// Restart of a server on its own data. Nobody else works there meanwhile.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct RestartSpec {
-    /// Name of the fault inside its scenario.
-    #[schemars(regex(pattern = ID_PATTERN))]
-    pub id: String,
-    /// Which server goes down.
-    pub target: Server,
-    /// How it goes down.
-    pub how: HowDown,
-    /// Phase in whose middle it happens; several in one phase follow each other.
-    #[schemars(regex(pattern = ID_PATTERN))]
-    pub in_phase: String,
-    /// The frame over which it happens instead, from that phase on: it waits on its link until the
-    /// server is down, and never arrives. Its connection ends in its place.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub at: Option<FrameTrigger>,
-    /// Time until it is started again.
-    pub down_for: Time,
-    /// Of a cluster: for how long the broker that leads every topic goes on alone before it goes
-    /// down. The others are frozen from the beginning of the phase until then, and have nothing of
-    /// what it takes meanwhile. It goes down earlier if it has confirmed every event.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub alone_for: Option<Time>,
-}
-
-/// How a server goes down.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum HowDown {
-    /// Asked to stop, and left to finish.
-    Stopped,
-    /// Ended by SIGKILL, with nothing finished.
-    Killed,
-    /// Frozen with all of its connections open.
-    Paused,
-}
 
 /// Time in which a server has to answer its readiness probe again, whatever is left of the unit's
 /// own: who comes after it finds no other server.
@@ -98,9 +55,10 @@ impl Fault for RestartSpec {
         came_back(&self.id, now, down, answer, ground);
         let started = Instant::now();
         let (proof, verified) = match machine.ready(READY).await {
-            Ok(()) => {
-                (format!("its probe succeeded {} ms later", started.elapsed().as_millis()), true)
-            }
+            Ok(()) => (
+                format!("the readiness probe succeeded {} ms later", started.elapsed().as_millis()),
+                true,
+            ),
             Err(error) => (error.to_string(), false),
         };
         record(ground, &self.id, FaultStage::Healed { proof, verified });
@@ -120,11 +78,11 @@ impl Fault for RestartSpec {
 
 /// Holds the frame over which a server goes down until it is down.
 pub(super) async fn until_down(fault: &str, ground: &dyn Ground) {
-    let what = format!("the server to be down, for fault {fault}");
+    let what = format!("fault {fault} to take the server down");
     // Where it never is, the history has no receipt of that.
     let _ = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
         match ground.is_frame_held(fault) {
-            true => Seen::NotYet(String::from("it is up")),
+            true => Seen::NotYet(String::from("the server is still up")),
             false => Seen::Done(()),
         }
     })
@@ -133,11 +91,11 @@ pub(super) async fn until_down(fault: &str, ground: &dyn Ground) {
 
 /// Waits until the frame over which a server goes down is held on its link.
 pub(super) async fn meets_frame(fault: &str, ground: &dyn Ground) -> bool {
-    let what = format!("the frame of fault {fault}");
+    let what = format!("the frame that triggers fault {fault}");
     let held = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
         match ground.is_frame_held(fault) {
             true => Seen::Done(()),
-            false => Seen::NotYet(String::from("no such frame")),
+            false => Seen::NotYet(String::from("no matching frame")),
         }
     });
     held.await.is_ok()
@@ -177,7 +135,7 @@ pub(super) async fn unanswered(machine: &dyn Machine, end: Instant) -> Result<St
     let answer = tokio::select! {
         biased;
         answer = machine.ask() => answer,
-        () = wait::late(end) => Err(String::from("no answer")),
+        () = wait::late(end) => Err(String::from("no response")),
     };
     wait::late(end).await;
     answer
@@ -191,7 +149,7 @@ impl RestartSpec {
         }
         let Some(alone_for) = self.alone_for else { return Ok(middle(&self.id, ground).await) };
         let end = Instant::now() + length(&self.id, alone_for, ground)?;
-        let what = format!("every event to be confirmed, for fault {}", self.id);
+        let what = format!("the broker to acknowledge every publish before fault {}", self.id);
         // Where the broker needs the others to confirm anything, the time decides.
         let _ = wait::until(&what, end, LOOK_EVERY, || async {
             match ground.events_passed() {
@@ -234,6 +192,8 @@ mod tests {
     use crate::faults::frame::Which;
     use crate::faults::scripted::{Scripted, held};
     use crate::names::{Point, ServerKind};
+    use crate::spec::cut::Server;
+    use crate::spec::time::Time;
 
     fn restart(how: HowDown, alone_for: Option<Time>) -> RestartSpec {
         let (id, in_phase) = (String::from("outage"), String::from("flow"));

@@ -1,8 +1,7 @@
 //! The configured timers that can hold back a message from a protocol worker.
 
-use crate::faults::FaultSpec;
-use crate::names::BrokerKind;
 use crate::plan::Unit;
+use crate::spec::FaultSpec;
 use crate::suite::handler::Behaviour;
 use crate::suite::model::WorkerSpec;
 use crate::suite::waits::{limit, option_ms};
@@ -41,11 +40,14 @@ pub(super) fn longest(unit: &Unit, spec: &WorkerSpec) -> (String, u64) {
     }
     for fault in &unit.faults {
         if let FaultSpec::Frame(frame) = fault {
-            add("delay", frame.delay(unit.scope.ack_timeout_ms).map(crate::wait::millis));
+            let delay = frame.delay(unit.scope.ack_timeout_ms);
+            add("delay", delay.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)));
         }
     }
     let kills = |fault: &FaultSpec| matches!(fault, FaultSpec::Frame(own) if own.then.is_some());
-    if unit.broker == BrokerKind::Kafka && (spec.may_crash() || unit.faults.iter().any(kills)) {
+    if unit.broker.semantics().assigns_partitions
+        && (spec.may_crash() || unit.faults.iter().any(kills))
+    {
         add(SESSION, option_ms(spec, unit.broker, SESSION));
     }
     let (name, ms) = timers.into_iter().max_by_key(|(_, ms)| *ms).unwrap_or_default();

@@ -1,0 +1,191 @@
+//! The `frame` fault: an action on one protocol frame.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::time::Time;
+use super::{EventRef, PointTrigger};
+use crate::names::{ID_PATTERN, Point, ServerKind};
+
+/// A fault that the proxy injects into a worker's protocol frames.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FrameSpec {
+    /// Fault id, unique within the scenario.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub id: String,
+    /// The worker whose connections are watched.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub worker: String,
+    /// Frame name for each server, such as `SendReceipt` (Pulsar), `OffsetCommitRequest` (Kafka) or
+    /// `CommitComplete` (PostgreSQL). There are three aliases: on PostgreSQL, `Statement` matches a
+    /// simple or prepared statement and `Commit` matches any commit, including an implicit one; on
+    /// Kafka, `Ack` matches any request that acknowledges messages.
+    pub frame: BTreeMap<ServerKind, String>,
+    /// Selects among the frames with that name.
+    pub which: Which,
+    /// The action to apply to the frame.
+    pub action: FrameAction,
+    /// How long the worker waits on a held frame before it is killed, to simulate a slow server.
+    /// Default: no wait.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_for: Option<Time>,
+    /// Whether to kill the worker afterwards, and whether to restart it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub then: Option<AfterFrame>,
+}
+
+/// Triggers when a frame appears on a worker's connections.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FrameTrigger {
+    /// The worker whose connections are watched.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub worker: String,
+    /// Frame name for each server, such as `SendReceipt` (Pulsar), `OffsetCommitRequest` (Kafka) or
+    /// `CommitComplete` (PostgreSQL). There are three aliases: on PostgreSQL, `Statement` matches a
+    /// simple or prepared statement and `Commit` matches any commit, including an implicit one; on
+    /// Kafka, `Ack` matches any request that acknowledges messages.
+    pub frame: BTreeMap<ServerKind, String>,
+    /// Selects among the frames with that name.
+    pub which: Which,
+}
+
+impl FrameTrigger {
+    /// What becomes of the frame over which a server goes down, as a fault of its own.
+    pub fn severed(&self, fault: &str) -> FrameSpec {
+        let Self { worker, frame, which } = self.clone();
+        let (id, action) = (fault.to_owned(), FrameAction::Sever);
+        FrameSpec { id, worker, frame, which, action, held_for: None, then: None }
+    }
+}
+
+/// Selects the affected frame.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Which {
+    /// The first frame that refers to this workload event (1-based). Events in batches that the
+    /// client encrypts cannot be identified.
+    Event(#[schemars(range(min = 1))] u32),
+    /// The n-th frame (1-based).
+    Nth(#[schemars(range(min = 1))] u32),
+    /// The n-th frame after an event is delivered to the worker, including frames that refer to no
+    /// event.
+    Since(Since),
+    /// The n-th one that belongs to the handling of an event. Frames of other events are not
+    /// counted, even if they were fetched together.
+    During(Since),
+    /// Every matching frame.
+    Every,
+}
+
+/// A frame position relative to an event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Since {
+    /// The workload event (1-based).
+    #[schemars(range(min = 1))]
+    pub event: u32,
+    /// The frame number (1-based).
+    #[schemars(range(min = 1))]
+    pub nth: u32,
+}
+
+impl Which {
+    /// The event by which it is found, if there is one.
+    pub fn event(self) -> Option<u32> {
+        match self {
+            Self::Event(event)
+            | Self::Since(Since { event, .. })
+            | Self::During(Since { event, .. }) => Some(event),
+            Self::Nth(_) | Self::Every => None,
+        }
+    }
+}
+
+/// The action that the proxy applies to a frame.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FrameAction {
+    /// Drop the frame.
+    Drop,
+    /// Forward the frame twice.
+    Duplicate,
+    /// Delay the frame, and the traffic behind it, by this duration.
+    Delay(Time),
+    /// Close the connection instead of forwarding the frame.
+    Sever,
+    /// Forward the frame, then close the connection.
+    SeverAfter,
+    /// Hold the frame and the traffic behind it until the worker is killed (`then: restart`), then
+    /// forward them. Frames addressed to the worker are discarded.
+    Hold,
+    /// Discard the frame and the traffic behind it. The worker waits until it is killed
+    /// (`then: restart`).
+    Swallow,
+    /// Drop the request and report success to the worker, to simulate a server that loses an
+    /// acknowledged write. Supports `Send` and `Ack` on Pulsar, and `ProduceRequest` and
+    /// `OffsetCommitRequest` on Kafka.
+    Forget,
+    /// Simulate a crash just before this frame: block it and all later traffic in both directions,
+    /// on all of the worker's connections. `then` kills the process itself.
+    DieBefore,
+    /// Like `die_before`, but forward this frame first.
+    DieAfter,
+}
+
+impl FrameAction {
+    /// Whether it takes the worker from all of its servers at once.
+    pub fn parts(self) -> bool {
+        matches!(self, Self::DieBefore | Self::DieAfter)
+    }
+}
+
+/// What happens to the worker after a frame fault.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum AfterFrame {
+    /// Kill and restart the worker. Until then it is paused after the event's ACK, so that the
+    /// crash affects no other event.
+    Restart,
+    /// Kill the worker immediately and do not restart it.
+    StayDead,
+}
+
+impl FrameAction {
+    /// Whether the frame waits for the end of its worker.
+    pub fn holds(self) -> bool {
+        matches!(self, Self::Hold | Self::Swallow)
+    }
+}
+
+impl FrameSpec {
+    /// The point at which the worker waits for its end, if it is to be killed.
+    pub fn hold(&self) -> Option<PointTrigger> {
+        // Whoever gets no answer from the database has the event in hand, whatever it does first.
+        let is_stuck = self.action == FrameAction::Swallow
+            && self.frame.keys().all(|server| *server == ServerKind::Postgres);
+        match (self.then, self.which) {
+            // Whatever it still does, nobody hears of it.
+            _ if self.action.parts() => None,
+            (Some(AfterFrame::Restart), Which::Event(ordinal)) if !is_stuck => Some(PointTrigger {
+                worker: self.worker.clone(),
+                point: Point::AckReturned,
+                event: EventRef::Ordinal(ordinal),
+                times: None,
+            }),
+            _ => None,
+        }
+    }
+
+    /// How much later it arrives; nothing for other actions.
+    pub fn delay(&self, ack_timeout_ms: Option<u64>) -> Option<Duration> {
+        match self.action {
+            FrameAction::Delay(time) => time.ms(ack_timeout_ms).map(Duration::from_millis),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! The `swap` fault: a server upgrade or rollback.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::cut::Server;
+use super::frame::FrameTrigger;
+use super::restart::HowDown;
+use super::time::Time;
+use super::version::Version;
+use crate::names::{ID_PATTERN, ServerKind};
+
+/// Upgrades or rolls back a server on the same data. A cluster is changed one broker at a time.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SwapSpec {
+    /// Fault id, unique within the scenario.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub id: String,
+    /// The server to upgrade or roll back.
+    pub target: Server,
+    /// The version of the upgrade path to switch to.
+    pub to: End,
+    /// How the server is taken down.
+    pub how: HowDown,
+    /// The fault is injected midway through this phase. Several faults in one phase run in
+    /// sequence.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub in_phase: String,
+    /// Trigger on this frame instead, in `in_phase` or later. The proxy holds the frame until the
+    /// server is down, then discards it and closes the connection.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<FrameTrigger>,
+    /// Time until the other version is started.
+    pub down_for: Time,
+    /// Whether that version is expected to accept the data in this scenario. Overrides the upgrade
+    /// path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expects: Option<Ending>,
+}
+
+/// One of the two versions of an upgrade path.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum End {
+    /// The version before the upgrade, on which the scenario starts.
+    Old,
+    /// The version after the upgrade.
+    #[default]
+    New,
+}
+
+impl End {
+    /// What is mostly so, and left out of documents.
+    pub fn is_new(&self) -> bool {
+        *self == Self::New
+    }
+}
+
+/// An upgrade path between two versions of a server, on the same data.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PathSpec {
+    /// The server to upgrade.
+    pub server: ServerKind,
+    /// The version to upgrade from.
+    #[schemars(with = "Version")]
+    pub from: String,
+    /// The version to upgrade to.
+    #[schemars(with = "Version")]
+    pub to: String,
+    /// Whether the new version accepts the old version's data. Default: `takes_over`.
+    #[serde(default, skip_serializing_if = "Ending::is_usual")]
+    pub forth: Ending,
+    /// Whether the old version accepts the new version's data in a rollback.
+    #[serde(default, skip_serializing_if = "Ending::is_usual")]
+    pub back: Ending,
+}
+
+/// How a server responds to data written by another version.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Ending {
+    /// The server starts and uses the data.
+    #[default]
+    TakesOver,
+    /// The server exits with an error message.
+    Refuses,
+}
+
+impl Ending {
+    fn is_usual(&self) -> bool {
+        *self == Self::TakesOver
+    }
+}
+
+impl PathSpec {
+    /// The version at an end of the path.
+    pub fn version(&self, end: End) -> &str {
+        match end {
+            End::Old => &self.from,
+            End::New => &self.to,
+        }
+    }
+
+    /// What is known to happen on the way that a swap takes.
+    pub fn ending(&self, swap: &SwapSpec) -> Ending {
+        swap.expects.unwrap_or(match swap.to {
+            End::Old => self.back,
+            End::New => self.forth,
+        })
+    }
+}
