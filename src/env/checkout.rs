@@ -1,18 +1,26 @@
-//! The checkout of this project, for whoever runs the program in another folder.
-//! A path as it is called in the checkout comes in; where it is comes out.
-//! It must never prefer the checkout to what is in the working directory.
+//! Locates the files that ship with ackproof: suites, workers, schemas and image recipes.
+
+pub(crate) mod embedded;
 
 use std::path::PathBuf;
 
 use super::image::RECIPES;
 use super::settings;
 
-/// The checkout that `ACKPROOF_ROOT` names, or else the one in which this program was built, if
-/// that is still there.
+/// The checkout that `ACKPROOF_ROOT` names, or else the embedded files, unpacked into the cache.
 pub fn root() -> Option<PathBuf> {
-    let built_in = || PathBuf::from(env!("CARGO_MANIFEST_DIR"));
-    let root = settings::folder(settings::ROOT).unwrap_or_else(built_in);
-    root.join(RECIPES).is_dir().then_some(root)
+    match settings::folder(settings::ROOT) {
+        Some(root) => root.join(RECIPES).is_dir().then_some(root),
+        None => embedded::unpacked(),
+    }
+}
+
+/// `$ACKPROOF_CACHE`, or else `ackproof` in the user's cache directory.
+pub(crate) fn cache_folder() -> PathBuf {
+    let in_temp = || std::env::temp_dir().join(format!("ackproof-cache-{}", nix::unistd::getuid()));
+    settings::folder("ACKPROOF_CACHE")
+        .or_else(|| settings::own_folder("XDG_CACHE_HOME", ".cache"))
+        .unwrap_or_else(in_temp)
 }
 
 /// The path itself, unless there is nothing and the checkout has something of that name.

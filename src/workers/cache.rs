@@ -10,7 +10,7 @@ use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 
 use super::contents;
-use crate::env::settings;
+use crate::env::checkout;
 
 /// Name of the file beside an artifact that says what it is.
 const CHECKSUM: &str = "artifact.sha256";
@@ -144,9 +144,7 @@ fn artifact_in(entry: &Path) -> io::Result<Option<PathBuf>> {
 
 /// Where built workers are kept: `$ACKPROOF_CACHE`, else `ackproof` in the user's cache folder.
 pub fn root() -> PathBuf {
-    settings::folder("ACKPROOF_CACHE")
-        .or_else(|| settings::own_folder("XDG_CACHE_HOME", ".cache"))
-        .unwrap_or_else(|| std::env::temp_dir().join("ackproof-cache"))
+    checkout::cache_folder()
 }
 
 #[cfg(test)]
