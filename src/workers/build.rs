@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use nix::fcntl::Flock;
 
-use super::cache::Cache;
+use super::cache::{Cache, installed};
 use super::contents;
 use crate::env::EnvError;
 use crate::env::engine::Engine;
@@ -31,7 +31,7 @@ pub struct BuiltWorker {
     pub inputs_sha256: String,
 }
 
-/// Gives the worker of a manifest, building it if its inputs are not in the cache.
+/// Gives the worker of a manifest, building it unless it is installed or cached.
 ///
 /// # Errors
 /// When the toolchain is missing or the build fails; the error shows the build's last lines.
@@ -47,9 +47,17 @@ pub async fn build(manifest: &Manifest, folder: &Path) -> Result<BuiltWorker, En
     let cache = Cache::of(&manifest.name);
     let paths = Paths { target: cache.target(), folder: folder.to_owned(), artifact: None };
     let _lock = lock(&cache, &what).await?;
-    let artifact = match cache.find(&hash).map_err(error)? {
+    let installed = installed::find(manifest, folder).await;
+    let existing = match &installed {
+        Ok(Some(executable)) => Some(executable.clone()),
+        Ok(None) | Err(_) => cache.find(&hash).map_err(error)?,
+    };
+    let artifact = match existing {
         Some(artifact) => artifact,
         None => {
+            if let Err(unusable) = installed {
+                tracing::warn!("{unusable}; building the worker with cargo instead");
+            }
             probe_toolchain(toolchain, &manifest.name).await?;
             make(&manifest.name, how, &paths, &cache, &hash).await?
         }
@@ -187,7 +195,11 @@ async fn execute(
 }
 
 /// SHA-256 over all inputs and over how they are built.
-fn inputs_hash(inputs: &[String], how: &Build, folder: &Path) -> std::io::Result<String> {
+pub(super) fn inputs_hash(
+    inputs: &[String],
+    how: &Build,
+    folder: &Path,
+) -> std::io::Result<String> {
     let files = hash_of(inputs, folder)?;
     let Build { command, env, artifact, warm_up } = how;
     let how = format!("{files} {command:?} {env:?} {artifact} {warm_up:?}");

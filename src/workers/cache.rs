@@ -2,6 +2,8 @@
 //! What a build made comes in; the place where it is kept, whole and unchanged, comes out.
 //! It must never give out an entry that is torn or was changed: such a one is removed.
 
+pub(crate) mod installed;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,0 +1,123 @@
+//! The Rust reference worker that is built and installed together with the runner.
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use crate::env::checkout::embedded;
+use crate::env::{EnvError, tool};
+use crate::suite::manifest::{self, Manifest};
+use crate::workers::build::inputs_hash;
+
+const EXECUTABLE: &str = "ackproof-worker";
+const SOURCES: &str = "fixtures/workers/rust";
+/// The client versions in the package's `Cargo.lock`.
+const CLIENTS: [(&str, &str); 2] =
+    [("pulsar", env!("LOCKED_PULSAR")), ("rdkafka", env!("LOCKED_RDKAFKA"))];
+
+/// The installed executable, if it was built from this worker's sources and client versions.
+///
+/// # Errors
+/// When the worker matches, but the executable is missing or comes from another build.
+pub(crate) async fn find(manifest: &Manifest, folder: &Path) -> Result<Option<PathBuf>, EnvError> {
+    if !is_built_in(manifest, folder) {
+        return Ok(None);
+    }
+    let runner = std::env::current_exe()
+        .and_then(std::fs::canonicalize)
+        .map_err(|e| EnvError::new("cannot locate the ackproof executable", e))?;
+    let executable = runner.with_file_name(EXECUTABLE);
+    check_build_id(&executable).await.map_err(|why| {
+        let fix = format!("install ackproof and {EXECUTABLE} together in one directory");
+        EnvError::new(format!("cannot use {}", executable.display()), format!("{why} ({fix})"))
+    })?;
+    Ok(Some(executable))
+}
+
+fn is_built_in(manifest: &Manifest, folder: &Path) -> bool {
+    has_installed_clients(manifest)
+        && built_in_hash().is_some_and(|hash| Some(hash) == source_hash(manifest, folder))
+}
+
+fn has_installed_clients(manifest: &Manifest) -> bool {
+    let mut clients = manifest.clients.values();
+    clients.all(|client| CLIENTS.contains(&(client.library.as_str(), client.version.as_str())))
+}
+
+/// Ignores `ACKPROOF_ROOT`, because a checkout can change after the executable is built.
+fn built_in_hash() -> Option<String> {
+    let folder = embedded::unpacked()?.join(SOURCES);
+    source_hash(&manifest::load(&folder.join("worker.yaml")).ok()?, &folder)
+}
+
+fn source_hash(manifest: &Manifest, folder: &Path) -> Option<String> {
+    // The first variant has the version placeholders filled in.
+    let filled = manifest.variants().into_iter().next()?;
+    inputs_hash(&filled.inputs, filled.build.as_ref()?, folder).ok()
+}
+
+/// `cargo run` and partial upgrades replace the runner but leave an older worker next to it.
+async fn check_build_id(executable: &Path) -> Result<(), String> {
+    let mut command = tokio::process::Command::new(executable);
+    command.arg("--build-id").stdin(Stdio::null());
+    let mark = tool::mark("probe/installed-worker");
+    let output = tool::output(mark, command).await.map_err(|e| e.to_string())?;
+    if !output.status.success() {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        return Err(format!("`--build-id` failed with {}: {}", output.status, stderr.trim()));
+    }
+    match String::from_utf8_lossy(&output.stdout).trim() == env!("WORKER_BUILD_ID") {
+        true => Ok(()),
+        false => Err(String::from("it belongs to a different build of ackproof")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use std::fs;
+
+    use super::*;
+
+    fn reference() -> Manifest {
+        manifest::load(&Path::new(SOURCES).join("worker.yaml")).unwrap()
+    }
+
+    #[test]
+    fn only_the_default_client_versions_are_installed() {
+        let variants = reference().variants();
+        assert!(variants.len() > 1);
+        for variant in variants {
+            let found = is_built_in(&variant, Path::new(SOURCES));
+            assert_eq!(found, variant.is_usual, "{}", variant.name);
+        }
+    }
+
+    #[test]
+    fn changed_build_settings_need_a_build() {
+        let mut manifest = reference();
+        manifest.build.as_mut().unwrap().env.insert("RUSTFLAGS".into(), "-O".into());
+        assert!(!is_built_in(&manifest, Path::new(SOURCES)));
+    }
+
+    /// `pins.lock` covers the worker's lock file, so that file must describe the installed clients.
+    #[test]
+    fn both_lock_files_have_the_same_client_crates() {
+        let worker = Path::new(SOURCES).join(&reference().variants()[0].lock_files[0]);
+        for name in ["pulsar", "rdkafka", "rdkafka-sys"] {
+            let checksum = |path: &Path| {
+                let lock = fs::read_to_string(path).unwrap();
+                let (_, entry) = lock.split_once(&format!("name = \"{name}\"\n")).unwrap();
+                entry.lines().find(|line| line.starts_with("checksum")).unwrap().to_owned()
+            };
+            assert_eq!(checksum(Path::new("Cargo.lock")), checksum(&worker), "{name}");
+        }
+    }
+
+    #[test]
+    fn an_unlocked_install_cannot_resolve_other_client_versions() {
+        let manifest = fs::read_to_string("Cargo.toml").unwrap();
+        for (library, version) in CLIENTS {
+            assert!(manifest.contains(&format!("version = \"={version}\"")), "{library}");
+        }
+    }
+}
