@@ -66,6 +66,19 @@ fn learn<P: AsRef<Path>>(libraries: &mut Libraries, paths: &[P], workers: &Path)
     // What is wrong with a manifest is told where it is used.
     let manifests = paths.iter().filter_map(|path| manifest::load(path).ok());
     manifests.for_each(|manifest| libraries.learn(&manifest));
+    // Exported suites name the libraries of every built-in worker.
+    let parsed: Vec<Vec<u8>> = paths.iter().filter_map(|path| std::fs::read(path).ok()).collect();
+    for path in built_in_manifests() {
+        if std::fs::read(&path).is_ok_and(|bytes| !parsed.contains(&bytes))
+            && let Ok(manifest) = manifest::load(&path)
+        {
+            libraries.learn_fallback(manifest);
+        }
+    }
+}
+
+fn built_in_manifests() -> Vec<PathBuf> {
+    checkout::root().map(|root| manifest_paths(&root.join(WORKERS))).unwrap_or_default()
 }
 
 /// The command as it was typed, for reports: a path can have more bytes than text has letters for.

@@ -42,6 +42,17 @@ impl Libraries {
         }
     }
 
+    /// Like `learn`, but a library that is already known keeps its options.
+    #[cfg(feature = "servers")]
+    pub(crate) fn learn_fallback(&mut self, mut manifest: Manifest) {
+        for client in manifest.clients.values_mut() {
+            if self.0.contains_key(&client.library) {
+                client.options = None;
+            }
+        }
+        self.learn(&manifest);
+    }
+
     /// What is known of one.
     pub fn get(&self, name: &str) -> Option<&Library> {
         self.0.get(name)
