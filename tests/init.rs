@@ -40,7 +40,7 @@ fn whatever_is_chosen_validates_and_plans_for_every_client() {
         let said = program(root, &arguments);
         expect_code(&said, 0);
         let said = String::from_utf8(said.stdout).unwrap();
-        let next = format!("  ackproof run {dir} --workers fixtures/workers/rust\n");
+        let next = format!("  ackproof run {dir} --workers rust\n");
         assert!(said.contains(&next), "{said}");
         expect_code(&program(root, &["validate", &dir]), 0);
         let plan = program(root, &["plan", &dir]);

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use clap::builder::Resettable;
 use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
+use super::defaults::{Suites, default_workers};
 use super::diff::Baseline;
 use super::explain::Explanations;
 use super::hidden::hide_what_is_asked_for;
@@ -69,7 +70,7 @@ enum Verb {
         /// Read the earlier run from this output directory.
         #[arg(default_value = "ackproof-out")]
         dir: PathBuf,
-        /// Load workers from this directory, which has a worker.yaml or subdirectories that do.
+        /// Use a built-in worker, or a directory that has a worker.yaml or subdirectories that do.
         #[arg(long, env = select::WORKERS_VARIABLE, default_value = select::WORKERS)]
         #[arg(value_parser = select::in_checkout())]
         workers: PathBuf,
@@ -137,6 +138,7 @@ enum Verb {
         word: Option<String>,
         /// Take examples from these suites.
         #[arg(long, default_value = "suites", requires = "word")]
+        #[arg(value_parser = select::in_checkout())]
         suites: PathBuf,
     },
     /// Print the JSON Schema for a YAML file type, for use in editors.
@@ -172,10 +174,11 @@ enum Verb {
     },
     /// Check the container engine, toolchains and settings that a run needs.
     Doctor {
-        /// Load workers from this directory, which has a worker.yaml or subdirectories that do.
-        #[arg(long, env = select::WORKERS_VARIABLE, default_value = select::WORKERS)]
-        #[arg(value_parser = select::in_checkout())]
-        workers: PathBuf,
+        /// Use a built-in worker (rust, java, python, go, node or all), or a directory that has a
+        /// worker.yaml or subdirectories that do. Defaults to rust, or to all in an ackproof
+        /// checkout or with ACKPROOF_ROOT.
+        #[arg(long, env = select::WORKERS_VARIABLE, value_parser = select::in_checkout())]
+        workers: Option<PathBuf>,
     },
     /// Find, pull or build the images of the pinned servers.
     Images {
@@ -231,13 +234,14 @@ impl From<Broker> for BrokerKind {
 
 #[derive(Debug, Args)]
 struct Selection {
-    /// Load suites from these files or directories.
-    #[arg(default_value = "suites")]
+    /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml, then
+    /// the built-in suites. Pins without any suite apply to the built-in suites.
     paths: Vec<PathBuf>,
-    /// Load workers from this directory, which has a worker.yaml or subdirectories that do.
-    #[arg(long, env = select::WORKERS_VARIABLE, default_value = select::WORKERS)]
-    #[arg(value_parser = select::in_checkout())]
-    workers: PathBuf,
+    /// Use a built-in worker (rust, java, python, go, node or all), or a directory that has a
+    /// worker.yaml or subdirectories that do. Defaults to rust, or to all in an ackproof
+    /// checkout or with ACKPROOF_ROOT.
+    #[arg(long, env = select::WORKERS_VARIABLE, value_parser = select::in_checkout())]
+    workers: Option<PathBuf>,
     /// Select the scenarios of this profile.
     #[arg(long)]
     profile: Option<String>,
@@ -288,6 +292,13 @@ impl Chance {
 }
 
 impl Selection {
+    /// The plan, and the path of its `pins.lock`.
+    fn select(&self, chance: &Chance) -> Result<(select::Selected, PathBuf), Vec<Problem>> {
+        let workers = self.workers.as_deref();
+        let suites = Suites::load(&self.paths, workers);
+        Ok((suites.select(workers, &self.request(chance))?, suites.lock_file()))
+    }
+
     fn request(&self, chance: &Chance) -> Request {
         Request {
             profile: self.profile.clone(),
@@ -381,15 +392,12 @@ fn told(result: Result<String, Problem>) -> u8 {
 async fn dispatch(verb: Verb) -> u8 {
     match verb {
         Verb::Run { selection, chance, out, manner, locked, baseline, .. } => {
-            let lock = locked.then(|| lock::place(&selection.paths));
-            let options = run::Options {
-                request: selection.request(&chance),
-                paths: selection.paths,
-                workers: selection.workers,
-                manner: Manner { lock, baseline, ..manner.manner(out) },
-                command: select::typed(),
+            let (selected, lock) = match selection.select(&chance) {
+                Ok(found) => found,
+                Err(problems) => return select::report(&problems),
             };
-            run::run(options).await
+            let manner = Manner { lock: locked.then_some(lock), baseline, ..manner.manner(out) };
+            run::run_if_comparable(&manner, select::typed(), &selected).await
         }
         Verb::Rerun { dir, workers, out, manner, .. } => {
             rerun::rerun(&dir, &workers, manner.manner(out)).await
@@ -408,12 +416,8 @@ async fn dispatch(verb: Verb) -> u8 {
             told(init::init(&dir, init::Choice { broker: broker.into(), partitions }))
         }
         Verb::Plan { selection, chance, json } => {
-            let selected = match select::select(
-                &selection.paths,
-                &selection.workers,
-                selection.request(&chance),
-            ) {
-                Ok(selected) => selected,
+            let selected = match selection.select(&chance) {
+                Ok((selected, _)) => selected,
                 Err(problems) => return select::report(&problems),
             };
             match json.then(|| plan::json(&selected.plan)) {
@@ -431,7 +435,7 @@ async fn dispatch(verb: Verb) -> u8 {
             compare::compare(&dirs, if json { compare::Form::Json } else { compare::Form::here() })
         }
         Verb::Report { wanted } => report::report(&wanted),
-        Verb::Doctor { workers } => doctor::doctor(&workers).await,
+        Verb::Doctor { workers } => doctor::doctor(&workers.unwrap_or_else(default_workers)).await,
         Verb::Images { selection, images, doing } => get_images(&selection, images, &doing).await,
         Verb::Clean { all } => {
             clean::clean(if all { SweepScope::DeadAndKeptRuns } else { SweepScope::DeadRuns }).await
@@ -443,15 +447,20 @@ async fn get_images(selection: &Selection, choice: ImageChoice, doing: &Doing) -
     if let Err(problems) = Settings::from_environment() {
         return select::refuse(&problems);
     }
-    let request = selection.request(&Chance::NONE);
-    match select::select(&selection.paths, &selection.workers, request) {
-        Ok(selected) if doing.lock => {
-            let place = lock::place(&selection.paths);
+    match selection.select(&Chance::NONE) {
+        Ok((_, place)) if doing.lock && lock::is_built_in(&place) => {
+            output::message(&format!(
+                "the built-in pins.lock is read-only; {}",
+                lock::next(&place)
+            ));
+            exit::USAGE
+        }
+        Ok((selected, place)) if doing.lock => {
             let locked = images::lock(&selected, choice, &place);
             interrupt::unless_interrupted(locked).await.unwrap_or(exit::INTERRUPTED)
         }
-        Ok(selected) if doing.boot => images::boot(&selected.plan, choice).await,
-        Ok(selected) => {
+        Ok((selected, _)) if doing.boot => images::boot(&selected.plan, choice).await,
+        Ok((selected, _)) => {
             let images = images::images(&selected.plan, choice);
             interrupt::unless_interrupted(images).await.unwrap_or(exit::INTERRUPTED)
         }

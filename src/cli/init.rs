@@ -12,6 +12,7 @@ use crate::suite::Problem;
 use crate::suite::problem::Words;
 use crate::suite::rule::Rule;
 use crate::suite::schema::FileKind;
+use crate::verdict::command::quoted;
 
 const SUITE: &str = include_str!("../../fixtures/init/killed-before-ack.yaml");
 const PROFILE: &str = include_str!("../../fixtures/init/quick.yaml");
@@ -91,10 +92,9 @@ pub fn init(folder: &Path, choice: Choice) -> Result<String, Problem> {
         })?;
         let _ = writeln!(text, "wrote {}", path.display());
     }
-    let _ = writeln!(text, "\nRun the suite from the ackproof checkout with the reference worker:");
-    // From there a relative path would lead to another place.
-    let shown = folder.canonicalize().map_or(shown, |whole| whole.display().to_string());
-    let _ = writeln!(text, "  ackproof run {shown} --workers fixtures/workers/rust");
+    let _ = writeln!(text, "\nRun the suite with the built-in Rust worker:");
+    let shown = quoted(&shown);
+    let _ = writeln!(text, "  ackproof run {shown} --workers rust");
     let _ = writeln!(text, "Or run it with your own worker (see docs/workers.md):");
     let _ = writeln!(text, "  ackproof run {shown} --workers YOUR_WORKER_DIR");
     Ok(text)

@@ -9,19 +9,20 @@ use clap::Args;
 use serde::Serialize;
 
 use super::clients::clients;
+use super::defaults::Suites;
 use super::output;
 use super::select::{self, WORKERS, WORKERS_VARIABLE, load};
 use crate::names::{BrokerKind, Level};
 use crate::plan;
 use crate::suite::problem::refuse_errors;
 use crate::suite::vocabulary::CLAUSES;
-use crate::suite::{self, Problem, meanings, scenario_id};
+use crate::suite::{self, Loaded, Problem, meanings, scenario_id};
 
 /// What `ackproof list` is asked.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// Load suites from these files or directories.
-    #[arg(default_value = "suites")]
+    /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml, then
+    /// the built-in suites. Pins without any suite apply to the built-in suites.
     paths: Vec<PathBuf>,
     /// List only the scenarios of this profile.
     #[arg(long)]
@@ -32,9 +33,10 @@ pub struct Arguments {
     /// List the workers' client libraries and available versions.
     #[arg(long, conflicts_with_all = ["paths", "profile", "contract"])]
     clients: bool,
-    /// Load workers for --clients from this directory, which has a worker.yaml or subdirectories
-    /// that do.
+    /// List the --clients of a built-in worker, or of a directory that has a worker.yaml or
+    /// subdirectories that do.
     #[arg(long, env = WORKERS_VARIABLE, default_value = WORKERS)]
+    #[arg(value_parser = select::in_checkout())]
     workers: PathBuf,
     /// Print the list as JSON.
     #[arg(long)]
@@ -47,7 +49,9 @@ pub fn run(arguments: &Arguments) -> u8 {
     let text = if arguments.clients {
         clients(&arguments.workers).map(|clients| clients.text(form))
     } else {
-        list(&arguments.paths, arguments.profile.as_deref()).map(|listing| {
+        let suites = Suites::load(&arguments.paths, None);
+        let profile = arguments.profile.as_deref();
+        suites.validate().and_then(|_| list_valid(&suites.loaded, profile)).map(|listing| {
             if arguments.contract { listing.contract().text(form) } else { listing.text(form) }
         })
     };
@@ -105,7 +109,11 @@ pub enum Form {
 pub fn list<P: AsRef<Path>>(paths: &[P], profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
     let loaded = load(paths, &select::usual_workers());
     refuse_errors(suite::validate(&loaded))?;
-    let taken = plan::scenarios(&loaded, profile)?;
+    list_valid(&loaded, profile)
+}
+
+fn list_valid(loaded: &Loaded, profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
+    let taken = plan::scenarios(loaded, profile)?;
     let entry = |(read, _, scenario): (&suite::Read<suite::model::SuiteFile>, _, _)| {
         let scenario: &suite::model::Scenario = scenario;
         Entry {

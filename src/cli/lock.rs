@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::select::Selected;
 use crate::env::EnvError;
+use crate::env::checkout::embedded;
 use crate::env::content::content;
 use crate::env::engine::Engine;
 use crate::env::image::{self, ImageChoice};
@@ -23,9 +24,18 @@ const VERSION: u32 = 1;
 /// Name of the file, beside the `pins.yaml` that it is about.
 pub const NAME: &str = "pins.lock";
 /// What to do when the file is missing or old.
-fn next(path: &Path) -> String {
-    let folder = path.parent().unwrap_or(Path::new(".")).display();
-    format!("run `ackproof images --lock {folder}` to lock the current versions")
+pub(super) fn next(path: &Path) -> String {
+    let command = match path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
+        _ if is_built_in(path) => String::from("`ackproof export pins && ackproof images --lock`"),
+        Some(folder) => format!("`ackproof images --lock {}`", folder.display()),
+        None => String::from("`ackproof images --lock` with the same paths"),
+    };
+    format!("run {command} to lock the current versions")
+}
+
+/// Whether the file is the cache's copy, where any change would be reverted.
+pub(super) fn is_built_in(path: &Path) -> bool {
+    path.starts_with(embedded::store())
 }
 
 /// The whole file.
@@ -117,7 +127,8 @@ pub fn place(paths: &[PathBuf]) -> PathBuf {
     let above = paths.iter().flat_map(|path| path.ancestors());
     let mut with_pins = above.filter(|folder| folder.join("pins.yaml").is_file());
     let first = with_pins.next().or(paths.first().map(PathBuf::as_path));
-    first.unwrap_or(Path::new(".")).join(NAME)
+    let folder = first.and_then(|path| if path.is_file() { path.parent() } else { Some(path) });
+    folder.unwrap_or(Path::new(".")).join(NAME)
 }
 
 /// What is behind the pins of a plan on this machine.
@@ -199,6 +210,14 @@ mod tests {
             servers: BTreeMap::from([(String::from("kafka-4.3.1"), kafka.to_owned())]),
             workers: BTreeMap::from([(String::from("rust"), worker)]),
         }
+    }
+
+    #[test]
+    fn the_lock_is_next_to_a_pins_file_of_any_name() {
+        let folder = tempfile::tempdir().unwrap();
+        let pins = folder.path().join("production.yaml");
+        fs::write(&pins, "").unwrap();
+        assert_eq!(place(&[pins]), folder.path().join(NAME));
     }
 
     #[test]

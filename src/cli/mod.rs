@@ -9,6 +9,7 @@ pub mod command;
 pub mod compare;
 pub mod completions;
 pub mod conform;
+mod defaults;
 pub mod diff;
 pub mod doctor;
 pub mod evidence;

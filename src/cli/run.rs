@@ -88,16 +88,24 @@ pub enum Known {
 
 /// Runs everything that was asked for and reports on it.
 pub async fn run(options: Options) -> u8 {
-    let selected = match select::select(&options.paths, &options.workers, options.request.clone()) {
-        Ok(selected) => selected,
-        Err(problems) => return select::report(&problems),
-    };
-    let fits = options.manner.baseline.as_ref().map(|baseline| baseline.fits(&selected.plan));
+    match select::select(&options.paths, &options.workers, options.request) {
+        Ok(selected) => run_if_comparable(&options.manner, options.command, &selected).await,
+        Err(problems) => select::report(&problems),
+    }
+}
+
+/// Runs a plan, unless it cannot be compared with the report given to `--baseline`.
+pub(super) async fn run_if_comparable(
+    manner: &Manner,
+    command: Vec<String>,
+    selected: &Selected,
+) -> u8 {
+    let fits = manner.baseline.as_ref().map(|baseline| baseline.fits(&selected.plan));
     if let Some(Err(why)) = fits {
         output::message(&why);
         return exit::INCONCLUSIVE;
     }
-    run_selected(&options.manner, options.command, &selected, None).await
+    run_selected(manner, command, selected, None).await
 }
 
 /// Runs a plan that is made already.

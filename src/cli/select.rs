@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::{exit, output};
-use crate::env::checkout;
+use crate::env::checkout::{self, embedded};
 use crate::plan::{self, Plan, Request};
 use crate::suite::library::Libraries;
 use crate::suite::manifest::{self, Manifest};
@@ -27,12 +27,32 @@ const DEFAULT_PROFILE: &str = "quick";
 /// Versions that run when nobody names any.
 const DEFAULT_SET: &str = "current";
 
-/// A path of this project as somebody types it: `fixtures/workers/rust` is at hand in every folder.
+/// Parses a path, the name of a built-in worker, or a built-in path like `fixtures/workers/rust`.
 pub fn in_checkout() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().map(checkout::find)
+    PathBufValueParser::new()
+        .map(|path: PathBuf| worker_named(&path).unwrap_or_else(|| checkout::find(path)))
 }
 
-/// Folder of the workers where nobody names one: here, or in the checkout of this program.
+/// A local directory takes precedence only if it has workers: many projects have a `java/`.
+fn worker_named(path: &Path) -> Option<PathBuf> {
+    match path.to_str()? {
+        _ if !manifest_paths(path).is_empty() => None,
+        "all" => Some(usual_workers()),
+        name => worker_names().contains(&name).then(|| built_in_worker(name)),
+    }
+}
+
+pub(super) fn built_in_worker(name: &str) -> PathBuf {
+    checkout::find(Path::new(WORKERS).join(name))
+}
+
+/// The names of the built-in workers, sorted.
+pub(super) fn worker_names() -> Vec<&'static str> {
+    let paths = embedded::FILES.iter().filter_map(|file| file.path.strip_prefix(WORKERS));
+    paths.filter_map(|path| path.strip_prefix('/')?.strip_suffix("/worker.yaml")).collect()
+}
+
+/// Folder of the workers where nobody names one: here, or else the built-in ones.
 pub fn usual_workers() -> PathBuf {
     checkout::find(PathBuf::from(WORKERS))
 }
@@ -105,11 +125,24 @@ pub fn select(
 pub fn select_from(
     loaded: &Loaded,
     workers: &Path,
-    mut request: Request,
+    request: Request,
 ) -> Result<Selected, Vec<Problem>> {
-    for warning in refuse_errors(suite::validate(loaded))? {
+    warn(&refuse_errors(suite::validate(loaded))?);
+    plan_valid(loaded, workers, request)
+}
+
+pub(super) fn warn(warnings: &[Problem]) {
+    for warning in warnings {
         output::message(&format!("{}\n", warning.rendered));
     }
+}
+
+/// Plans files that have passed validation.
+pub(super) fn plan_valid(
+    loaded: &Loaded,
+    workers: &Path,
+    mut request: Request,
+) -> Result<Selected, Vec<Problem>> {
     if request.sets.is_empty() {
         request.sets.push(DEFAULT_SET.to_owned());
     }
@@ -198,7 +231,8 @@ pub fn manifests(folder: &Path, option: &str) -> Result<Vec<(Manifest, PathBuf)>
     }
     if manifests.is_empty() && problems.is_empty() {
         let message = format!("no worker.yaml in {} or its subdirectories", folder.display());
-        let help = format!("run from the ackproof checkout, or pass the directory with {option}");
+        let names = worker_names().join(", ");
+        let help = format!("set {option} to a worker directory or a built-in worker: {names}");
         problems.push(Problem::of_request(Rule::NoWorker, Words::new(message).help(help)));
     }
     if problems.is_empty() { Ok(manifests) } else { Err(problems) }

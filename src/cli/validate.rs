@@ -20,7 +20,8 @@ pub struct Arguments {
     /// Load suites from these files or directories.
     #[arg(default_value = "suites")]
     paths: Vec<PathBuf>,
-    /// Check the worker manifests in this directory. Defaults to fixtures/workers, if it exists.
+    /// Check a built-in worker or the manifests in this directory. Defaults to ./fixtures/workers,
+    /// then all built-in workers.
     #[arg(long, env = WORKERS_VARIABLE, value_parser = in_checkout())]
     workers: Option<PathBuf>,
     /// Set the diagnostic format. Defaults to `human`, plus `github` if GITHUB_ACTIONS is true.

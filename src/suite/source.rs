@@ -28,6 +28,8 @@ pub struct Source {
     /// What was parsed: the text itself, or what it stands for.
     composed: Composed,
     tree: Node,
+    /// A built-in file that is used with the user's pins, and that the user cannot edit.
+    pub(crate) is_built_in: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -99,7 +101,7 @@ impl Source {
         text: String,
     ) -> Result<Self, Problem> {
         match serde_saphyr::from_str_with_options::<Node>(composed.text(), parse::options()) {
-            Ok(tree) => Ok(Self { display, relative, text, composed, tree }),
+            Ok(tree) => Ok(Self { display, relative, text, composed, tree, is_built_in: false }),
             Err(error) => Err(parse::problem(&composed, &error)),
         }
     }

@@ -238,6 +238,10 @@ pub fn endless(loaded: &Loaded, today: Date) -> Vec<Problem> {
 /// A range of a server's versions that no loaded set pins: nothing could ever show it.
 pub(super) fn pinned(loaded: &Loaded, problems: &mut Vec<Problem>) {
     for (spot, subject, versions) in ranges(loaded) {
+        // The built-in suites also describe server versions that the user does not pin.
+        if spot.source.is_built_in {
+            continue;
+        }
         let (Some(PinSubject::Server(server)), Ok(range)) =
             (subject, versions.parse::<VersionRange>())
         else {

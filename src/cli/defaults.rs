@@ -1,0 +1,138 @@
+//! Chooses the built-in suites and workers when the user provides none.
+
+use std::path::{Path, PathBuf};
+
+use super::select::{self, Selected, WORKERS};
+use super::{lock, output};
+use crate::env::{checkout, settings};
+use crate::plan::Request;
+use crate::suite::problem::{Words, refuse_errors};
+use crate::suite::rule::Rule;
+use crate::suite::{self, Loaded, Problem};
+
+const SUITES: &str = "suites";
+const PINS: &str = "pins.yaml";
+
+/// The suites that a command works on.
+pub(super) struct Suites {
+    pub(super) loaded: Loaded,
+    /// The user's own files and directories.
+    paths: Vec<PathBuf>,
+    /// The directory of the built-in suites, if they are in use.
+    built_in: Option<PathBuf>,
+}
+
+impl Suites {
+    /// Loads the paths, or else `suites` or `pins.yaml` in the working directory. Uses the built-in
+    /// suites if neither exists, or if the user's files have pins but no suite.
+    pub(super) fn load(paths: &[PathBuf], workers: Option<&Path>) -> Self {
+        let workers = workers.map_or_else(select::usual_workers, Path::to_path_buf);
+        let mut paths = paths.to_vec();
+        if paths.is_empty() {
+            // A dangling symlink is an error to report, not a reason to run other suites.
+            let mut local = [SUITES, PINS].into_iter().map(PathBuf::from);
+            paths.extend(local.find(|path| path.symlink_metadata().is_ok()));
+        }
+        let own = if paths.is_empty() { Loaded::default() } else { select::load(&paths, &workers) };
+        let only_pins = own.suites.is_empty() && own.problems.is_empty() && !own.pins.is_empty();
+        if !paths.is_empty() && !only_pins {
+            return Self { loaded: own, paths, built_in: None };
+        }
+        let Some(folder) = checkout::root().map(|root| root.join(SUITES)) else {
+            let words = Words::new("no suites found, and the built-in suites are unavailable")
+                .help(
+                    "pass a suite directory, or check ACKPROOF_ROOT and ACKPROOF_CACHE".to_owned(),
+                );
+            let problems = vec![Problem::of_request(Rule::NoSuiteFile, words)];
+            return Self { loaded: Loaded { problems, ..own }, paths, built_in: None };
+        };
+        let names: Vec<&str> = own.pins.iter().map(|read| read.source.display.as_str()).collect();
+        output::message(&match only_pins {
+            true => format!("using the built-in suites with the pins in {}", names.join(", ")),
+            false => String::from("using the built-in suites: ./suites does not exist"),
+        });
+        let loaded = overlay(select::load(&[&folder], &workers), own);
+        Self { loaded, paths, built_in: Some(folder) }
+    }
+
+    /// Returns the warnings, or the problems if there is an error.
+    pub(super) fn validate(&self) -> Result<Vec<Problem>, Vec<Problem>> {
+        refuse_errors(suite::validate(&self.loaded))
+    }
+
+    /// Builds the plan. By default, the other built-in workers are added only if the request
+    /// cannot be planned with the Rust worker, as with `--filter 'client(kafkajs)'`.
+    pub(super) fn select(
+        &self,
+        workers: Option<&Path>,
+        request: &Request,
+    ) -> Result<Selected, Vec<Problem>> {
+        select::warn(&self.validate()?);
+        let plan = |workers: &Path| select::plan_valid(&self.loaded, workers, request.clone());
+        if let Some(workers) = workers.map(Path::to_path_buf).or_else(checkout_workers) {
+            return plan(&workers);
+        }
+        let (selected, used) = match plan(&default_workers()) {
+            Ok(selected) => (selected, "the built-in Rust worker"),
+            Err(_) => (plan(&select::usual_workers())?, "all built-in workers"),
+        };
+        let profile = &selected.plan.profile;
+        output::message(&format!("using {used} (profile {profile}); select others with --workers"));
+        Ok(selected)
+    }
+
+    /// The `pins.lock` that belongs to the pins in use.
+    pub(super) fn lock_file(&self) -> PathBuf {
+        match &self.built_in {
+            Some(folder) if self.paths.is_empty() => folder.join(lock::NAME),
+            _ => lock::place(&self.paths),
+        }
+    }
+}
+
+/// Every worker of a checkout, or else the Rust worker, which needs no toolchain.
+pub(super) fn default_workers() -> PathBuf {
+    checkout_workers().unwrap_or_else(|| select::built_in_worker("rust"))
+}
+
+fn checkout_workers() -> Option<PathBuf> {
+    let is_local = !select::manifest_paths(Path::new(WORKERS)).is_empty();
+    (is_local || settings::folder(settings::ROOT).is_some()).then(select::usual_workers)
+}
+
+/// Adds the user's files. Each section of their pins replaces the whole built-in section, so that a
+/// run cannot fall back to a set of versions that the user did not list.
+fn overlay(mut built_in: Loaded, own: Loaded) -> Loaded {
+    for pins in built_in.pins.iter_mut().map(|read| &mut read.file) {
+        for replacement in own.pins.iter().map(|read| &read.file) {
+            if !replacement.sets.is_empty() {
+                pins.sets.clear();
+            }
+            if !replacement.clients.is_empty() {
+                pins.clients.clear();
+            }
+            if !replacement.paths.is_empty() {
+                pins.paths.clear();
+            }
+            if !replacement.client_paths.is_empty() {
+                pins.client_paths.clear();
+            }
+        }
+    }
+    let suites = built_in.suites.iter_mut().map(|read| &mut read.source);
+    for source in suites.chain(built_in.deviations.iter_mut().map(|read| &mut read.source)) {
+        source.is_built_in = !own.pins.is_empty();
+    }
+    for profile in &own.profiles {
+        built_in.profiles.retain(|read| read.file.name.value != profile.file.name.value);
+    }
+    for manifest in &own.manifests {
+        built_in.libraries.learn(&manifest.file);
+    }
+    built_in.pins.extend(own.pins);
+    built_in.profiles.extend(own.profiles);
+    built_in.deviations.extend(own.deviations);
+    built_in.manifests.extend(own.manifests);
+    built_in.files += own.files;
+    built_in
+}
