@@ -16,8 +16,8 @@ use super::manner::{MannerArguments, one_or_more};
 use super::run::Manner;
 use super::verbosity::Verbosity;
 use super::{
-    attempt, clean, compare, completions, conform, diff, doctor, exit, explain, images, init,
-    interrupt, judge, list, lock, output,
+    attempt, clean, compare, completions, conform, diff, doctor, exit, explain, export, images,
+    init, interrupt, judge, list, lock, output,
 };
 use super::{plan, report, rerun, run, schema, select, sweep, validate, verify};
 use crate::env::image::ImageChoice;
@@ -120,6 +120,8 @@ enum Verb {
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=64))]
         partitions: u16,
     },
+    /// Copy the built-in suites, pins or a worker to a directory for editing.
+    Export(export::Arguments),
     /// Show the cells and units of a run without running it.
     Plan {
         #[command(flatten)]
@@ -415,6 +417,7 @@ async fn dispatch(verb: Verb) -> u8 {
         Verb::Init { dir, broker, partitions } => {
             told(init::init(&dir, init::Choice { broker: broker.into(), partitions }))
         }
+        Verb::Export(arguments) => told(export::export(&arguments)),
         Verb::Plan { selection, chance, json } => {
             let selected = match selection.select(&chance) {
                 Ok((selected, _)) => selected,

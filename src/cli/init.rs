@@ -84,12 +84,7 @@ pub fn init(folder: &Path, choice: Choice) -> Result<String, Problem> {
     let mut text = String::new();
     for (name, content) in files(choice) {
         let path = folder.join(name);
-        write(&path, &content).map_err(|error| {
-            let message = format!("cannot write the file: {error}");
-            let shown = path.display().to_string();
-            let words = Words::new(message).help("choose a writable directory".to_owned());
-            Problem::of_file(Rule::UnreadableFile, &shown, words)
-        })?;
+        write(&path, &content).map_err(|error| unwritable(&path, &error))?;
         let _ = writeln!(text, "wrote {}", path.display());
     }
     let _ = writeln!(text, "\nRun the suite with the built-in Rust worker:");
@@ -101,11 +96,17 @@ pub fn init(folder: &Path, choice: Choice) -> Result<String, Problem> {
 }
 
 /// A file, or a folder with anything in it. What cannot be read is not empty.
-fn is_occupied(folder: &Path) -> bool {
+pub(super) fn is_occupied(folder: &Path) -> bool {
     match std::fs::read_dir(folder) {
         Ok(mut entries) => entries.next().is_some(),
         Err(error) => error.kind() != io::ErrorKind::NotFound,
     }
+}
+
+pub(super) fn unwritable(path: &Path, error: &io::Error) -> Problem {
+    let message = format!("cannot write the file: {error}");
+    let words = Words::new(message).help("choose a writable directory".to_owned());
+    Problem::of_file(Rule::UnreadableFile, &path.display().to_string(), words)
 }
 
 fn write(path: &Path, text: &str) -> io::Result<()> {

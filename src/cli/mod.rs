@@ -15,6 +15,7 @@ pub mod doctor;
 pub mod evidence;
 pub mod exit;
 pub mod explain;
+mod export;
 pub mod fail_fast;
 pub mod hidden;
 pub mod images;

@@ -158,6 +158,13 @@ const OTHERS: &[(&str, &[(&str, Effect)])] = &[
             ("quiet", Seen(TRIED)),
         ],
     ),
+    (
+        "export",
+        &[
+            ("what", Pair(&["suites", "{new}"], &["java", "{new}"])),
+            ("dir", Pair(&["suites", "{new}"], &["suites", "src"])),
+        ],
+    ),
     ("schema", &[("kind", Pair(&[], &["profile"]))]),
     ("plan", &[("json", Pair(&[], &["--json"]))]),
     (
