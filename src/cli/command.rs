@@ -17,7 +17,7 @@ use super::run::Manner;
 use super::verbosity::Verbosity;
 use super::{
     attempt, clean, compare, completions, conform, diff, doctor, exit, explain, export, images,
-    init, interrupt, judge, list, lock, output,
+    init, interrupt, judge, list, lock, man, output,
 };
 use super::{plan, report, rerun, run, schema, select, sweep, validate, verify};
 use crate::env::image::ImageChoice;
@@ -204,6 +204,9 @@ enum Verb {
         #[arg(value_enum)]
         shell: clap_complete::Shell,
     },
+    /// Print the man page in roff format.
+    #[command(hide = true)]
+    Man,
 }
 
 /// What is done with images that are there.
@@ -410,6 +413,7 @@ async fn dispatch(verb: Verb) -> u8 {
         Verb::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
         Verb::List(arguments) => list::run(&arguments),
         Verb::Completions { shell } => output::result(&completions::completions(shell), exit::OK),
+        Verb::Man => output::after(man::write(&mut std::io::stdout()), exit::OK),
         Verb::Validate(arguments) => match arguments.candidate() {
             Some(candidate) => conform::conform(&candidate).await,
             None => validate::run(&arguments, validate::Surroundings::here()),

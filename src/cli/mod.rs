@@ -24,6 +24,7 @@ pub mod interrupt;
 pub mod judge;
 pub mod list;
 pub mod lock;
+mod man;
 pub mod manner;
 pub mod merge;
 pub mod output;

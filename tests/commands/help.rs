@@ -11,7 +11,9 @@ use ackproof::cli::command::definition;
 use crate::program::run_with;
 
 fn verbs() -> Vec<String> {
-    definition().get_subcommands().map(|verb| verb.get_name().to_owned()).collect()
+    let definition = definition();
+    let visible = definition.get_subcommands().filter(|verb| !verb.is_hide_set());
+    visible.map(|verb| verb.get_name().to_owned()).collect()
 }
 
 #[test]
@@ -45,6 +47,19 @@ fn every_verb_and_option_says_what_it_does_in_a_line() {
             assert!(help.len() > 8, "{name} {}: {help:?}", argument.get_id());
         }
     }
+}
+
+#[test]
+fn the_man_page_has_every_subcommand_with_its_options() {
+    let ended = run_with(&["man"], &[]);
+    ended.expect_code(0);
+    assert_eq!(ended.stdout.matches(".TH ackproof 1").count(), 1);
+    for verb in verbs() {
+        let heading = format!("\n.SH \"ACKPROOF {}\"\n", verb.to_uppercase());
+        assert!(ended.stdout.contains(&heading), "{verb}");
+    }
+    assert!(ended.stdout.contains(r"\-\-only\-controls"));
+    assert!(!ended.stdout.contains("ACKPROOF MAN"));
 }
 
 #[test]
