@@ -18,6 +18,7 @@ mod commands {
     mod first_failure;
     mod help;
     mod hidden;
+    mod installed;
     mod list;
     mod options;
     mod report;

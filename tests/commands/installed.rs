@@ -1,0 +1,237 @@
+//! The installed runner in an empty directory, without a checkout, a toolchain or an engine.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::program::{Ended, ended};
+
+const RUNNER: &str = env!("CARGO_BIN_EXE_ackproof");
+const OWN_PINS: &str =
+    "kind: pins\nsets:\n  current: {kafka: 4.2.0, pulsar: 4.1.0, postgres: 16}\n";
+
+struct User {
+    home: TempDir,
+    runner: PathBuf,
+}
+
+impl User {
+    fn new() -> Self {
+        Self { home: tempfile::tempdir().unwrap(), runner: PathBuf::from(RUNNER) }
+    }
+
+    fn path(&self, relative: &str) -> PathBuf {
+        self.home.path().join(relative)
+    }
+
+    fn run_with(&self, line: &str, variables: &[(&str, &str)], code: i32) -> Ended {
+        let output = Command::new(&self.runner)
+            .args(line.split(' '))
+            .current_dir(self.home.path())
+            .env_clear()
+            .env("HOME", self.home.path())
+            .env("PATH", self.path("no-tools"))
+            .env("DOCKER_HOST", format!("unix://{}", self.path("no-engine").display()))
+            .envs(variables.iter().copied())
+            .output()
+            .unwrap();
+        let ended = ended(output, tempfile::tempdir().unwrap());
+        ended.expect_code(code);
+        ended
+    }
+
+    fn run(&self, line: &str, code: i32) -> Ended {
+        self.run_with(line, &[], code)
+    }
+
+    /// Exports the Rust worker with a `run` command that only saves its `hello` to a file.
+    fn export_rust_worker(&self) {
+        self.run("export rust", 0);
+        let path = self.path("workers/rust/worker.yaml");
+        let manifest = fs::read_to_string(&path).unwrap();
+        let (before, after) = manifest.split_once(r#"run: ["{artifact}"]"#).unwrap();
+        let hello = self.path("hello").display().to_string();
+        let run = ["/bin/sh", "-c", r#""$0" </dev/null >"$1""#, "{artifact}", hello.as_str()];
+        fs::write(&path, format!("{before}run: {run:?}{after}")).unwrap();
+    }
+
+    fn plan(&self, arguments: &str) -> Value {
+        let ended = self.run(format!("plan --json {arguments}").trim_end(), 0);
+        serde_json::from_str(&ended.stdout).unwrap()
+    }
+}
+
+fn workers(plan: &Value) -> Vec<&str> {
+    let units = plan["units"].as_array().unwrap().iter();
+    let names: BTreeSet<_> = units.map(|unit| unit["worker_manifest"].as_str().unwrap()).collect();
+    names.into_iter().collect()
+}
+
+#[track_caller]
+fn assert_has(text: &str, expected: &str) {
+    assert!(text.contains(expected), "`{expected}` is missing from:\n{text}");
+}
+
+#[test]
+fn run_defaults_to_the_official_quick_profile_and_the_rust_worker() {
+    let user = User::new();
+    let ended = user.run("run", 3);
+    assert_has(&ended.stderr, "using the built-in suites");
+    assert_has(&ended.stderr, "using the built-in Rust worker (profile quick)");
+    let plan = fs::read_to_string(user.path("ackproof-out/plan.json")).unwrap();
+    let plan: Value = serde_json::from_str(&plan).unwrap();
+    assert_eq!(plan["suite_hash"], ackproof::suite::load(&["suites"]).hash());
+    assert_eq!(workers(&plan), ["rust"]);
+}
+
+#[test]
+fn list_shows_the_built_in_scenarios_and_clients() {
+    let user = User::new();
+    assert_eq!(user.run("list", 0).stdout, crate::program::run(&["list", "suites"]).stdout);
+    assert_has(&user.run("list --clients", 0).stdout, "kafkajs");
+}
+
+#[test]
+fn missing_or_invalid_suites_are_not_replaced_by_the_built_in_ones() {
+    let user = User::new();
+    assert_has(&user.run("plan suites", 2).stderr, "unreadable-file");
+    symlink("shared", user.path("suites")).unwrap();
+    assert_has(&user.run("plan", 2).stderr, "unreadable-file");
+    user.run("export pins shared", 0);
+    fs::write(user.path("shared/mine.yaml"), "kind: suit\n").unwrap();
+    assert_has(&user.run("plan", 2).stderr, "unknown-kind");
+}
+
+#[test]
+fn workers_are_selected_by_name_or_by_their_path_in_a_checkout() {
+    let user = User::new();
+    user.run("init", 0);
+    fs::create_dir(user.path("java")).unwrap();
+    assert_eq!(workers(&user.plan("")), ["rust"]);
+    assert_eq!(workers(&user.plan("--workers java")), ["java"]);
+    assert_eq!(workers(&user.plan("--workers fixtures/workers/go")), ["go"]);
+    assert_eq!(workers(&user.plan("--filter client(kafkajs)")), ["node"]);
+    assert_eq!(workers(&user.plan("--workers all")), ["go", "java", "node", "python", "rust"]);
+    assert_has(&user.run("plan --workers jvaa", 2).stderr, "go, java, node, python, rust");
+    user.run("export python java", 0);
+    assert_eq!(workers(&user.plan("--workers java")), ["python"], "a local worker wins");
+}
+
+#[test]
+fn a_pins_file_alone_replaces_the_versions_of_the_built_in_suites() {
+    let user = User::new();
+    for (file, line) in [("production.yaml", "plan production.yaml"), ("pins.yaml", "plan")] {
+        fs::write(user.path(file), OWN_PINS).unwrap();
+        let ended = user.run(line, 0);
+        assert_has(&ended.stderr, &format!("built-in suites with the pins in {file}"));
+        assert!(!ended.stderr.contains("warning"), "{}", ended.stderr);
+        assert_has(&ended.stdout, "sigkill-before-ack@kafka-4.2.0");
+    }
+    assert_has(&user.run("plan --set previous", 2).stderr, "`previous`");
+    assert_has(&user.run("plan --filter property(upgrade)", 0).stdout, "upgrade/");
+}
+
+#[test]
+fn only_editable_suites_must_have_a_pin_for_each_version_range() {
+    let user = User::new();
+    let old = "kind: pins\nsets:\n  current: {kafka: 3.9.1, pulsar: 3.0.9, postgres: 14}\n";
+    fs::write(user.path("pins.yaml"), old).unwrap();
+    assert_has(&user.run("plan", 0).stdout, "@kafka-3.9.1");
+    user.run("export suites", 0);
+    fs::write(user.path("suites/pins.yaml"), old).unwrap();
+    assert_has(&user.run("plan", 2).stderr, "range-not-pinned");
+}
+
+#[test]
+fn exported_suites_are_valid_with_one_exported_worker() {
+    let user = User::new();
+    user.run("export suites", 0);
+    user.run("export rust", 0);
+    assert_has(&user.run("validate --workers workers/rust", 0).stdout, "no problems");
+    let hash = ackproof::suite::load(&["suites"]).hash();
+    assert_eq!(user.plan("--workers workers/rust")["suite_hash"], hash);
+    let script = fs::metadata(user.path("workers/rust/build.sh")).unwrap();
+    assert_ne!(script.permissions().mode() & 0o100, 0);
+}
+
+#[test]
+fn the_shipped_lock_matches_every_built_in_worker() {
+    let user = User::new();
+    user.run("export suites", 0);
+    let lock = ackproof::cli::lock::Lock::read(&user.path("suites/pins.lock")).unwrap();
+    for name in ["go", "java", "node", "python", "rust"] {
+        user.run(&format!("export {name} {name}"), 0);
+        let manifests = ackproof::cli::select::manifests(&user.path(name), "--workers").unwrap();
+        let (manifest, folder) = &manifests[0];
+        let hash = ackproof::workers::build::lock_hash(manifest, folder).unwrap();
+        assert_eq!(hash, lock.workers[name].lock_files, "{name}");
+    }
+}
+
+#[test]
+fn export_never_overwrites() {
+    let user = User::new();
+    fs::create_dir(user.path("mine")).unwrap();
+    fs::write(user.path("mine/pins.yaml"), "mine").unwrap();
+    for what in ["suites", "pins", "java"] {
+        assert_has(&user.run(&format!("export {what} mine"), 2).stderr, "never overwrites");
+    }
+    assert_eq!(fs::read_dir(user.path("mine")).unwrap().count(), 1);
+    assert_eq!(fs::read_to_string(user.path("mine/pins.yaml")).unwrap(), "mine");
+}
+
+#[test]
+fn the_built_in_lock_is_not_rewritten() {
+    assert_has(&User::new().run("images --lock", 2).stderr, "ackproof export pins");
+}
+
+#[test]
+fn ackproof_root_replaces_the_built_in_files() {
+    let user = User::new();
+    let root = [("ACKPROOF_ROOT", "checkout")];
+    assert_has(&user.run_with("list", &root, 2).stderr, "ACKPROOF_ROOT");
+    user.run("init checkout/suites", 0);
+    fs::create_dir_all(user.path("checkout/ci/images")).unwrap();
+    let listed = user.run_with("list", &root, 0).stdout;
+    assert_eq!(listed, user.run("list checkout/suites", 0).stdout);
+}
+
+#[test]
+fn an_unusable_cache_is_reported_with_its_fix() {
+    let user = User::new();
+    fs::write(user.path(".cache"), "not a directory").unwrap();
+    assert_has(&user.run("list", 2).stderr, "set ACKPROOF_CACHE to a writable directory");
+}
+
+#[test]
+fn the_rust_worker_needs_cargo_only_after_its_sources_change() {
+    let mut user = User::new();
+    user.runner = user.path("linked-runner");
+    symlink(RUNNER, &user.runner).unwrap();
+    user.export_rust_worker();
+    // The probe fails because the output goes to the file.
+    user.run("validate --worker workers/rust", 1);
+    let hello: Value = serde_json::from_slice(&fs::read(user.path("hello")).unwrap()).unwrap();
+    assert_eq!(hello["clients"]["kafka"]["version"], env!("LOCKED_RDKAFKA"));
+    fs::write(user.path("workers/rust/src/main.rs"), "fn main() {}\n").unwrap();
+    assert_has(&user.run("validate --worker workers/rust", 3).stderr, "cannot run cargo");
+}
+
+#[test]
+fn a_missing_or_stale_worker_executable_is_not_used() {
+    let bin = tempfile::tempdir_in(Path::new(RUNNER).parent().unwrap()).unwrap();
+    let user = User { runner: bin.path().join("ackproof"), ..User::new() };
+    fs::hard_link(RUNNER, &user.runner).unwrap();
+    user.export_rust_worker();
+    let missing = user.run("validate --worker workers/rust", 3);
+    assert_has(&missing.stderr, "install ackproof and ackproof-worker together");
+    symlink("/bin/true", bin.path().join("ackproof-worker")).unwrap();
+    let stale = user.run("validate --worker workers/rust", 3);
+    assert_has(&stale.stderr, "a different build of ackproof");
+    assert_has(&stale.stderr, "cannot run cargo");
+}
