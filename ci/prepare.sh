@@ -7,6 +7,7 @@
 images_log=
 images_job=
 here=${here:?set by the script that sources this}
+export MAKEFILES=$here/librdkafka.mk
 
 trap 'finish $?' EXIT
 trap 'exit 130' INT TERM
@@ -24,7 +25,7 @@ prepare() {
     say "images: local ones, beside the build (log: $images_log)"
     # A process group of its own, so that all of it can be ended at once.
     set -m
-    "$here/images/build" all >"$images_log" 2>&1 &
+    build_images >"$images_log" 2>&1 &
     images_job=$!
     set +m
   else
@@ -36,6 +37,16 @@ prepare() {
   say "the build ended with $built"
   wait_for_images
   [ "$built" = 0 ] || exit "$built"
+}
+
+# A script that needs only one set of suites/pins.yaml names it in `image_set`.
+build_images() {
+  if [ -z "${image_set-}" ]; then
+    "$here/images/build" all
+  else
+    sed -nE "/^sets:/,\$ { /^  $image_set:/,/^  [^ ]/ s/^    ([a-z]+): / \1 /p }" \
+      "$here/../suites/pins.yaml" | xargs -P 2 -n 2 "$here/images/build"
+  fi
 }
 
 # Local images are wanted when one is there already, or when none can be pulled.

@@ -1,0 +1,7 @@
+# Compiles librdkafka without optimization in debug builds. prepare.sh names this file in MAKEFILES.
+# Exporting CFLAGS would make Cargo rebuild whenever it runs without them, and librdkafka's
+# configure script overwrites WITHOUT_OPTIMIZATION.
+ifeq ($(CARGO_PKG_NAME):$(OPT_LEVEL),rdkafka-sys:0)
+CFLAGS += -O0 -g0
+CXXFLAGS += -O0 -g0
+endif
