@@ -60,7 +60,12 @@ local_images_wanted() {
   [ -z "$(docker image ls --quiet --filter label=dev.ackproof.server)" ] || return 0
   local probe=${ACKPROOF_REGISTRY:+${ACKPROOF_REGISTRY%/}/}apache/kafka:4.3.1
   say "images: none is here, trying to pull $probe"
-  ! timeout 300 docker pull --quiet "$probe" >/dev/null 2>&1
+  local error code=0
+  error=$(timeout 300 docker pull --quiet "$probe" 2>&1) || code=$?
+  [ "$code" != 0 ] || return 1
+  [ "$code" != 124 ] || error='timed out after 300 s'
+  say "images: cannot pull $probe: $error" >&2
+  say 'images: building local images instead; set ACKPROOF_REGISTRY to use a mirror' >&2
 }
 
 wait_for_images() {
