@@ -32,6 +32,17 @@ fail() {
   exit 1
 }
 
+usage_error() {
+  echo "${0##*/}: $*; see --help" >&2
+  exit 2
+}
+
+# use_target_folder CHECKOUT: export an absolute CARGO_TARGET_DIR, so that all builds share it.
+use_target_folder() {
+  CARGO_TARGET_DIR=$(realpath -ms "${CARGO_TARGET_DIR:-$1/target}")
+  export CARGO_TARGET_DIR
+}
+
 # poll SECONDS COMMAND...: true as soon as the command is, false when the deadline has passed.
 poll() {
   local deadline=$(($(date +%s) + $1))

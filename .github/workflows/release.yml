@@ -1,0 +1,44 @@
+name: release
+
+on:
+  push:
+    tags: ['v*']
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    env:
+      # The binaries need the glibc of the build machine, so keep this equal to `runs-on`.
+      BASE: ubuntu:24.04
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: sudo apt-get -q update && sudo apt-get -q install -y protobuf-compiler
+      - run: ci/release --tag "$GITHUB_REF_NAME" --base "$BASE"
+      - run: ci/install-check --base "$BASE"
+      - uses: actions/upload-artifact@v7
+        with:
+          name: dist
+          path: target/dist
+          if-no-files-found: error
+
+  # A separate job, so that no build script runs with write access to the repository.
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          name: dist
+      - run: sha256sum --check ./*.sha256
+      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes ./*
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
