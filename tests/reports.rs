@@ -95,7 +95,7 @@ fn endings(xml: &str) -> Vec<Vec<String>> {
 fn each_outcome_becomes_its_own_junit_ending() {
     let ending = |name: &str| endings(&junit::render(&sample(name)).unwrap());
     assert_eq!(ending("pass-with-hazard"), [[""; 0]; 2]);
-    assert_eq!(ending("known"), [[""; 0]]);
+    assert_eq!(ending("known"), [["skipped"]]);
     assert_eq!(ending("strict-and-partial"), [["failure"]]);
     assert_eq!(ending("fail-with-lost-event"), [["failure"]]);
     // All of it unsupported: one more test case says that nothing was decided.
@@ -132,6 +132,7 @@ fn what_is_known_is_told_everywhere_and_fails_nowhere() {
         }
     }
     let [xml, summary, console] = texts;
+    assert!(xml.contains("type=\"known\"") && xml.contains("<system-out>known: "), "{xml}");
     assert!(xml.contains("name=\"known.redelivery_counts\""), "{xml}");
     assert!(xml.contains("name=\"expectation.deliveries\""), "{xml}");
     let headline = "no failures except known deviations";

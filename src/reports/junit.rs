@@ -81,6 +81,10 @@ fn case(cell: &CellReport, report: &RunReport) -> TestCase {
     let mut case = TestCase::new(text::line(&cell.id, text::LINE), status(cell, report));
     case.set_classname(text::line(&cell.scenario.replace('/', "."), text::LINE));
     case.set_time(Duration::from_millis(cell.duration_ms));
+    if cell.outcome == Outcome::Known {
+        // For CI systems that show neither properties nor the reason for a skip.
+        case.set_system_out(text::block(&story::explanation(cell), text::BLOCK));
+    }
     for (name, value) in properties(cell) {
         case.add_property(property_of(&name, &value));
     }
@@ -94,7 +98,9 @@ fn status(cell: &CellReport, report: &RunReport) -> TestCaseStatus {
         outcome if report.counts_as_broken(outcome) => {
             TestCaseStatus::non_success(NonSuccessKind::Failure)
         }
-        Outcome::Pass | Outcome::Known => return TestCaseStatus::success(),
+        Outcome::Pass => return TestCaseStatus::success(),
+        // Like an expected failure in pytest: not a pass, and the build stays green.
+        Outcome::Known => TestCaseStatus::skipped(),
         Outcome::Fail => TestCaseStatus::non_success(NonSuccessKind::Failure),
         Outcome::Inconclusive => TestCaseStatus::non_success(NonSuccessKind::Error),
         Outcome::Unsupported => TestCaseStatus::skipped(),
