@@ -12,11 +12,20 @@ use super::{control_kinds, story, text};
 use crate::names::{Cause, Outcome};
 use crate::verdict::{CellReport, RunReport};
 
+mod names;
+
+pub(crate) use names::Names;
+
 /// Renders the whole report.
 ///
 /// # Errors
 /// When the XML writer refuses; no string of a report can make it do so.
 pub fn render(report: &RunReport) -> io::Result<String> {
+    render_named(report, Names::Versioned)
+}
+
+/// Like [`render`], with a choice of test names.
+pub(super) fn render_named(report: &RunReport, names: Names) -> io::Result<String> {
     let mut document = Report::new("ackproof");
     document.set_time(Duration::from_millis(report.run.duration_ms));
     let mut by_property: BTreeMap<&str, Vec<&CellReport>> = BTreeMap::new();
@@ -24,7 +33,7 @@ pub fn render(report: &RunReport) -> io::Result<String> {
         by_property.entry(&cell.property).or_default().push(cell);
     }
     for (property, cells) in by_property {
-        document.add_test_suite(suite(property, &cells, report));
+        document.add_test_suite(suite(property, &cells, report, names));
     }
     if story::nothing_decided(report) {
         document.add_test_suite(nothing_decided());
@@ -32,7 +41,7 @@ pub fn render(report: &RunReport) -> io::Result<String> {
     document.to_string().map_err(io::Error::other)
 }
 
-fn suite(property: &str, cells: &[&CellReport], report: &RunReport) -> TestSuite {
+fn suite(property: &str, cells: &[&CellReport], report: &RunReport, names: Names) -> TestSuite {
     let mut suite = TestSuite::new(text::line(property, text::LINE));
     let total = cells.iter().map(|cell| cell.duration_ms).fold(0, u64::saturating_add);
     suite.set_time(Duration::from_millis(total));
@@ -63,7 +72,8 @@ fn suite(property: &str, cells: &[&CellReport], report: &RunReport) -> TestSuite
         let what = format!("{} ({}, {})", server.image, server.source, server.digest);
         suite.add_property(property_of(&format!("server.{}-{}", server.kind, server.pin), &what));
     }
-    suite.add_test_cases(cells.iter().map(|cell| case(cell, report)));
+    let named = cells.iter().zip(names.of(cells));
+    suite.add_test_cases(named.map(|(cell, name)| case(&name, cell, report)));
     suite
 }
 
@@ -77,13 +87,16 @@ fn nothing_decided() -> TestSuite {
     suite
 }
 
-fn case(cell: &CellReport, report: &RunReport) -> TestCase {
-    let mut case = TestCase::new(text::line(&cell.id, text::LINE), status(cell, report));
+fn case(name: &str, cell: &CellReport, report: &RunReport) -> TestCase {
+    let mut case = TestCase::new(text::line(name, text::LINE), status(cell, report));
     case.set_classname(text::line(&cell.scenario.replace('/', "."), text::LINE));
     case.set_time(Duration::from_millis(cell.duration_ms));
     if cell.outcome == Outcome::Known {
         // For CI systems that show neither properties nor the reason for a skip.
         case.set_system_out(text::block(&story::explanation(cell), text::BLOCK));
+    }
+    if name != cell.id {
+        case.add_property(property_of("id", &cell.id));
     }
     for (name, value) in properties(cell) {
         case.add_property(property_of(&name, &value));

@@ -1,0 +1,135 @@
+//! JUnit test names: cell ids, or names without versions that keep their history across pins.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use crate::verdict::CellReport;
+
+/// How test cases are named.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Names {
+    /// The cell id.
+    Versioned,
+    /// The cell id without versions.
+    Stable,
+}
+
+impl FromStr for Names {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text {
+            "versioned" => Ok(Self::Versioned),
+            "stable" => Ok(Self::Stable),
+            _ => Err("expected `versioned` or `stable`"),
+        }
+    }
+}
+
+impl Names {
+    /// One unique name for each cell, in the same order.
+    pub(super) fn of(self, cells: &[&CellReport]) -> Vec<String> {
+        match self {
+            Self::Versioned => cells.iter().map(|cell| cell.id.clone()).collect(),
+            Self::Stable => stable(cells),
+        }
+    }
+}
+
+/// Cells that differ only in versions are numbered from the newest. Their order in the report
+/// would not do: after a merge it depends on the shards, which change with the pins.
+fn stable(cells: &[&CellReport]) -> Vec<String> {
+    let mut order: Vec<usize> = (0..cells.len()).collect();
+    order.sort_by_cached_key(|&index| {
+        let cell = cells[index];
+        let pins = [&cell.server_pin, &cell.database_pin, &cell.client.version, &cell.id];
+        (Reverse(pins.map(String::as_str).map(numbers)), cell.id.clone())
+    });
+    let mut names = vec![String::new(); cells.len()];
+    let mut seen: BTreeMap<String, usize> = BTreeMap::new();
+    for index in order {
+        let name = without_versions(&cells[index].id);
+        let count = seen.entry(name.clone()).or_default();
+        *count += 1;
+        names[index] = if *count == 1 { name } else { format!("{name} ({count})") };
+    }
+    names
+}
+
+fn numbers(text: &str) -> Vec<u64> {
+    text.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
+}
+
+/// A cell id is `scenario@name-version[+name-version]...[~control][#repetition]`.
+fn without_versions(id: &str) -> String {
+    let Some((scenario, rest)) = id.split_once('@') else { return id.to_owned() };
+    let (place, tail) = rest.split_at(rest.find(['~', '#']).unwrap_or(rest.len()));
+    // An id names the database only while two sets have the same broker version.
+    let parts: Vec<String> =
+        place.split('+').map(component).filter(|name| name != "postgres").collect();
+    format!("{scenario}@{}{tail}", parts.join("+"))
+}
+
+/// `kafka` for `kafka-4.3.1`, and `kafka-upgrade` for `kafka-4.1.2-to-4.3.1`.
+fn component(pinned: &str) -> String {
+    let starts_version = |at: &usize| pinned[at + 1..].starts_with(|c: char| c.is_ascii_digit());
+    let end = pinned.match_indices('-').map(|(at, _)| at).find(starts_version);
+    let (name, version) = pinned.split_at(end.unwrap_or(pinned.len()));
+    if version.contains("-to-") { format!("{name}-upgrade") } else { name.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::reports::junit;
+    use crate::verdict::RunReport;
+
+    fn report(pins: &[&str]) -> RunReport {
+        let sample = include_str!("../../../fixtures/reports/known.json");
+        let mut report: RunReport = serde_json::from_str(sample).expect("a valid report");
+        let template = report.cells.remove(0);
+        for pin in pins {
+            let mut cell = template.clone();
+            cell.id = format!("a/b@kafka-{pin}+rdkafka-0.39.0");
+            cell.server_pin = String::from(*pin);
+            report.cells.push(cell);
+        }
+        report
+    }
+
+    fn names(pins: &[&str]) -> Vec<String> {
+        let report = report(pins);
+        let cells: Vec<&CellReport> = report.cells.iter().collect();
+        Names::Stable.of(&cells)
+    }
+
+    #[test]
+    fn only_versions_are_removed() {
+        for (id, expected) in [
+            ("a/b-3@kafka-4.4.0-rc1+franz-go-1.22.4", "a/b-3@kafka+franz-go"),
+            ("a/b@kafka-4+postgres-15+rdkafka-0.39.0#2", "a/b@kafka+rdkafka#2"),
+            ("a/b@kafka-4+x-2.2.4+by-franz-go-1.2~try-2#3", "a/b@kafka+x+by-franz-go~try-2#3"),
+            ("a/b@kafka-4.1.2-to-4.3.1+x-1", "a/b@kafka-upgrade+x"),
+            ("a/b@kafka-4+postgres-15-to-17+x-1-to-2", "a/b@kafka+postgres-upgrade+x-upgrade"),
+            ("a/b@kafka-4+program", "a/b@kafka+program"),
+        ] {
+            assert_eq!(without_versions(id), expected);
+        }
+    }
+
+    #[test]
+    fn names_are_unique_and_survive_new_pins_and_reordering() {
+        let (newer, older) = ("a/b@kafka+rdkafka", "a/b@kafka+rdkafka (2)");
+        assert_eq!(names(&["4.3.1", "4.1.2"]), [newer, older]);
+        assert_eq!(names(&["4.9.0", "4.10.0"]), [older, newer]);
+    }
+
+    #[test]
+    fn a_renamed_test_case_keeps_its_cell_id_as_a_property() {
+        let names: Names = "stable".parse().expect("a valid value");
+        let xml = junit::render_named(&report(&["4.3.1"]), names).expect("valid XML");
+        assert!(xml.contains(r#"<testcase name="a/b@kafka+rdkafka" "#), "{xml}");
+        assert!(xml.contains(r#"name="id" value="a/b@kafka-4.3.1+rdkafka-0.39.0""#), "{xml}");
+    }
+}
