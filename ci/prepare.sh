@@ -7,6 +7,7 @@
 images_log=
 images_job=
 here=${here:?set by the script that sources this}
+export MAKEFILES=$here/librdkafka.mk
 
 trap 'finish $?' EXIT
 trap 'exit 130' INT TERM
@@ -24,7 +25,7 @@ prepare() {
     say "images: local ones, beside the build (log: $images_log)"
     # A process group of its own, so that all of it can be ended at once.
     set -m
-    "$here/images/build" all >"$images_log" 2>&1 &
+    build_images >"$images_log" 2>&1 &
     images_job=$!
     set +m
   else
@@ -38,6 +39,16 @@ prepare() {
   [ "$built" = 0 ] || exit "$built"
 }
 
+# A script that needs only one set of suites/pins.yaml names it in `image_set`.
+build_images() {
+  if [ -z "${image_set-}" ]; then
+    "$here/images/build" all
+  else
+    sed -nE "/^sets:/,\$ { /^  $image_set:/,/^  [^ ]/ s/^    ([a-z]+): / \1 /p }" \
+      "$here/../suites/pins.yaml" | xargs -P 2 -n 2 "$here/images/build"
+  fi
+}
+
 # Local images are wanted when one is there already, or when none can be pulled.
 local_images_wanted() {
   case ${ACKPROOF_IMAGES:-auto} in
@@ -49,7 +60,12 @@ local_images_wanted() {
   [ -z "$(docker image ls --quiet --filter label=dev.ackproof.server)" ] || return 0
   local probe=${ACKPROOF_REGISTRY:+${ACKPROOF_REGISTRY%/}/}apache/kafka:4.3.1
   say "images: none is here, trying to pull $probe"
-  ! timeout 300 docker pull --quiet "$probe" >/dev/null 2>&1
+  local error code=0
+  error=$(timeout 300 docker pull --quiet "$probe" 2>&1) || code=$?
+  [ "$code" != 0 ] || return 1
+  [ "$code" != 124 ] || error='timed out after 300 s'
+  say "images: cannot pull $probe: $error" >&2
+  say 'images: building local images instead; set ACKPROOF_REGISTRY to use a mirror' >&2
 }
 
 wait_for_images() {
