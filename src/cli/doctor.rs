@@ -14,7 +14,7 @@ use crate::env::image::recipes_folder;
 use crate::env::run_lock::state_folder;
 use crate::env::settings::Settings;
 use crate::env::sweep::leftovers;
-use crate::suite::manifest::{self, Manifest};
+use crate::suite::manifest;
 use crate::workers::build::probe_toolchain;
 use crate::workers::cache;
 
@@ -62,20 +62,9 @@ pub async fn doctor(workers: &Path) -> u8 {
     }
     for path in paths {
         let what = path.display().to_string();
-        match manifest::load(&path) {
-            Ok(Manifest { name, toolchain: Some(toolchain), .. }) => {
-                match probe_toolchain(&toolchain, &name).await {
-                    Ok(version) => line(true, &what, format!("toolchain {version}")),
-                    Err(error) => line(false, &what, error.to_string()),
-                }
-            }
-            Ok(manifest) => {
-                let image = manifest.image.unwrap_or_default();
-                line(true, &what, format!("image {image}, pulled if missing"));
-            }
-            Err(problems) => {
-                line(false, &what, format!("{} problem(s); run `validate`", problems.len()));
-            }
+        match check_worker(&path).await {
+            Ok(detail) => line(true, &what, detail),
+            Err(detail) => line(false, &what, detail),
         }
     }
     for (what, folder) in [("worker cache", cache::root()), ("run locks", state_folder())] {
@@ -87,6 +76,25 @@ pub async fn doctor(workers: &Path) -> u8 {
     }
     let code = if lacking { exit::INCONCLUSIVE } else { exit::OK };
     output::result(&lines.join("\n"), code)
+}
+
+/// Describes how the worker of a manifest is obtained, or why it is unavailable.
+async fn check_worker(path: &Path) -> Result<String, String> {
+    let manifest = manifest::load(path)
+        .map_err(|problems| format!("{} problem(s); run `validate`", problems.len()))?;
+    let Some(toolchain) = &manifest.toolchain else {
+        let image = manifest.image.as_deref().unwrap_or_default();
+        return Ok(format!("image {image}, pulled if missing"));
+    };
+    let unusable = match cache::installed::find(&manifest, path.parent().unwrap_or(path)).await {
+        Ok(Some(executable)) => return Ok(format!("installed at {}", executable.display())),
+        Ok(None) => String::new(),
+        Err(error) => format!("{error}; "),
+    };
+    match probe_toolchain(toolchain, &manifest.name).await {
+        Ok(version) => Ok(format!("{unusable}toolchain {version}")),
+        Err(error) => Err(format!("{unusable}{error}")),
+    }
 }
 
 /// Whether the folder is there and open to us, or could be made.

@@ -27,12 +27,12 @@ const RUNS: [&[Case]; 3] = [
 /// Copies the manifests below `root` and returns the folder to pass as `--workers`.
 fn gather(root: &Path, cases: &[Case]) -> String {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
-    std::os::unix::fs::symlink(fixtures.join("workers"), root.join("workers")).expect("a link");
+    fs::create_dir(root.join("hostile")).expect("a folder");
+    fs::copy(fixtures.join("hostile/worker.rs"), root.join("hostile/worker.rs")).expect("copied");
     for Case(worker, library, ..) in cases {
         let [from, to] = [fixtures.as_path(), root].map(|base| base.join("hostile").join(worker));
         let manifest = fs::read_to_string(from.join("worker.yaml"))
             .expect("a manifest")
-            .replace("{folder}", from.to_str().expect("UTF-8"))
             .replace("library: rdkafka", &format!("library: {library}"));
         fs::create_dir_all(&to).expect("a folder");
         fs::write(to.join("worker.yaml"), manifest).expect("written");
@@ -67,7 +67,7 @@ fn hostile_workers_are_named_and_the_reports_stay_readable() {
 }
 
 /// Takes a worker out of the cache that nobody will ask for again.
-pub fn forget(worker: &str) {
+fn forget(worker: &str) {
     let folder = ackproof::workers::cache::root().join("workers").join(worker);
     std::fs::remove_dir_all(&folder).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
 }

@@ -7,7 +7,6 @@ use serde_json::Value;
 
 use super::broken::KAFKA_STORY;
 use super::engine::{docker, left_of};
-use super::hostile::forget;
 use super::program::{Ended, command, ended, run, run_with};
 
 // Statics are never dropped, so these hold observations and no files or containers.
@@ -24,8 +23,21 @@ struct KeptRun {
     after_clean_all: Vec<String>,
 }
 
+/// The Rust worker as the child of a shell: it must still work, and be killed with the shell.
+fn worker_behind_a_launcher() -> tempfile::TempDir {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    run(&["export", "rust", folder.path().to_str().expect("UTF-8")]).expect_code(0);
+    let path = folder.path().join("worker.yaml");
+    let manifest = std::fs::read_to_string(&path).expect("a manifest");
+    let (before, after) = manifest.split_once(r#"run: ["{artifact}"]"#).expect("a run command");
+    let launcher = r#"run: [sh, -c, '"$0"; exit 0', "{artifact}"]"#;
+    std::fs::write(&path, [before, launcher, after].concat()).expect("written");
+    folder
+}
+
 fn kept_run() -> KeptRun {
-    let worker = "fixtures/hostile/behind-a-launcher";
+    let folder = worker_behind_a_launcher();
+    let worker = folder.path().to_str().expect("UTF-8");
     let ended = run_with(
         &["run", "suites", "--filter", KAFKA_STORY, "--keep", "--jobs", "4", "--workers", worker],
         &[("ACKPROOF_PORTS", "19200-19209")],
@@ -37,7 +49,6 @@ fn kept_run() -> KeptRun {
     let after_clean = left_of(id);
     run(&["clean", "--all"]).expect_code(0);
     ended.expect_code(0);
-    forget("behind-a-launcher");
     let cell = ended.cell("at-least-once/sigkill-before-ack@kafka");
     KeptRun {
         cell,
