@@ -2,38 +2,10 @@
 //! `load` reads files; `validate` checks references and the contract lint; both give `Problem`s.
 //! It must never fill in a value that matters, and never touch a network or a server.
 
-pub mod change;
-pub(crate) mod compose;
-pub mod control;
-pub mod deviations;
-pub mod handler;
-pub mod library;
-mod lint;
-mod load;
-pub mod machinery;
-pub mod manifest;
-pub mod meanings;
-mod mend;
-pub mod model;
-pub mod options;
-pub mod outbox;
-pub(crate) mod parse;
-pub mod pins;
-pub mod problem;
-pub mod program;
-pub mod repeat;
-pub mod rule;
-mod scene;
-pub mod schema;
-pub mod share;
-pub mod source;
-mod validate;
-mod variant;
-pub mod versions;
-pub mod vocabulary;
-pub mod waits;
-pub mod words;
-pub mod workload;
+mod definition;
+mod loading;
+mod reference;
+mod validation;
 
 use sha2::{Digest, Sha256};
 
@@ -41,13 +13,23 @@ pub use crate::spec::time;
 use crate::suite::deviations::DeviationsFile;
 use crate::suite::library::Libraries;
 use crate::suite::manifest::Manifest;
+pub use definition::{
+    change, control, deviations, handler, library, manifest, model, options, outbox, pins, program,
+    repeat, share, versions, vocabulary, waits, workload,
+};
 pub use load::load;
 pub(crate) use load::open;
+pub(crate) use loading::{compose, parse};
+use loading::{load, mend};
+pub use loading::{problem, source};
 use model::{Scenario, SuiteFile};
 use pins::{PinsFile, ProfileFile};
 pub use problem::Problem;
+pub use reference::{meanings, schema, words};
 use source::Source;
 pub use validate::{endless, validate};
+use validation::{lint, scene, validate};
+pub use validation::{machinery, rule};
 
 /// A file that could be read as what its `kind:` says.
 #[derive(Debug, Clone)]

@@ -46,7 +46,7 @@ pub const IMPURE_PATHS: [&str; 6] = [
 /// Where a library is at home; elsewhere it is not named.
 pub const HOMES: &[(&str, &[&str])] = &[
     ("serde_saphyr", &["src/suite/", "src/workers/manifest"]),
-    ("granit_parser", &["src/suite/compose/"]),
+    ("granit_parser", &["src/suite/loading/compose/"]),
     ("annotate_snippets", &["src/suite/", "src/workers/manifest"]),
     ("quick_junit", &["src/reports/junit.rs"]),
     ("indicatif", &["src/reports/progress.rs"]),

@@ -7,10 +7,6 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::handler::HandlerRule;
-use super::model::{DeadLetterMode, DeadLetterTopology, OnDeadLetterFailure, SubscriptionType};
-use super::program::ProgramSpec;
-use super::schema::{CheckName, Id, Instead, Keyed, PatternName, Scalar, Word};
 use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, EventSet, Point, ServerKind};
 use crate::spec::EventRef;
@@ -18,6 +14,12 @@ use crate::spec::cut::HowCut;
 use crate::spec::frame::{FrameAction, FrameSpec};
 use crate::spec::stall::StallEnd;
 use crate::spec::time::Time;
+use crate::suite::handler::HandlerRule;
+use crate::suite::model::{
+    DeadLetterMode, DeadLetterTopology, OnDeadLetterFailure, SubscriptionType,
+};
+use crate::suite::program::ProgramSpec;
+use crate::suite::schema::{CheckName, Id, Instead, Keyed, PatternName, Scalar, Word};
 
 /// A negative control: a deliberate defect that a named check must catch.
 #[derive(Debug, Clone, Deserialize, serde::Serialize, JsonSchema)]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::schema::Scalar;
+use crate::suite::schema::Scalar;
 
 /// Names in a message that stand for the event's id: as text, as a whole number, as a UUID.
 pub const IDS: [&str; 3] = ["event", "integer", "uuid"];

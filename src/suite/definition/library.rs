@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::manifest::Manifest;
-use super::options::ClientOptions;
 use crate::names::BrokerKind;
+use crate::suite::manifest::Manifest;
+use crate::suite::options::ClientOptions;
 
 /// A client library, by the word of every manifest that has it.
 #[derive(Debug, Clone)]

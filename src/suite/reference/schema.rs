@@ -8,14 +8,14 @@ use std::marker::PhantomData;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
-use super::compose::FragmentsFile;
-use super::deviations::DeviationsFile;
-use super::manifest::Manifest;
-use super::meanings::{CAPABILITIES, CLAUSES, PATTERNS};
-use super::model::SuiteFile;
-use super::pins::{PinsFile, ProfileFile};
 use crate::checks::{AlwaysOn, CheckSpec};
 use crate::names::ID_PATTERN;
+use crate::suite::compose::FragmentsFile;
+use crate::suite::deviations::DeviationsFile;
+use crate::suite::manifest::Manifest;
+use crate::suite::meanings::{CAPABILITIES, CLAUSES, PATTERNS};
+use crate::suite::model::SuiteFile;
+use crate::suite::pins::{PinsFile, ProfileFile};
 
 /// Regular expression of an address, for schemas; `vocabulary::is_url` is the rule.
 pub(crate) const URL_PATTERN: &str = r"^https?://\S+$";

@@ -5,9 +5,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::model::Workload;
 use crate::names::{BrokerKind, EventSet};
 use crate::spec::time::Time;
+use crate::suite::model::Workload;
 
 /// Events of a workload at most; one beyond that is a problem of its own.
 pub const MOST_EVENTS: u32 = 100_000;

@@ -2,8 +2,8 @@
 //! Workers by name come in; the applications, and whose outbox a worker is at, come out.
 //! It must never know a table: what an outbox is called in the database is for `env`.
 
-use super::model::WorkerSpec;
 use crate::names::Role;
+use crate::suite::model::WorkerSpec;
 
 /// The applications among the workers, in the order of their names.
 pub fn applications<'a>(

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use rayon::prelude::*;
 use serde::de::DeserializeOwned;
 
-use super::compose::{self, Draft, Library, Place};
-use super::model::SuiteFile;
-use super::parse;
-use super::problem::{Problem, Words, suggest};
-use super::rule::Rule;
-use super::source::{Route, Source};
-use super::{Fragments, Loaded, Read};
+use crate::suite::compose::{self, Draft, Library, Place};
+use crate::suite::model::SuiteFile;
+use crate::suite::parse;
+use crate::suite::problem::{Problem, Words, suggest};
+use crate::suite::rule::Rule;
+use crate::suite::source::{Route, Source};
+use crate::suite::{Fragments, Loaded, Read};
 
 /// A suite is written by people; what is larger was given by mistake.
 const MAX_BYTES: u64 = 1024 * 1024;
@@ -272,7 +272,7 @@ pub(crate) fn open(path: &Path, relative: &str) -> Result<Source, Vec<Problem>> 
 ///
 /// # Errors
 /// When it cannot be read, is too large, or no UTF-8.
-pub(super) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
+pub(crate) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
     let metadata = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
     if metadata.len() > MAX_BYTES {
         let message = format!("file is too large: {} bytes", metadata.len());

@@ -4,12 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use super::change::Change;
-use super::model::{Presence, Scenario, Topology, WorkerSpec};
 use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, Role};
 use crate::spec::FaultSpec;
 use crate::spec::withhold::Piece;
+use crate::suite::change::Change;
+use crate::suite::model::{Presence, Scenario, Topology, WorkerSpec};
 
 /// The parts of a scenario that a control can change.
 #[derive(Debug, Clone, PartialEq)]

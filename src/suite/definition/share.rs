@@ -5,9 +5,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::handler::Selection;
-use super::lint::taken;
-use super::workload::Workload;
+use crate::suite::handler::Selection;
+use crate::suite::lint::taken;
+use crate::suite::workload::Workload;
 
 /// A subset of the workload.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
@@ -56,7 +56,7 @@ pub fn has_first(share: Option<&Share>, ordinal: u32, workload: &Workload) -> bo
 }
 
 /// The first event, by ordinal, that none of the producers publishes for the first time.
-pub(super) fn left_out<'a>(
+pub(crate) fn left_out<'a>(
     shares: impl Iterator<Item = Option<&'a Share>>,
     workload: &Workload,
 ) -> Option<usize> {

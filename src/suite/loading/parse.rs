@@ -8,12 +8,12 @@ use serde::de::DeserializeOwned;
 use serde_saphyr::budget::BudgetBreach;
 use serde_saphyr::{Error, Location, Options};
 
-use super::compose::Composed;
-use super::mend::{Mending, Mistake};
-use super::problem::{Problem, Words, near, suggest};
-use super::rule::Rule;
-use super::source::{Around, Lacking, Route, Source, span};
-use super::words::{self, Presence};
+use crate::suite::compose::Composed;
+use crate::suite::mend::{Mending, Mistake};
+use crate::suite::problem::{Problem, Words, near, suggest};
+use crate::suite::rule::Rule;
+use crate::suite::source::{Around, Lacking, Route, Source, span};
+use crate::suite::words::{self, Presence};
 
 /// Nodes that aliases may stand for in one file: pieces of fragments, in every combination.
 const MAX_REPLAYED: usize = 30_000;
@@ -25,7 +25,7 @@ const MAX_ALIASES: usize = 10_000;
 const MAPPING: &str = "mapping start";
 
 /// Options for every file: no key twice, no truth in words, no bombs.
-pub(super) fn options() -> Options {
+pub(crate) fn options() -> Options {
     serde_saphyr::options! {
         budget: serde_saphyr::budget! {
             max_documents: 1,
@@ -193,7 +193,7 @@ fn wrong<'a>(
 }
 
 /// An error of the reader, in our words where they say more.
-pub(super) fn problem(composed: &Composed, error: &Error) -> Problem {
+pub(crate) fn problem(composed: &Composed, error: &Error) -> Problem {
     let text = composed.text();
     let used = user(error).map(|location| place(text, location).start);
     let error = innermost(error);

@@ -2,12 +2,12 @@
 //! A scenario comes in, with the role that nobody at hand plays; the first such word comes out.
 //! It must never excuse a client or a broker: what those lack stands in manifests, with a source.
 
-use super::manifest::Lack;
-use super::model::Scenario;
 use crate::checks::CheckSpec;
 use crate::checks::order::OrderBy;
 use crate::names::Role;
 use crate::spec::{FaultSpec, unbuilt};
+use crate::suite::manifest::Lack;
+use crate::suite::model::Scenario;
 
 /// Where a reader finds what is not built yet.
 const WHERE: &str = "docs/faults.md";

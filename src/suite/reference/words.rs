@@ -7,9 +7,9 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
 
-use super::schema::{FileKind, filled};
-use super::source::At;
 use crate::checks::AlwaysOn;
+use crate::suite::schema::{FileKind, filled};
+use crate::suite::source::At;
 
 /// A word in one meaning.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -143,7 +143,7 @@ pub fn of_files() -> &'static Words {
 
 impl Words {
     /// Keys of the mapping to which a way in a file of this kind leads.
-    pub(super) fn keys(&self, file: &str, way: &[At]) -> Vec<(&str, Presence)> {
+    pub(crate) fn keys(&self, file: &str, way: &[At]) -> Vec<(&str, Presence)> {
         let own = self.0.iter().filter_map(|word| {
             let holds = word.holds.as_ref()?;
             let way: Vec<At> = way.iter().cloned().chain([At::Key(&word.word)]).collect();

@@ -4,30 +4,30 @@
 
 use std::collections::BTreeMap;
 
-use super::library::Libraries;
-use super::model::{Scenario, WorkerSpec};
-use super::problem::{MOST_PROBLEMS, Problem, Words, others, suggest};
-use super::rule::Rule;
-use super::source::{Route, Source};
-use super::vocabulary::{ID_HELP, ack_timeout_option, is_id};
 use crate::names::{BrokerKind, Role};
+use crate::suite::library::Libraries;
+use crate::suite::model::{Scenario, WorkerSpec};
+use crate::suite::problem::{MOST_PROBLEMS, Problem, Words, others, suggest};
+use crate::suite::rule::Rule;
+use crate::suite::source::{Route, Source};
+use crate::suite::vocabulary::{ID_HELP, ack_timeout_option, is_id};
 
 /// One scenario under examination.
-pub(super) struct Scene<'a> {
-    pub(super) source: &'a Source,
-    pub(super) scenario: &'a Scenario,
+pub(crate) struct Scene<'a> {
+    pub(crate) source: &'a Source,
+    pub(crate) scenario: &'a Scenario,
     /// Client libraries that a worker has; empty where none is known.
-    pub(super) libraries: &'a Libraries,
-    pub(super) route: Route,
-    pub(super) problems: Vec<Problem>,
+    pub(crate) libraries: &'a Libraries,
+    pub(crate) route: Route,
+    pub(crate) problems: Vec<Problem>,
 }
 
 impl<'a> Scene<'a> {
-    pub(super) fn report(&mut self, rule: Rule, route: &Route, message: impl Into<String>) {
+    pub(crate) fn report(&mut self, rule: Rule, route: &Route, message: impl Into<String>) {
         self.say(rule, route, Words::new(message));
     }
 
-    pub(super) fn report_with_help(
+    pub(crate) fn report_with_help(
         &mut self,
         rule: Rule,
         route: &Route,
@@ -38,7 +38,7 @@ impl<'a> Scene<'a> {
     }
 
     /// A problem in whatever words.
-    pub(super) fn say(&mut self, rule: Rule, route: &Route, words: Words) {
+    pub(crate) fn say(&mut self, rule: Rule, route: &Route, words: Words) {
         match self.problems.len() {
             found if found < MOST_PROBLEMS => {
                 self.problems.push(self.source.said(rule, route, words));
@@ -51,29 +51,29 @@ impl<'a> Scene<'a> {
     }
 
     /// A name that comes to stand in paths, topics and groups.
-    pub(super) fn is_named(&mut self, route: &Route, name: &str) {
+    pub(crate) fn is_named(&mut self, route: &Route, name: &str) {
         named(self.source, route, name, &mut self.problems);
     }
 
-    pub(super) fn at(&self, key: &str) -> Route {
+    pub(crate) fn at(&self, key: &str) -> Route {
         self.route.key(key)
     }
 
-    pub(super) fn workers(&self) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> + use<'a> {
+    pub(crate) fn workers(&self) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> + use<'a> {
         let scenario = self.scenario;
         scenario.workers.iter().map(|(name, spec)| (name, &spec.value))
     }
 
-    pub(super) fn consumers(&self) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> + use<'a> {
+    pub(crate) fn consumers(&self) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> + use<'a> {
         self.workers().filter(|(_, spec)| spec.role == Role::Consumer)
     }
 
-    pub(super) fn worker(&self, name: &str) -> Option<&'a WorkerSpec> {
+    pub(crate) fn worker(&self, name: &str) -> Option<&'a WorkerSpec> {
         self.scenario.workers.get(name).map(|spec| &spec.value)
     }
 
     /// A reference to a worker that has to exist.
-    pub(super) fn known_worker(&mut self, route: &Route, name: &str) -> Option<&'a WorkerSpec> {
+    pub(crate) fn known_worker(&mut self, route: &Route, name: &str) -> Option<&'a WorkerSpec> {
         let found = self.worker(name);
         if found.is_none() {
             let help = suggest(name, self.scenario.workers.keys().map(String::as_str));
@@ -88,7 +88,7 @@ impl<'a> Scene<'a> {
     }
 
     /// Says so where a destination is named that the topology does not have.
-    pub(super) fn is_destination(&mut self, route: &Route, name: &str) {
+    pub(crate) fn is_destination(&mut self, route: &Route, name: &str) {
         let known = &self.scenario.topology.destinations;
         if !known.contains_key(name) {
             let help = suggest(name, known.keys().map(String::as_str));
@@ -98,25 +98,25 @@ impl<'a> Scene<'a> {
     }
 
     /// Whether something on this broker takes an event from a worker that is late with it.
-    pub(super) fn has_ack_timeout(&self, spec: &WorkerSpec, broker: BrokerKind) -> bool {
+    pub(crate) fn has_ack_timeout(&self, spec: &WorkerSpec, broker: BrokerKind) -> bool {
         let is_set = |own: &BTreeMap<_, _>| own.contains_key(ack_timeout_option(broker));
         self.scenario.topology.is_shared_out(spec) || spec.options.get(&broker).is_some_and(is_set)
     }
 
-    pub(super) fn puts_off(&self) -> bool {
+    pub(crate) fn puts_off(&self) -> bool {
         self.consumers().any(|(_, spec)| spec.puts_off())
     }
 
-    pub(super) fn is_started(&self, name: &str) -> bool {
+    pub(crate) fn is_started(&self, name: &str) -> bool {
         self.scenario.phases.iter().any(|phase| phase.value.start.iter().any(|w| w == name))
     }
 
-    pub(super) fn brokers(&self) -> &'a [BrokerKind] {
+    pub(crate) fn brokers(&self) -> &'a [BrokerKind] {
         &self.scenario.brokers
     }
 
     /// Processes that consume for one destination side by side.
-    pub(super) fn processes_of(&self, destination: Option<&str>) -> u32 {
+    pub(crate) fn processes_of(&self, destination: Option<&str>) -> u32 {
         let serves = |spec: &&WorkerSpec| spec.destination.as_deref() == destination;
         // None at all is a problem of its own.
         let count = |spec: &WorkerSpec| spec.count.max(1);
@@ -127,7 +127,7 @@ impl<'a> Scene<'a> {
 }
 
 /// Names become parts of files, topics and groups: one rule for all of them.
-pub(super) fn named(source: &Source, route: &Route, name: &str, problems: &mut Vec<Problem>) {
+pub(crate) fn named(source: &Source, route: &Route, name: &str, problems: &mut Vec<Problem>) {
     if !is_id(name) {
         let message = format!("invalid name `{name}`");
         problems.push(source.problem_with_help(

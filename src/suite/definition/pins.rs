@@ -9,14 +9,14 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_saphyr::Spanned;
 
-use super::problem::Problem;
-use super::rule::Rule;
-use super::schema::{Id, Keyed, Word};
-use super::source::{Route, Source};
-use super::vocabulary::is_word;
 use crate::names::{Level, ServerKind};
 use crate::spec::swap::PathSpec;
 use crate::spec::version::Version;
+use crate::suite::problem::Problem;
+use crate::suite::rule::Rule;
+use crate::suite::schema::{Id, Keyed, Word};
+use crate::suite::source::{Route, Source};
+use crate::suite::vocabulary::is_word;
 
 /// A pins file: named sets of versions that are tested together.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -144,7 +144,7 @@ pub fn glob(pattern: &str) -> Result<GlobMatcher, String> {
     }
 }
 
-pub(super) fn validate_pins(source: &Source, file: &PinsFile, problems: &mut Vec<Problem>) {
+pub(crate) fn validate_pins(source: &Source, file: &PinsFile, problems: &mut Vec<Problem>) {
     let sets = Route::default().key("sets");
     if file.sets.is_empty() && file.paths.is_empty() && file.client_paths.is_empty() {
         problems.push(source.problem(Rule::IncompletePins, &sets, "the file has no pin sets"));
@@ -226,7 +226,7 @@ fn validate_paths<'a>(
     }
 }
 
-pub(super) fn validate_profile(source: &Source, file: &ProfileFile, problems: &mut Vec<Problem>) {
+pub(crate) fn validate_profile(source: &Source, file: &ProfileFile, problems: &mut Vec<Problem>) {
     let list = Route::default().key("scenarios");
     if file.scenarios.is_empty() {
         problems.push(source.problem(Rule::NoScenario, &list, "the profile has no scenarios"));

@@ -10,7 +10,7 @@ mod controls;
 mod deviations;
 mod exclusions;
 mod expectations;
-pub(super) mod faults;
+pub(crate) mod faults;
 mod handler;
 mod libraries;
 mod options;
@@ -22,15 +22,15 @@ mod workers;
 
 use std::collections::BTreeMap;
 
-use super::library::Libraries;
-use super::problem::{Problem, suggest};
-use super::rule::Rule;
-use super::scene::{Scene, named};
-use super::source::{Route, Source};
-use super::vocabulary::{CAPABILITIES, CLAUSES};
-use super::{Loaded, Read, lint, pins, scenario_id};
+use crate::suite::library::Libraries;
 use crate::suite::manifest;
 use crate::suite::model::SuiteFile;
+use crate::suite::problem::{Problem, suggest};
+use crate::suite::rule::Rule;
+use crate::suite::scene::{Scene, named};
+use crate::suite::source::{Route, Source};
+use crate::suite::vocabulary::{CAPABILITIES, CLAUSES};
+use crate::suite::{Loaded, Read, lint, pins, scenario_id};
 
 pub use deviations::endless;
 

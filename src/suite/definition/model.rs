@@ -8,22 +8,24 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_saphyr::Spanned;
 
-use super::handler::{Behaviour, HandlerRule, Selection};
-use super::schema::{CapabilityName, ClauseId, Id, Instead, Keyed, PatternName, Scalar, Word};
 use crate::checks::CheckSpec;
+use crate::suite::handler::{Behaviour, HandlerRule, Selection};
+use crate::suite::schema::{
+    CapabilityName, ClauseId, Id, Instead, Keyed, PatternName, Scalar, Word,
+};
 
-use super::change::ControlSpec;
 use crate::names::{BrokerKind, Level, Role, TopicRole};
 use crate::spec::FaultSpec;
 use crate::spec::swap::End;
+use crate::suite::change::ControlSpec;
 use crate::suite::compose::{Combination, FragmentsFile};
 use crate::suite::deviations::{ExpectFor, KnownSpec};
 use crate::suite::program::ProgramSpec;
 use crate::suite::repeat::RepeatSpec;
 
-pub use super::share::Share;
-use super::vocabulary::RECORD_LOCK;
-pub use super::workload::{Again, AgainPayload, RawPayload, Workload};
+pub use crate::suite::share::Share;
+use crate::suite::vocabulary::RECORD_LOCK;
+pub use crate::suite::workload::{Again, AgainPayload, RawPayload, Workload};
 
 /// Pulsar's own name for the setting; it is off unless somebody asks for it.
 const COORDINATOR: &str = "transactionCoordinatorEnabled";

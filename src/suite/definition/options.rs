@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::schema::Scalar;
 use crate::names::{BrokerKind, Role};
+use crate::suite::schema::Scalar;
 
 /// Before the options of the second client of a Kafka consumer, which publishes.
 const SECOND: &str = "producer.";

@@ -1,0 +1,20 @@
+//! The typed contents of suite, pins, deviations and worker files.
+
+pub mod change;
+pub mod control;
+pub mod deviations;
+pub mod handler;
+pub mod library;
+pub mod manifest;
+pub mod model;
+pub mod options;
+pub mod outbox;
+pub mod pins;
+pub mod program;
+pub mod repeat;
+pub mod share;
+pub(super) mod variant;
+pub mod versions;
+pub mod vocabulary;
+pub mod waits;
+pub mod workload;
