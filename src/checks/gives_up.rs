@@ -12,7 +12,7 @@ use crate::evidence::History;
 use crate::evidence::event::{At, Event, Process};
 use crate::names::{EventSet, Grade, ID_PATTERN, Point};
 
-/// What a worker says that cannot go on (`PROTOCOL.md`, section 4).
+/// What a worker says that cannot go on (`docs/worker-protocol.md`, section 4).
 const FATAL: &str = "fatal";
 
 /// Requires a worker to exit with a fatal error before it receives these events. The runner treats

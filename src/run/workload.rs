@@ -28,7 +28,7 @@ pub fn is_planned(id: &str, events: u32) -> bool {
 }
 
 /// Every id that the n-th event can come under: its own, and the one that the wrong redriver gives
-/// its letter (`fixtures/workers/PROTOCOL.md`, section 7).
+/// its letter (`docs/worker-protocol.md`, section 7).
 pub fn ids(unit: &Unit, ordinal: u32) -> Vec<String> {
     let own = event_id(ordinal);
     let renames = unit.workers.values().any(|spec| spec.pattern.as_deref() == Some(FRESH_ID));

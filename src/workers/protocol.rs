@@ -1,4 +1,4 @@
-//! The lines between runner and worker, as `fixtures/workers/PROTOCOL.md` defines them.
+//! The lines between runner and worker, as `docs/worker-protocol.md` defines them.
 //! Typed messages go out, one JSON object a line; lines of a worker come in, parsed strictly.
 //! It must never guess what a worker meant: a line that is no message is an error that teaches.
 
@@ -240,7 +240,7 @@ pub fn parse(line: &str) -> Result<FromWorker, String> {
         let shown: String = line.chars().take(200).flat_map(char::escape_default).collect();
         format!(
             "stdout line is not a valid protocol {PROTOCOL_VERSION} message: {error}; the line: \
-             {shown}; write log output to stderr (see fixtures/workers/PROTOCOL.md)"
+             {shown}; write log output to stderr (see docs/worker-protocol.md)"
         )
     })
 }

@@ -19,7 +19,7 @@ pub fn conform(folder: &Path) -> Ended {
     Ended { out, ..ended }
 }
 
-/// `PROTOCOL.md` sends its readers there: what they copy has to be right, and short.
+/// `docs/worker-protocol.md` sends its readers there: what they copy has to be right, and short.
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn the_worked_example_keeps_the_protocol() {

@@ -12,9 +12,9 @@ use crate::suite::model::Workload;
 /// Events of a workload at most; one beyond that is a problem of its own.
 pub const MOST_EVENTS: u32 = 100_000;
 
-/// Exit code of a process whose handler was told to crash (`PROTOCOL.md`, section 6.3).
+/// Exit code of a process whose handler was told to crash (`docs/worker-protocol.md`, section 6.3).
 pub const CRASH_CODE: i32 = 70;
-/// Exit code of a process that gave up, and said so in its `bye` (`PROTOCOL.md`, section 1).
+/// Exit code of a process that gave up, and said so in its `bye` (`docs/worker-protocol.md`, section 1).
 pub const FATAL_CODE: i32 = 1;
 
 /// A handler rule. The first matching rule that has not exhausted its `times` applies. If none

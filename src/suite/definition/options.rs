@@ -106,7 +106,7 @@ impl ClientOptions {
     }
 }
 
-/// Options that each worker takes itself, whichever client it has (`PROTOCOL.md`, section 9): what
+/// Options that each worker takes itself, whichever client it has (`docs/worker-protocol.md`, section 9): what
 /// they can be, and the roles that have a use for them.
 pub const OWN: &[(&str, &str, &[Role])] = &[
     ("attempt_backoff_ms", "0..,", &[Role::Consumer, Role::Relay]),

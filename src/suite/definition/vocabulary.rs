@@ -10,7 +10,7 @@ use crate::names::{BrokerKind, EventSet, Role};
 /// The consumer that has nothing to do with the database, and is given none.
 pub const WITHOUT_DATABASE: &str = "announce-without-effect";
 
-/// Patterns that every reference worker has, by role (`fixtures/workers/PROTOCOL.md`).
+/// Patterns that every reference worker has, by role (`docs/worker-protocol.md`).
 pub const PATTERNS: &[(&str, Role)] = &[
     ("inbox", Role::Consumer),
     ("inbox-before", Role::Consumer),

@@ -30,7 +30,7 @@ const KAFKA_DEFAULTS: &[(&str, u64)] = &[
     ("producer.topic.metadata.propagation.max.ms", 30_000),
 ];
 
-/// The reference workers' default wait after a failure (`PROTOCOL.md`, section 9).
+/// The reference workers' default wait after a failure (`docs/worker-protocol.md`, section 9).
 const DEFAULT_BACKOFF_MS: u64 = 50;
 
 /// An option of a worker in milliseconds, or the client's default where it is known.

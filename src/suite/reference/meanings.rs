@@ -152,7 +152,7 @@ pub const CAPABILITIES: &[(&str, &str)] = &[
     ("transactions", "Publishes and ACKs can commit atomically."),
 ];
 
-/// Patterns of the reference workers, as sentences (`fixtures/workers/PROTOCOL.md` has the steps).
+/// Patterns of the reference workers, as sentences (`docs/worker-protocol.md` has the steps).
 pub const PATTERNS: &[(&str, &str)] = &[
     ("inbox", "Commits the effect and the inbox row in one transaction, then acknowledges."),
     ("inbox-before", "Faulty: commits the inbox row before the effect."),

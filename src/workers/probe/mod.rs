@@ -142,7 +142,7 @@ impl Display for Answer {
         if let Some(wrong) = &self.wrong {
             write!(
                 f,
-                "\n     {wrong}\n     see fixtures/workers/PROTOCOL.md, {}",
+                "\n     {wrong}\n     see docs/worker-protocol.md, {}",
                 self.probe.section()
             )?;
         }
