@@ -144,7 +144,11 @@ pub fn glob(pattern: &str) -> Result<GlobMatcher, String> {
     }
 }
 
-pub(crate) fn validate_pins(source: &Source, file: &PinsFile, problems: &mut Vec<Problem>) {
+pub(in crate::suite) fn validate_pins(
+    source: &Source,
+    file: &PinsFile,
+    problems: &mut Vec<Problem>,
+) {
     let sets = Route::default().key("sets");
     if file.sets.is_empty() && file.paths.is_empty() && file.client_paths.is_empty() {
         problems.push(source.problem(Rule::IncompletePins, &sets, "the file has no pin sets"));
@@ -226,7 +230,11 @@ fn validate_paths<'a>(
     }
 }
 
-pub(crate) fn validate_profile(source: &Source, file: &ProfileFile, problems: &mut Vec<Problem>) {
+pub(in crate::suite) fn validate_profile(
+    source: &Source,
+    file: &ProfileFile,
+    problems: &mut Vec<Problem>,
+) {
     let list = Route::default().key("scenarios");
     if file.scenarios.is_empty() {
         problems.push(source.problem(Rule::NoScenario, &list, "the profile has no scenarios"));

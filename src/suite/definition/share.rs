@@ -56,7 +56,7 @@ pub fn has_first(share: Option<&Share>, ordinal: u32, workload: &Workload) -> bo
 }
 
 /// The first event, by ordinal, that none of the producers publishes for the first time.
-pub(crate) fn left_out<'a>(
+pub(in crate::suite) fn left_out<'a>(
     shares: impl Iterator<Item = Option<&'a Share>>,
     workload: &Workload,
 ) -> Option<usize> {

@@ -9,7 +9,7 @@ use crate::suite::manifest::{ClientManifest, Manifest, OtherVersion};
 use crate::suite::problem::near;
 
 /// What stands for the version of a client wherever its worker is built.
-pub(crate) fn placeholder(client: &ClientManifest) -> String {
+pub(in crate::suite) fn placeholder(client: &ClientManifest) -> String {
     format!("{{{}.version}}", client.library)
 }
 
@@ -25,7 +25,7 @@ impl Manifest {
     }
 
     /// Every text in which a version can be asked for.
-    pub(crate) fn texts(&self) -> impl Iterator<Item = &String> {
+    pub(in crate::suite) fn texts(&self) -> impl Iterator<Item = &String> {
         let Self { inputs, lock_files, build, image, run, .. } = self;
         let build = build.iter().flat_map(|build| {
             let commands = build.command.iter().chain(&build.warm_up);
@@ -36,7 +36,7 @@ impl Manifest {
 
     /// Words in braces that stand for nothing, each with the one that was meant: they would be
     /// handed on as they are. Others may be anything, a shell's for example.
-    pub(crate) fn misspelt(&self) -> Vec<(String, String)> {
+    pub(in crate::suite) fn misspelt(&self) -> Vec<(String, String)> {
         let own = ["{target}", "{folder}", "{artifact}", "{temporary}"].map(str::to_owned);
         let versions = self.clients.values().map(placeholder);
         let known: BTreeSet<String> = own.into_iter().chain(versions).collect();
@@ -57,7 +57,7 @@ impl Manifest {
     }
 
     /// The same with the usual version wherever one is asked for.
-    pub(crate) fn filled(&self) -> Self {
+    pub(in crate::suite) fn filled(&self) -> Self {
         let mut filled = self.clone();
         for client in self.clients.values() {
             let placeholder = placeholder(client);

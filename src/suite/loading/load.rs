@@ -272,7 +272,7 @@ pub(crate) fn open(path: &Path, relative: &str) -> Result<Source, Vec<Problem>> 
 ///
 /// # Errors
 /// When it cannot be read, is too large, or no UTF-8.
-pub(crate) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
+pub(in crate::suite) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
     let metadata = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
     if metadata.len() > MAX_BYTES {
         let message = format!("file is too large: {} bytes", metadata.len());

@@ -12,7 +12,7 @@ const MOST_READINGS: usize = 25;
 const MOST_BYTES: usize = 2 * 1024 * 1024;
 
 /// A text out of which entries have been taken.
-pub(crate) struct Mending<'a> {
+pub(in crate::suite) struct Mending<'a> {
     source: &'a Source,
     text: String,
     taken: Vec<Range<usize>>,
@@ -21,34 +21,34 @@ pub(crate) struct Mending<'a> {
 
 /// What a mistake is to the ones before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mistake {
+pub(in crate::suite) enum Mistake {
     OfItsOwn,
     /// Only there because something inside was taken out.
     FollowsFromAnother,
 }
 
 impl<'a> Mending<'a> {
-    pub(crate) fn of(source: &'a Source) -> Self {
+    pub(in crate::suite) fn of(source: &'a Source) -> Self {
         let text = source.filled().to_owned();
         Self { source, text, taken: Vec::new(), bytes: 0 }
     }
 
-    pub(crate) fn text(&self) -> &str {
+    pub(in crate::suite) fn text(&self) -> &str {
         &self.text
     }
 
     /// Whether what begins at this byte is not there any more.
-    pub(crate) fn is_taken(&self, at: usize) -> bool {
+    pub(in crate::suite) fn is_taken(&self, at: usize) -> bool {
         self.taken.iter().any(|taken| taken.contains(&at))
     }
 
     /// What was taken out at, or directly before, this byte.
-    pub(crate) fn taken_at(&self, at: usize) -> Option<&Range<usize>> {
+    pub(in crate::suite) fn taken_at(&self, at: usize) -> Option<&Range<usize>> {
         self.taken.iter().rfind(|taken| taken.start <= at && at <= taken.end)
     }
 
     /// What a mistake in this entry is to the ones before it.
-    pub(crate) fn kind(&self, entry: Option<&Entry>) -> Mistake {
+    pub(in crate::suite) fn kind(&self, entry: Option<&Entry>) -> Mistake {
         let whole = entry.map_or(0..self.text.len(), |entry| self.extent(entry));
         let inside = |taken: &Range<usize>| taken.start >= whole.start && taken.end <= whole.end;
         match self.taken.iter().any(inside) {
@@ -59,7 +59,7 @@ impl<'a> Mending<'a> {
 
     /// Takes the entry out; false when there is nothing to go on with.
     #[must_use]
-    pub(crate) fn take(&mut self, entry: &Entry) -> bool {
+    pub(in crate::suite) fn take(&mut self, entry: &Entry) -> bool {
         let range = self.extent(entry);
         self.bytes += self.text.len();
         if self.taken.len() >= MOST_READINGS || self.bytes > MOST_BYTES {

@@ -25,7 +25,7 @@ const MAX_ALIASES: usize = 10_000;
 const MAPPING: &str = "mapping start";
 
 /// Options for every file: no key twice, no truth in words, no bombs.
-pub(crate) fn options() -> Options {
+pub(in crate::suite) fn options() -> Options {
     serde_saphyr::options! {
         budget: serde_saphyr::budget! {
             max_documents: 1,
@@ -193,7 +193,7 @@ fn wrong<'a>(
 }
 
 /// An error of the reader, in our words where they say more.
-pub(crate) fn problem(composed: &Composed, error: &Error) -> Problem {
+pub(in crate::suite) fn problem(composed: &Composed, error: &Error) -> Problem {
     let text = composed.text();
     let used = user(error).map(|location| place(text, location).start);
     let error = innermost(error);

@@ -46,10 +46,10 @@ const MAX_KNOWN: usize = 30;
 const MAX_WORD: usize = 100;
 
 /// Problems of one scenario or file that are shown: nobody has written one with more by hand.
-pub(crate) const MOST_PROBLEMS: usize = 1_000;
+pub(in crate::suite) const MOST_PROBLEMS: usize = 1_000;
 
 /// What stands at the place of the first problem that is left out.
-pub(crate) fn others() -> String {
+pub(in crate::suite) fn others() -> String {
     format!("more than {MOST_PROBLEMS} problems: the rest are omitted")
 }
 
@@ -100,7 +100,7 @@ impl Problem {
     }
 
     /// The same, of a text whose lines are known: a file can have many thousand problems.
-    pub(crate) fn on_line(
+    pub(in crate::suite) fn on_line(
         rule: Rule,
         file: &str,
         text: &str,
@@ -144,7 +144,7 @@ impl Problem {
     }
 
     /// The same with one more note, for example where an alias brings it in.
-    pub(crate) fn with_note(mut self, note: &str) -> Self {
+    pub(in crate::suite) fn with_note(mut self, note: &str) -> Self {
         let note = printable(note);
         // The renderer's own look: below the help, which every problem has.
         let help = |line: &str| line.find("= help: ").filter(|at| line[..*at].trim().is_empty());
@@ -250,21 +250,21 @@ fn within(text: &str, end_of_line: usize, range: Range<usize>) -> Range<usize> {
 
 /// Where the lines of a text begin.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Lines {
+pub(in crate::suite) struct Lines {
     starts: Vec<usize>,
     length: usize,
     is_ascii: bool,
 }
 
 impl Lines {
-    pub(crate) fn of(text: &str) -> Self {
+    pub(in crate::suite) fn of(text: &str) -> Self {
         let newlines = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
         let starts = [0].into_iter().chain(newlines.map(|(at, _)| at + 1)).collect();
         Self { starts, length: text.len(), is_ascii: text.is_ascii() }
     }
 
     /// Number (from 1) and bytes, without its end, of the line around a byte.
-    pub(crate) fn around(&self, at: usize) -> (usize, Range<usize>) {
+    pub(in crate::suite) fn around(&self, at: usize) -> (usize, Range<usize>) {
         let number = self.starts.partition_point(|start| *start <= at);
         let start = self.starts.get(number.saturating_sub(1)).copied().unwrap_or_default();
         let end = self.starts.get(number).map_or(self.length, |next| next - 1);

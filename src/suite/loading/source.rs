@@ -15,7 +15,7 @@ use crate::suite::parse;
 use crate::suite::problem::{MOST_PROBLEMS, Problem, Words};
 use crate::suite::rule::Rule;
 
-pub(crate) use around::{Around, Entry, Lacking};
+pub(in crate::suite) use around::{Around, Entry, Lacking};
 
 /// A file's text and where everything stands in it.
 #[derive(Debug, Clone)]
@@ -94,7 +94,7 @@ impl Source {
     }
 
     /// Reads what a text stands for into a tree.
-    pub(crate) fn of(
+    pub(in crate::suite) fn of(
         composed: Composed,
         display: String,
         relative: String,
@@ -107,7 +107,7 @@ impl Source {
     }
 
     /// What is parsed.
-    pub(crate) fn composed(&self) -> &Composed {
+    pub(in crate::suite) fn composed(&self) -> &Composed {
         &self.composed
     }
 
@@ -250,7 +250,7 @@ impl Node {
 
 /// Control characters, and those that turn the direction of writing: they make a terminal or a
 /// reviewer see something else than what is there.
-pub(crate) fn is_unprintable(c: char) -> bool {
+pub(in crate::suite) fn is_unprintable(c: char) -> bool {
     let is_layout = matches!(c, '\n' | '\t');
     let turns = matches!(c, '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}');
     turns || c.is_control() && !is_layout
@@ -295,7 +295,7 @@ impl Node {
 }
 
 /// Bytes of a location; a text that is read from memory always has them.
-pub(crate) fn span(location: serde_saphyr::Location) -> Range<usize> {
+pub(in crate::suite) fn span(location: serde_saphyr::Location) -> Range<usize> {
     let bytes = |n: Option<u64>| n.and_then(|n| usize::try_from(n).ok()).unwrap_or_default();
     let start = bytes(location.span().byte_offset());
     start..start + bytes(location.span().byte_len())

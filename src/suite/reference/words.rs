@@ -143,7 +143,7 @@ pub fn of_files() -> &'static Words {
 
 impl Words {
     /// Keys of the mapping to which a way in a file of this kind leads.
-    pub(crate) fn keys(&self, file: &str, way: &[At]) -> Vec<(&str, Presence)> {
+    pub(in crate::suite) fn keys(&self, file: &str, way: &[At]) -> Vec<(&str, Presence)> {
         let own = self.0.iter().filter_map(|word| {
             let holds = word.holds.as_ref()?;
             let way: Vec<At> = way.iter().cloned().chain([At::Key(&word.word)]).collect();

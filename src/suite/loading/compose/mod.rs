@@ -14,9 +14,9 @@ use std::sync::Arc;
 
 use granit_parser::StructureStyle;
 
-pub(crate) use include::{Library, Place};
+pub(in crate::suite) use include::{Library, Place};
 use outline::{Content, Node, Outline};
-pub(crate) use places::{Composed, Origin};
+pub(in crate::suite) use places::{Composed, Origin};
 use variables::{Blank, Filled};
 
 use crate::suite::problem::{MOST_PROBLEMS, Problem, others};
@@ -31,18 +31,18 @@ const MAX_COMPOSED: usize = 4 * 1024 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Combination {
     /// Position of the scenario in its file.
-    pub(crate) of: usize,
+    pub(in crate::suite) of: usize,
     /// What the axes add to the id.
-    pub(crate) suffix: String,
+    pub(in crate::suite) suffix: String,
     /// The axes in the order of the file, with their values.
-    pub(crate) axes: Vec<(String, String)>,
+    pub(in crate::suite) axes: Vec<(String, String)>,
     /// Every variable and axis that the scenario uses, with its value.
     pub values: BTreeMap<String, String>,
 }
 
 impl Combination {
     /// `partitions: 1, type: shared`, for notes.
-    pub(crate) fn axes_text(&self) -> String {
+    pub(in crate::suite) fn axes_text(&self) -> String {
         let axes = self.axes.iter().map(|(name, value)| format!("{name}: {value}"));
         axes.collect::<Vec<_>>().join(", ")
     }
@@ -50,40 +50,40 @@ impl Combination {
 
 /// A suite file, ready for the strict reader.
 #[derive(Debug)]
-pub(crate) struct Suite {
-    pub(crate) composed: Composed,
+pub(in crate::suite) struct Suite {
+    pub(in crate::suite) composed: Composed,
     /// By position in the composed text; none where a scenario has no variables.
-    pub(crate) combinations: Vec<Option<Combination>>,
+    pub(in crate::suite) combinations: Vec<Option<Combination>>,
 }
 
 /// A text whose kind is known, before anything is filled in.
 #[derive(Debug)]
-pub(crate) struct Draft {
+pub(in crate::suite) struct Draft {
     origin: Arc<Origin>,
     outline: Outline,
 }
 
 impl Draft {
     /// Nothing for what is no YAML, or more than a suite may hold: the strict reader says why.
-    pub(crate) fn new(display: &str, text: &str) -> Option<Self> {
+    pub(in crate::suite) fn new(display: &str, text: &str) -> Option<Self> {
         let outline = outline::outline(&outline::masked(text))?;
         let origin = Origin::new(display, text);
         Some(Self { origin: Arc::new(origin), outline })
     }
 
     /// What the file says that it is.
-    pub(crate) fn kind(&self) -> Option<&str> {
+    pub(in crate::suite) fn kind(&self) -> Option<&str> {
         self.outline.root.get("kind")?.scalar()
     }
 }
 
 /// A text as the strict reader shall see it when nothing could be filled in.
-pub(crate) fn unfilled(display: &str, text: &str) -> Composed {
+pub(in crate::suite) fn unfilled(display: &str, text: &str) -> Composed {
     Composed::masked(display, text, outline::masked(text))
 }
 
 /// Where problems of one file go.
-pub(crate) struct Sink<'a> {
+pub(in crate::suite) struct Sink<'a> {
     origin: &'a Arc<Origin>,
     problems: &'a mut Vec<Problem>,
     /// Problems after which the file cannot be put together.
@@ -127,7 +127,7 @@ impl<'a> Sink<'a> {
 }
 
 /// Puts a suite file together, or nothing if a problem stands in the way.
-pub(crate) fn suite(
+pub(in crate::suite) fn suite(
     draft: &Draft,
     place: &Place,
     library: &mut Library,

@@ -9,12 +9,12 @@ mod redelivery;
 mod waits;
 
 use crate::suite::scene::Scene;
-pub(crate) use handling::{MOST_RULES, taken};
-pub(crate) use waits::comes_in_time;
+pub(in crate::suite) use handling::{MOST_RULES, taken};
+pub(in crate::suite) use waits::comes_in_time;
 
 /// For each clause that the lint names: the scenario under `suites/` that proves it, if there is
 /// one.
-pub(crate) const PROOFS: &[(&str, Option<&str>)] = &[
+pub(in crate::suite) const PROOFS: &[(&str, Option<&str>)] = &[
     ("ACK-1", None),
     ("ACK-3", Some("at-least-once/sigkill-before-ack")),
     ("INB-1", Some("inbox/kept-long-enough")),
@@ -32,7 +32,7 @@ pub(crate) const PROOFS: &[(&str, Option<&str>)] = &[
     ("VER-1", Some("upgrade/there-and-back")),
 ];
 
-pub(crate) fn lint(scene: &mut Scene) {
+pub(in crate::suite) fn lint(scene: &mut Scene) {
     redelivery::lint(scene);
     letters::lint(scene);
     reach::lint(scene);
@@ -40,7 +40,7 @@ pub(crate) fn lint(scene: &mut Scene) {
 }
 
 /// The note below a problem: the clause, and the scenario that proves it.
-pub(crate) fn contract(clause: &str) -> String {
+pub(in crate::suite) fn contract(clause: &str) -> String {
     let proof = PROOFS.iter().find(|(known, _)| *known == clause).and_then(|(_, proof)| *proof);
     match proof {
         Some(scenario) => format!("see contract clause {clause}, tested by `{scenario}`"),

@@ -10,7 +10,7 @@ mod controls;
 mod deviations;
 mod exclusions;
 mod expectations;
-pub(crate) mod faults;
+pub(in crate::suite) mod faults;
 mod handler;
 mod libraries;
 mod options;
