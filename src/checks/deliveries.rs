@@ -40,7 +40,7 @@ impl Check for DeliveriesSpec {
         }
         let (claims, links) = (claims(history), on_links(history));
         let counted = counted_by_broker(history, &claims);
-        let publications = publications(history);
+        let (publications, affected) = (publications(history), history.struck());
         let (mut seen, mut grades) = (BTreeMap::<u64, u64>::new(), BTreeMap::<Grade, u64>::new());
         for event in history.ids(self.of) {
             if publications.get(&event) == Some(&Publication::Unknown) && self.count.needs_some() {
@@ -57,8 +57,10 @@ impl Check for DeliveriesSpec {
             let number = claimed.max(support.number);
             tally.examined();
             *seen.entry(number).or_default() += 1;
-            // An ACK shows one delivery at least, never how many there were.
-            let unsupported = matches!(self.count, Bound::Exactly(n) if claimed < n);
+            // An ACK shows one delivery at least, never how many there were. A redelivery that a
+            // fault should cause needs outside evidence; retries inside a client leave none.
+            let unsupported = matches!(self.count, Bound::Exactly(n) if claimed < n)
+                || self.expects_redelivery() && affected.contains_key(&event) && support.number < 2;
             let is_self_reported = matches!(self.count, Bound::AtLeast(n) if support.number < n);
             let grade = if is_self_reported { Grade::Claimed } else { support.grade };
             if !self.count.admits(number) {
@@ -84,9 +86,15 @@ fn counted_by_broker(history: &History, claims: &BTreeMap<String, u64>) -> Optio
 }
 
 impl DeliveriesSpec {
+    fn expects_redelivery(&self) -> bool {
+        matches!(self.count, Bound::AtLeast(2..) | Bound::Exactly(2..))
+    }
+
     /// Whether a lower bound is met by self-reported deliveries only.
     pub(crate) fn lacks_support(&self, history: &History, scope: &Scope) -> bool {
-        let Bound::AtLeast(least) = self.count else { return false };
+        let (Bound::AtLeast(least) | Bound::Exactly(least @ 2..)) = self.count else {
+            return false;
+        };
         let claims = claims(history);
         let lacks = |event: &String| {
             let claimed = claims.get(event).copied().unwrap_or(0);

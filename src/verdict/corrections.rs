@@ -29,13 +29,19 @@ pub(crate) fn applied(plan: &Plan, cell: &Cell, histories: &Histories) -> Vec<&'
 }
 
 fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str> {
-    let is_unconfirmed = |fault: &FaultSpec| matches!(fault, FaultSpec::Frame(spec) if matches!(black_box::confirmed(spec, history), Some(Err(_))));
+    let is_unconfirmed = |fault: &FaultSpec| match fault {
+        FaultSpec::Frame(spec) => matches!(black_box::confirmed(spec, history), Some(Err(_))),
+        _ => false,
+    };
     let is_late = |check: &CheckSpec| {
         matches!(check, CheckSpec::WithinLimit(_))
             && !matches!(unit.kind, UnitKind::Control(_))
             && check.examine(history, &unit.scope).result != FindingResult::Holds
     };
-    let is_self_reported = |check: &CheckSpec| matches!(check, CheckSpec::Deliveries(spec) if spec.lacks_support(history, &unit.scope));
+    let is_self_reported = |check: &CheckSpec| match check {
+        CheckSpec::Deliveries(spec) => spec.lacks_support(history, &unit.scope),
+        _ => false,
+    };
     let is_refused = publications(history).values().any(|own| *own == Publication::Refused);
     [
         (liveness::unfinished(unit, history).is_some(), "a missed deadline alone is not a failure"),
@@ -43,7 +49,7 @@ fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str>
         (is_refused, "a refused publish is not unknown"),
         (!aborted_reads(history).is_empty(), "reading an aborted record is a failure"),
         (unit.faults.iter().any(is_unconfirmed), "the kill of a program must be confirmed"),
-        (unit.checks.iter().any(is_self_reported), "`at_least` accepts the evidence of `exactly`"),
+        (unit.checks.iter().any(is_self_reported), "delivery bounds need the same evidence"),
     ]
     .into_iter()
     .filter_map(|(applies, rule)| applies.then_some(rule))

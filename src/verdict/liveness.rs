@@ -232,7 +232,8 @@ impl<'a> Timeline<'a> {
             false => (
                 State::NotDue,
                 format!(
-                    "{event} may not have been due: {timer} explains up to {due_ms} ms, and the pause was {quiet_s} s"
+                    "{event} may not have been due: {timer} explains up to {due_ms} ms, and \
+                     the pause was {quiet_s} s"
                 ),
             ),
         }

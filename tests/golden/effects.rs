@@ -16,6 +16,14 @@ pub fn groups() -> Vec<Group> {
         deliveries(),
         deliveries_that_nobody_claimed(),
         deliveries_exactly(),
+        retries(
+            "deliveries.retries-at-least",
+            r#"{"deliveries": {"of": "all", "count": {"at_least": 3}}}"#,
+        ),
+        retries(
+            "deliveries.retries-exactly",
+            r#"{"deliveries": {"of": "all", "count": {"exactly": 3}}}"#,
+        ),
         fan_out(),
         drained(),
     ]
@@ -175,6 +183,16 @@ fn deliveries_that_nobody_claimed() -> Group {
         .holds("acknowledged-by-itself", dead.clone().and(stands(Cursor::Shared(vec![done]))))
         .graded(Grade::Broker)
         .violated("passed-over", &[1], dead.and(stands(committed(2))))
+}
+
+/// Both kinds of bound accept the same evidence.
+fn retries(name: &'static str, spec: &str) -> Group {
+    let times = |n| two().all((0..n).flat_map(|_| [received(A, 1), received(A, 2)]));
+    Group::check(name, spec, scope())
+        .holds("self-reported", times(3))
+        .graded(Grade::Claimed)
+        .violated("too-few", &[1, 2], times(2))
+        .indeterminate("after-a-fault", times(3).and(triggered("kill", A, Point::BeforeAck, 1)))
 }
 
 fn deliveries_exactly() -> Group {
