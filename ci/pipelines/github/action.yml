@@ -1,15 +1,18 @@
 # A composite action: one run of ackproof, with caches, annotations, a job summary and the evidence as
-# an artifact. A workflow calls it by the path of this folder: `uses: ./ackproof/ci/pipelines/github`.
+# an artifact. Use it as OWNER/ackproof/ci/pipelines/github@REF, or by its path in a checkout.
 name: ackproof
 description: Runs suites against real brokers and keeps the evidence
 
 inputs:
   arguments:
     description: Arguments of `ackproof run`, one a line, without quotes
-    required: true
+    default: ''
   name:
     description: Name of the artifact; each job of a matrix needs its own
     default: ackproof
+  merge:
+    description: Pattern of artifact names, such as `shard-*`. Merges those shards instead of running suites
+    default: ''
 
 runs:
   using: composite
@@ -19,8 +22,17 @@ runs:
       env:
         ACTION: ${{ github.action_path }}
       run: |
-        echo "root=$(cd "$ACTION/../../.." && pwd)" >>"$GITHUB_OUTPUT"
-        echo "day=$(date +%F)" >>"$GITHUB_OUTPUT"
+        top=$(cd "$ACTION/../../.." && pwd)
+        printf '%s\n' "root=$top" "target=${CARGO_TARGET_DIR:-$top/target}" "day=$(date +%F)" >>"$GITHUB_OUTPUT"
+
+    # GitHub-hosted runners have every build tool except protoc.
+    - shell: bash
+      run: |
+        if [[ ${RUNNER_ENVIRONMENT-} == github-hosted && -z ${ACKPROOF_BIN-} && ${ACKPROOF_INSTALL-} != never ]] &&
+          ! command -v protoc && command -v sudo; then
+          sudo apt-get -q update
+          sudo apt-get -q install -y protobuf-compiler
+        fi
 
     # Images, workers and the runner itself. Saved under a new name every day, taken from the newest.
     - uses: actions/cache@v5
@@ -28,23 +40,36 @@ runs:
         path: |
           ~/.cache/ackproof
           ~/.cargo/registry
-          ${{ steps.place.outputs.root }}/target
+          ${{ steps.place.outputs.target }}
         key: ackproof-${{ runner.os }}-${{ inputs.name }}-${{ steps.place.outputs.day }}
         restore-keys: |
           ackproof-${{ runner.os }}-${{ inputs.name }}-
           ackproof-${{ runner.os }}-
 
-    - shell: bash
+    - if: inputs.merge
+      uses: actions/download-artifact@v8
+      with:
+        pattern: ${{ inputs.merge }}
+        path: ackproof-out/shards
+
+    - id: run
+      shell: bash
       env:
+        MERGE: ${{ inputs.merge }}
         ROOT: ${{ steps.place.outputs.root }}
         ARGUMENTS: ${{ inputs.arguments }}
       run: |
         mapfile -t words < <(grep . <<<"$ARGUMENTS")
+        if [ -n "$MERGE" ]; then
+          # A single artifact is downloaded without a folder of its own.
+          mapfile -t shards < <(find ackproof-out/shards -maxdepth 2 -name plan.json -printf '%h\n' | sort)
+          words=(--merge "${shards[@]}" "${words[@]}")
+        fi
         "$ROOT/ci/pipelines/run" "${words[@]}"
 
-    - if: always()
+    - if: always() && steps.run.outputs.out
       uses: actions/upload-artifact@v7
       with:
         name: ${{ inputs.name }}
-        path: ackproof-out
+        path: ${{ steps.run.outputs.out }}
         if-no-files-found: warn

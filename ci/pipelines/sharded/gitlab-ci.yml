@@ -1,0 +1,24 @@
+# Add to .gitlab-ci.yml. Set the CI/CD variable ACKPROOF_RUNNER_IMAGE to your copy of the runner image.
+ackproof-shard:
+  image: {name: $ACKPROOF_RUNNER_IMAGE, entrypoint: ['']}
+  services: ['docker:dind']
+  variables: {DOCKER_HOST: 'tcp://docker:2375', DOCKER_TLS_CERTDIR: ''}
+  parallel: 2
+  script:
+    - >-
+      ackproof run suites --workers rust --repeat 10
+      --shard "$CI_NODE_INDEX/$CI_NODE_TOTAL" --out "ackproof-out/shard-$CI_NODE_INDEX"
+  artifacts:
+    when: always
+    paths: [ackproof-out/]
+
+ackproof-merge:
+  image: {name: $ACKPROOF_RUNNER_IMAGE, entrypoint: ['']}
+  needs: [ackproof-shard]
+  when: always
+  script:
+    - ackproof report merge ackproof-out/shard-* --out ackproof-out
+  artifacts:
+    when: always
+    paths: [ackproof-out/]
+    reports: {junit: ackproof-out/junit.xml}
