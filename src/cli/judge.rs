@@ -40,7 +40,7 @@ pub fn judge(dir: &Path) -> u8 {
         }
         Some(before) => superseded(dir, &audit, &before),
     };
-    if let Err(error) = reports::write_all(dir, report) {
+    if let Err(error) = output::write_reports(dir, report) {
         output::message(&format!("the verdicts above are valid, but a report is missing: {error}"));
         return if code == exit::OK { exit::INCONCLUSIVE } else { code };
     }

@@ -8,7 +8,6 @@ use std::path::{Component, Path, PathBuf};
 use super::{evidence, exit, output};
 use crate::evidence::seal::root_hash;
 use crate::plan::LeftOut;
-use crate::reports;
 use crate::verdict::{RunReport, Summary};
 
 /// Names that a complaint lists.
@@ -61,7 +60,7 @@ fn merged(dirs: &[PathBuf], out: &Path) -> Result<(RunReport, Vec<String>), Stri
     let absent = missing.iter().map(|part| LeftOut { word: part.clone(), cells: Vec::new() });
     report.run.left_out.extend(absent);
     report.run.root_hash = root_hash(&hashes);
-    reports::write_all(out, &report).map_err(|e| format!("cannot write reports: {e}"))?;
+    output::write_reports(out, &report).map_err(|e| format!("cannot write reports: {e}"))?;
     Ok((report, missing))
 }
 

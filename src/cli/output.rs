@@ -6,9 +6,16 @@ use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
 use super::exit;
+use crate::env::settings::{JUNIT_NAMES, junit_names};
 use crate::evidence::secrets::hide;
 use crate::reports::console::{self, Style};
 use crate::verdict::RunReport;
+
+/// Writes the report files, with the JUnit test names that the environment selects.
+pub(super) fn write_reports(dir: &Path, report: &RunReport) -> io::Result<()> {
+    let names = junit_names(std::env::var(JUNIT_NAMES).ok()).map_err(io::Error::other)?;
+    crate::reports::write_named(dir, report, names)
+}
 
 /// Prints a result and gives the exit code: `code`, or 3 in the place of 0 when the result could
 /// not be written. A reader that has seen enough (`| head`) is nobody's failure.

@@ -22,7 +22,6 @@ use crate::env::run_lock::{Keep, RunLock};
 use crate::env::settings::Settings;
 use crate::env::sweep::{SweepScope, sweep};
 use crate::plan::{Plan, Request};
-use crate::reports;
 use crate::reports::progress::{Progress, ProgressEvent};
 use crate::run::Notices;
 use crate::run::execute::{Executed, Next, ReadyWorker, Setup, execute};
@@ -229,7 +228,7 @@ fn boot(
 /// Judges what is on disk and writes the reports.
 fn finish(out: &Path, baseline: Option<&Baseline>) -> Result<u8, String> {
     let report = evidence::judge(out).map_err(|e| format!("cannot judge: {e}"))?;
-    reports::write_all(out, &report).map_err(|e| format!("cannot write reports: {e}"))?;
+    output::write_reports(out, &report).map_err(|e| format!("cannot write reports: {e}"))?;
     let code = output::report(&report, out);
     let Some(baseline) = baseline else { return Ok(code) };
     let plan = evidence::plan(out).map_err(|e| format!("cannot compare with the baseline: {e}"))?;

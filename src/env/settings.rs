@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::image::RECIPES;
 use super::link::WIRE;
 use crate::names::syntax::is_image;
+use crate::reports::junit::Names;
 
 /// Variable with the most memory that each server container gets, in MiB; unlimited without it.
 pub const MEMORY: &str = "ACKPROOF_SERVER_MEMORY_MB";
@@ -23,6 +24,14 @@ pub const PORTS: &str = "ACKPROOF_PORTS";
 pub const ROOT: &str = "ACKPROOF_ROOT";
 /// Variable with a registry prefix for upstream images, for example `127.0.0.1:5000`.
 pub const REGISTRY: &str = "ACKPROOF_REGISTRY";
+/// Variable that selects the JUnit test names.
+pub(crate) const JUNIT_NAMES: &str = "ACKPROOF_JUNIT_NAMES";
+
+/// Parses the value of [`JUNIT_NAMES`].
+pub(crate) fn junit_names(value: Option<String>) -> Result<Names, String> {
+    let Some(text) = value.filter(|text| !text.is_empty()) else { return Ok(Names::Versioned) };
+    text.parse::<Names>().map_err(|expected| format!("{JUNIT_NAMES}={text:?}: {expected}"))
+}
 
 /// The folder that a variable names, whole: others look at it from elsewhere. An empty variable
 /// counts as not set.
@@ -102,6 +111,7 @@ impl Settings {
             problems
                 .push(format!("{REGISTRY}={text:?}: expected a registry, such as 127.0.0.1:5000"));
         }
+        problems.extend(junit_names(set(JUNIT_NAMES)).err());
         if !problems.is_empty() {
             return Err(problems);
         }
@@ -163,7 +173,7 @@ mod tests {
     #[test]
     fn every_variable_that_cannot_be_read_is_named_at_once() {
         let problems = Settings::read(|_| Some(String::from("no such"))).expect_err("unreadable");
-        let names = [MEMORY, DATA, BOOT_DEADLINE, PORTS, WIRE, ROOT, REGISTRY];
+        let names = [MEMORY, DATA, BOOT_DEADLINE, PORTS, WIRE, ROOT, REGISTRY, JUNIT_NAMES];
         for (name, problem) in names.iter().zip(&problems) {
             assert!(problem.starts_with(name), "{problem}");
         }

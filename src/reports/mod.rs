@@ -34,14 +34,14 @@ pub const SUMMARY: &str = "summary.md";
 pub const PAGE: &str = "index.html";
 
 /// A renderer: the whole report and the directory that it is for in, the text of one file out.
-type Renderer = fn(&RunReport, &Path) -> io::Result<String>;
+type Renderer = fn(&RunReport, &Path, junit::Names) -> io::Result<String>;
 
 /// Every report file. Adding a format is one file and one line here.
 const FORMATS: [(&str, Renderer); 4] = [
-    (JUNIT, |report, _| junit::render(report)),
-    (JSON, |report, _| json::render(report)),
-    (SUMMARY, |report, _| Ok(markdown::render(report))),
-    (PAGE, |report, dir| Ok(html::render(report, &logs::tails(dir, report)))),
+    (JUNIT, |report, _, names| junit::render_named(report, names)),
+    (JSON, |report, _, _| json::render(report)),
+    (SUMMARY, |report, _, _| Ok(markdown::render(report))),
+    (PAGE, |report, dir, _| Ok(html::render(report, &logs::tails(dir, report)))),
 ];
 
 /// Names of all report files.
@@ -57,10 +57,16 @@ pub fn files() -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// The first one met, with the file's name in its message.
 pub fn write_all(dir: &Path, report: &RunReport) -> io::Result<()> {
+    write_named(dir, report, junit::Names::Versioned)
+}
+
+/// Like [`write_all`], with a choice of JUnit test names.
+pub(crate) fn write_named(dir: &Path, report: &RunReport, names: junit::Names) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     let mut first_error = None;
     for (name, render) in FORMATS {
-        let written = render(report, dir).and_then(|text| write_atomically(dir, name, &text));
+        let written =
+            render(report, dir, names).and_then(|text| write_atomically(dir, name, &text));
         if let Err(error) = written {
             let named = io::Error::new(error.kind(), format!("cannot write {name}: {error}"));
             first_error.get_or_insert(named);
