@@ -8,6 +8,7 @@ use std::path::Path;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::variant;
 use crate::names::{BrokerKind, Role};
 use crate::spec::version::Version;
 use crate::suite::options::ClientOptions;
@@ -19,7 +20,7 @@ use crate::suite::source::{Route, Source};
 use crate::suite::vocabulary::{
     CAPABILITIES, SPECIAL_PATTERNS, concerns, is_image, is_url, is_word,
 };
-use crate::suite::{Read, open, parse, variant};
+use crate::suite::{Read, open, parse};
 
 /// A missing capability that makes a cell unsupported, with a reason and a reference.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
