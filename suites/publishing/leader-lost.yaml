@@ -18,7 +18,7 @@ scenarios:
       <<: *one-destination
       nodes: 3
       # Longer than the freeze, so that the followers stay in the cluster.
-      server: {kafka: {broker.session.timeout.ms: 6000}}
+      server: {kafka: {broker.session.timeout.ms: 12000}}
       settings: {kafka: {min.insync.replicas: 2}}
     workload: {events: 20, keys: 5, payload_bytes: 256}
     workers:
@@ -28,16 +28,31 @@ scenarios:
       producer:
         role: producer
         publishes: {events: [11, 12, 13, 14, 15, 16, 17, 18, 19, 20]}
-        options: {kafka: {acks: all}}
+        # Buffers the records until the followers are frozen. This is shorter than `alone_for`,
+        # so the records reach the leader before it is killed.
+        options: {kafka: {acks: all, linger.ms: 6000}}
+        client_options:
+          kafka-clients: {max.block.ms: 60000}
+          # With idempotence, franz-go and kafkajs contact a random broker just before they send.
+          # If that broker is frozen, the records never reach the old leader.
+          franz-go: {enable.idempotence: false}
+          kafkajs:
+            enable.idempotence: false
+            linger.ms: null
+            send_delay_ms: 6000
+            # The default of five retries runs out before a new leader is elected.
+            retries: 60
+            retry.backoff.max.ms: 1000
       consumer: *inbox-consumer
     phases:
-      - {name: before, start: [early], until: {exited: early}}
-      - {name: alone, start: [producer], until: {exited: producer}}
+      # Connect before the freeze: a client may ask any broker for metadata or a producer id.
+      - {name: before, start: [producer, early], until: {exited: early}}
+      - {name: alone, until: {exited: producer}}
       - {name: rest, start: [consumer], until: drained}
     faults:
       # The leader stays down until the other brokers have elected a new one.
       - restart:
-          {id: leader, target: broker, how: killed, in_phase: alone, alone_for: 2 s, down_for: 15 s}
+          {id: leader, target: broker, how: killed, in_phase: alone, alone_for: 8 s, down_for: 21 s}
     checks:
       - confirmed: {of: all, count: {exactly: 1}}
       - messages: {of: all, topic: source, count: {exactly: 1}}
