@@ -9,14 +9,15 @@ mod features;
 mod probe;
 mod server;
 mod share;
+mod topics;
 mod wire;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use async_trait::async_trait;
-use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication};
+use rdkafka::admin::{AdminClient, AdminOptions, ResourceSpecifier};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
 use self::client::{CALL_LIMIT, Observing, REQUEST_LIMIT, Shape, Traced};
@@ -28,7 +29,6 @@ use crate::names::{BrokerKind, TopicRole};
 use crate::spec::admin::AdminAction;
 use crate::spec::withhold::Piece;
 use crate::suite::model::{SubscriptionType, Topology};
-use crate::wait::{self, Seen};
 
 /// Group id of clients that look at topics; nothing ever joins it or commits for it.
 const OBSERVER_GROUP: &str = "ackproof-observer";
@@ -101,71 +101,6 @@ impl KafkaObserver {
         let mut tails = self.tails.lock().unwrap_or_else(PoisonError::into_inner);
         tails.insert(group.to_owned(), (tail, messages));
         Ok(messages)
-    }
-
-    async fn shape(&self, topic: &str) -> Result<Shape, BrokerError> {
-        let (look, topic) = (Arc::clone(&self.look), topic.to_owned());
-        blocking("read topic metadata", move || client::shape(&look, &topic)).await
-    }
-
-    /// Creates a topic and waits until every partition of it has a leader.
-    async fn create_topic(
-        &self,
-        topic: &str,
-        partitions: u32,
-        settings: impl Iterator<Item = (&str, &str)>,
-    ) -> Result<String, BrokerError> {
-        let what = "create a topic";
-        let count = i32::try_from(partitions).map_err(|e| trouble(what, &e))?;
-        let copies = vec![self.brokers.as_slice(); partitions as usize];
-        let mut wanted = NewTopic::new(topic, count, TopicReplication::Variable(&copies));
-        for (name, value) in settings {
-            wanted = wanted.set(name, value);
-        }
-        let results = self.admin.create_topics([&wanted], &options()).await;
-        let answer = match results.map_err(|e| trouble(what, &e))?.pop() {
-            Some(Ok(name)) => format!("created {name}"),
-            // Calls may be repeated.
-            Some(Err((name, RDKafkaErrorCode::TopicAlreadyExists))) => {
-                format!("{name} already exists")
-            }
-            Some(Err((name, code))) => return Err(trouble(what, &format!("{name}: {code}"))),
-            None => return Err(trouble(what, &"empty response")),
-        };
-        self.until(topic, "leaders", |shape| matches!(shape, Shape::Partitions(_))).await?;
-        Ok(format!("{answer} with {partitions} partition(s)"))
-    }
-
-    async fn delete_topics(&self, topics: &[&str]) -> Result<(), BrokerError> {
-        let results = self.admin.delete_topics(topics, &options()).await;
-        for result in results.map_err(|e| trouble("delete topics", &e))? {
-            match result {
-                Ok(_) | Err((_, RDKafkaErrorCode::UnknownTopicOrPartition)) => {}
-                Err((name, code)) => {
-                    return Err(trouble("delete topics", &format!("{name}: {code}")));
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// The controller answers before the broker's own metadata has followed.
-    async fn until(
-        &self,
-        topic: &str,
-        what: &str,
-        met: impl Fn(&Shape) -> bool,
-    ) -> Result<Shape, BrokerError> {
-        let what = format!("{topic} {what}");
-        wait::until(&what, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
-            match self.shape(topic).await {
-                Ok(shape) if met(&shape) => Seen::Done(Ok(shape)),
-                Ok(shape) => Seen::NotYet(format!("{shape:?}")),
-                Err(error) => Seen::Done(Err(error)),
-            }
-        })
-        .await
-        .map_err(|e| trouble("wait for metadata", &e.to_string()))?
     }
 
     /// Watermarks of every partition, or nothing if the topic is absent.

@@ -1,0 +1,79 @@
+//! Creates and deletes topics, and waits until the broker's metadata shows the change.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use rdkafka::admin::{NewTopic, TopicReplication};
+use rdkafka::error::RDKafkaErrorCode;
+
+use super::client::{self, REQUEST_LIMIT, Shape};
+use super::{KafkaObserver, LOOK_EVERY, blocking, options, trouble};
+use crate::brokers::BrokerError;
+use crate::wait::{self, Seen};
+
+impl KafkaObserver {
+    pub(super) async fn shape(&self, topic: &str) -> Result<Shape, BrokerError> {
+        let (look, topic) = (Arc::clone(&self.look), topic.to_owned());
+        blocking("read topic metadata", move || client::shape(&look, &topic)).await
+    }
+
+    /// Creates a topic and waits until every partition of it has a leader.
+    pub(super) async fn create_topic(
+        &self,
+        topic: &str,
+        partitions: u32,
+        settings: impl Iterator<Item = (&str, &str)>,
+    ) -> Result<String, BrokerError> {
+        let what = "create a topic";
+        let count = i32::try_from(partitions).map_err(|e| trouble(what, &e))?;
+        let copies = vec![self.brokers.as_slice(); partitions as usize];
+        let mut wanted = NewTopic::new(topic, count, TopicReplication::Variable(&copies));
+        for (name, value) in settings {
+            wanted = wanted.set(name, value);
+        }
+        let results = self.admin.create_topics([&wanted], &options()).await;
+        let answer = match results.map_err(|e| trouble(what, &e))?.pop() {
+            Some(Ok(name)) => format!("created {name}"),
+            // Calls may be repeated.
+            Some(Err((name, RDKafkaErrorCode::TopicAlreadyExists))) => {
+                format!("{name} already exists")
+            }
+            Some(Err((name, code))) => return Err(trouble(what, &format!("{name}: {code}"))),
+            None => return Err(trouble(what, &"empty response")),
+        };
+        self.until(topic, "leaders", |shape| matches!(shape, Shape::Partitions(_))).await?;
+        Ok(format!("{answer} with {partitions} partition(s)"))
+    }
+
+    pub(super) async fn delete_topics(&self, topics: &[&str]) -> Result<(), BrokerError> {
+        let results = self.admin.delete_topics(topics, &options()).await;
+        for result in results.map_err(|e| trouble("delete topics", &e))? {
+            match result {
+                Ok(_) | Err((_, RDKafkaErrorCode::UnknownTopicOrPartition)) => {}
+                Err((name, code)) => {
+                    return Err(trouble("delete topics", &format!("{name}: {code}")));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The controller answers before the broker's own metadata has followed.
+    pub(super) async fn until(
+        &self,
+        topic: &str,
+        what: &str,
+        met: impl Fn(&Shape) -> bool,
+    ) -> Result<Shape, BrokerError> {
+        let what = format!("{topic} {what}");
+        wait::until(&what, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
+            match self.shape(topic).await {
+                Ok(shape) if met(&shape) => Seen::Done(Ok(shape)),
+                Ok(shape) => Seen::NotYet(format!("{shape:?}")),
+                Err(error) => Seen::Done(Err(error)),
+            }
+        })
+        .await
+        .map_err(|e| trouble("wait for metadata", &e.to_string()))?
+    }
+}
