@@ -14,7 +14,8 @@ pub const MOST_EVENTS: u32 = 100_000;
 
 /// Exit code of a process whose handler was told to crash (`docs/worker-protocol.md`, section 6.3).
 pub const CRASH_CODE: i32 = 70;
-/// Exit code of a process that gave up, and said so in its `bye` (`docs/worker-protocol.md`, section 1).
+/// Exit code of a process that gave up, and said so in its `bye` (`docs/worker-protocol.md`,
+/// section 1).
 pub const FATAL_CODE: i32 = 1;
 
 /// A handler rule. The first matching rule that has not exhausted its `times` applies. If none

@@ -106,8 +106,8 @@ impl ClientOptions {
     }
 }
 
-/// Options that each worker takes itself, whichever client it has (`docs/worker-protocol.md`, section 9): what
-/// they can be, and the roles that have a use for them.
+/// Options that each worker takes itself, whichever client it has (`docs/worker-protocol.md`,
+/// section 9): what they can be, and the roles that have a use for them.
 pub const OWN: &[(&str, &str, &[Role])] = &[
     ("attempt_backoff_ms", "0..,", &[Role::Consumer, Role::Relay]),
     ("dead_letter_owner", "text", &[Role::Consumer]),

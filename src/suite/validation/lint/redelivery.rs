@@ -16,7 +16,8 @@ use crate::suite::scene::Scene;
 use crate::suite::validate::faults::kind;
 use crate::suite::vocabulary::ack_timeout_option;
 
-/// The workers' own option for how long an inbox row is kept (`docs/worker-protocol.md`, section 9).
+/// The workers' own option for how long an inbox row is kept (`docs/worker-protocol.md`, section
+/// 9).
 const INBOX_KEEP: &str = "inbox_keep_ms";
 /// From this share on the limit is reached.
 const WHOLE: u32 = 100;

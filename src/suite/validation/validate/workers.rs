@@ -6,7 +6,9 @@ use super::bounds::{self, Bound};
 use super::options::{self, Given};
 use super::{handler, outbox, program};
 use crate::names::{BrokerKind, Role};
-use crate::suite::model::{DeadLetterMode, Destination, Share, SubscriptionType, WorkerSpec};
+use crate::suite::model::{
+    DeadLetterMode, Destination, OnDeadLetterFailure, Share, SubscriptionType, WorkerSpec,
+};
 use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
 use crate::suite::scene::Scene;
@@ -248,6 +250,11 @@ fn dead_letter(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
         let message = "the worker has a DLQ policy, but the topology has no DLQ topic";
         let help = "add `dead_letter: {topic: …, subscription: …}` to the topology";
         scene.report_with_help(Rule::NoDeadLetterTopic, &route, message, help.to_owned());
+    }
+    if letter.mode == DeadLetterMode::Client && letter.on_failure != OnDeadLetterFailure::Retry {
+        let message = "`on_failure` has no effect with `mode: client`: the client library retries";
+        let help = String::from("set `on_failure: retry`, or use `mode: application`");
+        scene.report_with_help(Rule::WrongForRole, &route.key("on_failure"), message, help);
     }
     let needed = match letter.mode {
         DeadLetterMode::Client => Some(("dead_letter_policy", "`mode: client`")),
