@@ -9,8 +9,8 @@ use crate::checks::disposition::{Account, Disposition, Fate, accounts};
 use crate::checks::named;
 use crate::checks::observed::{Publication, outbox_rows};
 use crate::evidence::History;
-use crate::evidence::event::{Event, Exit, Process, Record, SettleStep};
-use crate::names::{CallOutcome, Operation, Role};
+use crate::evidence::event::{Event, Exit, LogEntry, Process, ReadWhy, Record, SettleStep};
+use crate::names::{CallOutcome, Operation, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
 
@@ -50,7 +50,16 @@ pub(super) fn unfinished(unit: &Unit, history: &History) -> Option<Unfinished> {
     let accounts = accounts(history, &unit.scope).ok()?;
     let outbox = outbox_rows(history);
     let (mut events, mut worst) = (BTreeSet::new(), None::<(State, String)>);
-    for ((event, destination), account) in &accounts {
+    // In log order, so that the reason names the message at the head of the backlog.
+    let log = history.log(TopicRole::Source, ReadWhy::Final)?;
+    let mut ordered: Vec<_> = accounts.iter().collect();
+    ordered.sort_by_cached_key(|((event, destination), _)| {
+        let cursor = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
+        let is_open = |own: &LogEntry| cursor.is_none_or(|c| !c.acknowledges(&own.position));
+        let at = log.iter().position(|own| own.event.as_ref() == Some(event) && is_open(own));
+        at.unwrap_or(usize::MAX)
+    });
+    for ((event, destination), account) in ordered {
         let row = outbox.get(event.as_str()).and_then(|steps| steps.last());
         let role = match row.is_some_and(|row| row.status.waits()) {
             true => Some(Role::Relay),
