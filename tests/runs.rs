@@ -10,6 +10,7 @@ mod runs {
     mod broken;
     mod clients;
     mod conformance;
+    mod consumers;
     mod coverage;
     mod full_disk;
     mod hostile;

@@ -25,6 +25,8 @@ mod exchange;
 mod known;
 #[path = "verdicts/links.rs"]
 mod links;
+#[path = "verdicts/liveness.rs"]
+mod liveness;
 #[path = "verdicts/numbers.rs"]
 mod numbers;
 #[path = "verdicts/outage.rs"]

@@ -13,7 +13,7 @@ fn sweep(broker: &str, more: &[&str]) -> Ended {
 }
 
 /// Each moment with its harms, in the order of the exchange.
-fn table(ended: &Ended) -> Vec<String> {
+pub fn table(ended: &Ended) -> Vec<String> {
     let report = ended.report();
     let rows = report["crash_map"]["rows"].as_array().expect("a map").clone();
     let row = |row: &Value| {

@@ -199,3 +199,28 @@ fn nothing_is_said_of_a_moment_that_did_not_come() {
     assert!(map.rows[2].harms.is_empty());
     assert!(World::new().report().crash_map.is_none());
 }
+
+#[test]
+fn a_sweep_that_missed_the_commit_or_the_ack_is_inconclusive() {
+    for (frames, missed) in [
+        (&["Execute", "Commit"][..], Some("the ACK of e-0001")),
+        (&["Execute", "OffsetCommitRequest"], Some("the database commit of e-0001")),
+        (&["Sync+Commit", "TxnOffsetCommitRequest"], None),
+    ] {
+        let mut world = World::new();
+        let unit = world.unit(SUBJECT);
+        unit.faults.clone_from(&over_its_ack().unit(SUBJECT).faults);
+        let consumer = serde_json::from_str(r#"{"role": "consumer"}"#).unwrap();
+        unit.workers.insert("consumer".into(), consumer);
+        let (server, frame, moment) = (ServerKind::Postgres, "Execute".into(), Moment::Before);
+        let point = CrashPoint { place: 1, server, frame, nth: 1, moment, at_us: 0 };
+        world.cell().crash_point = Some(point);
+        let of = |frame: &str| if frame.ends_with("Request") { ServerKind::Kafka } else { server };
+        let frames = frames.iter().map(|frame| passed(of(frame), frame, &[1]));
+        world.tell(crate::world::BASELINE, |story| story.all(frames));
+        let cell = world.outcome();
+        let expected = missed.map_or(Outcome::Pass, |_| Outcome::Inconclusive);
+        assert_eq!(cell.outcome, expected, "{}", cell.reason);
+        assert!(cell.reason.contains(missed.unwrap_or("passed")), "{}", cell.reason);
+    }
+}

@@ -1,0 +1,106 @@
+//! A missed deadline fails a cell only with evidence of a stall, a loss or a duplicate.
+
+use ackproof::evidence::event::{Event, SettleStep};
+use ackproof::names::{CallOutcome, Cause, Outcome, Point};
+use ackproof::verdict::CellReport;
+use serde_json::{Value, from_value, json};
+
+use crate::story::*;
+use crate::world::outcome::{assert_outcome, doubled};
+use crate::world::{SUBJECT, World};
+
+/// Inserts a pause and more records before the subject settles.
+fn pause(world: &mut World, ms: u64, then: Vec<Event>) {
+    world.tell(SUBJECT, |story| {
+        let mut events: Vec<_> = story.history().events().cloned().collect();
+        let at = events.iter().position(|event| matches!(event, Event::Settle { .. }));
+        let rest = events.split_off(at.unwrap());
+        Story::new().all(events).wait_ms(ms).all(then).all(rest)
+    });
+}
+
+/// Event 2 is still unacknowledged at a deadline of 60 s, after `quiet_s` without progress.
+fn timed_out(quiet_s: u64, options: &Value, more: impl FnOnce(Story) -> Story) -> CellReport {
+    let mut world = World::new();
+    let consumer = json!({"role": "consumer", "destination": SHOP, "options": {"kafka": options}});
+    world.unit(SUBJECT).workers.insert("consumer".into(), from_value(consumer).unwrap());
+    pause(&mut world, quiet_s * 1000, Vec::new());
+    world.tell(SUBJECT, |story| {
+        more(story.with(|event| match event {
+            Event::Settle { step: SettleStep::Expected, done, .. } => *done = false,
+            Event::Stands { cursor, .. } => *cursor = committed(1),
+            _ => {}
+        }))
+    });
+    world.outcome()
+}
+
+#[track_caller]
+fn assert_late(cell: &CellReport, reason: &str) {
+    assert_outcome(cell, Outcome::Inconclusive, Some(Cause::Deadline), reason);
+}
+
+#[test]
+fn a_running_consumer_without_progress_fails() {
+    let cell = timed_out(55, &json!({}), |story| story);
+    assert_outcome(&cell, Outcome::Fail, None, "consumer/2 made no progress on e-0002 for 55 s");
+}
+
+#[test]
+fn a_consumer_that_still_advances_is_inconclusive() {
+    assert_late(&timed_out(7, &json!({}), |story| story), "last made progress 7 s earlier");
+}
+
+#[test]
+fn a_message_that_is_not_due_is_inconclusive() {
+    let options = json!({"attempt_backoff_ms": "10,90000"});
+    assert_late(&timed_out(55, &options, |story| story), "`attempt_backoff_ms`");
+}
+
+#[test]
+fn a_consumer_that_has_not_started_is_inconclusive() {
+    let unready = |story: Story| story.without(|event| matches!(event, Event::ClaimReady { .. }));
+    assert_late(&timed_out(55, &json!({}), unready), "no running consumer");
+}
+
+#[test]
+fn slowness_excuses_no_duplicate_and_no_loss() {
+    assert_outcome(&timed_out(7, &json!({}), doubled), Outcome::Fail, None, "effects");
+    let lost = |story: Story| story.without(|event| matches!(event, Event::AuditRow(_)));
+    let cell = timed_out(7, &json!({}), lost);
+    assert_outcome(&cell, Outcome::Fail, None, "effects");
+    assert_eq!(cell.findings[0].events, [id(1)].into());
+}
+
+#[test]
+fn a_late_handler_fails_only_on_a_machine_that_is_not_overloaded() {
+    let late = |load| {
+        let mut world = World::new();
+        let unit = world.unit(SUBJECT);
+        unit.scope.ack_timeout_ms = Some(3000);
+        unit.checks.push(from_value(json!({"within_limit": {"of": "struck"}})).unwrap());
+        pause(&mut world, 3084, vec![at("consumer/2", Point::AckReturned, 2)]);
+        world.tell(SUBJECT, |story| {
+            story.with(|event| {
+                if let Event::Health { load_1m, .. } = event {
+                    *load_1m = load;
+                }
+            })
+        });
+        world.outcome()
+    };
+    assert_outcome(&late(0.5), Outcome::Fail, None, "within_limit");
+    assert_late(&late(9.0), "load 9.0 on 2 CPUs");
+}
+
+#[test]
+fn a_refused_publish_counts_and_an_unknown_one_is_named() {
+    let third = |outcome| {
+        let mut world = World::new();
+        world.unit(SUBJECT).workload.events = 3;
+        pause(&mut world, 0, vec![planned(3), publish(3, outcome, None)]);
+        world.outcome()
+    };
+    assert_outcome(&third(CallOutcome::Error), Outcome::Fail, None, "publish refused: e-0003");
+    assert_outcome(&third(CallOutcome::Unknown), Outcome::Pass, None, "or found: e-0003");
+}
