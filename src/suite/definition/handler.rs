@@ -253,7 +253,7 @@ mod tests {
 
     #[test]
     fn relative_times_are_resolved_where_a_limit_is_known() {
-        let half = Time::Of { thousandths: 500, value: super::super::time::Configured::AckTimeout };
+        let half = Time::Of { thousandths: 500, value: crate::spec::time::Configured::AckTimeout };
         assert_eq!(Behaviour::Slow(half).resolved(Some(3000)), Behaviour::Slow(Time::Ms(1500)));
         assert_eq!(Behaviour::Slow(half).resolved(None), Behaviour::Slow(half));
         assert_eq!(Behaviour::Hang.resolved(Some(1)), Behaviour::Hang);
