@@ -199,7 +199,7 @@ fn start(program: &Program, files: Rlimit) -> io::Result<Started> {
         return Err(io::Error::other("a pipe to the child process is missing"));
     };
     // The child is not reaped yet, so its number is still its own.
-    let pidfd = pidfd_open(pid, PidfdFlags::NONBLOCK)?;
+    let pidfd = pidfd_open(pid, PidfdFlags::empty())?;
     Ok(Started {
         process: RunningProcess { parent: Parent::Own(child), pidfd },
         stdin: Box::new(stdin),
@@ -231,7 +231,7 @@ impl RunningProcess {
     /// A process that the container engine has started, and of whose end it will tell.
     pub(super) fn in_container(pid: u32, ended: oneshot::Receiver<Exit>) -> io::Result<Self> {
         let known = Pid::from_raw(pid.cast_signed()).ok_or(io::ErrorKind::InvalidInput)?;
-        let pidfd = pidfd_open(known, PidfdFlags::NONBLOCK)?;
+        let pidfd = pidfd_open(known, PidfdFlags::empty())?;
         Ok(Self { parent: Parent::Engine { pid, ended }, pidfd })
     }
 
