@@ -34,7 +34,10 @@ pub fn folder(variable: &str) -> Option<PathBuf> {
 /// This program's own folder for one kind of files: `ackproof` in the folder that the variable
 /// names, or else in this one of the user's home.
 pub fn own_folder(variable: &str, in_home: &str) -> Option<PathBuf> {
-    let of_kind = folder(variable).or_else(|| Some(folder("HOME")?.join(in_home)))?;
+    // `docker run --user` sets HOME to `/` for a user that the image does not know.
+    let home =
+        folder("HOME").filter(|home| home.parent().is_some() || nix::unistd::getuid().is_root());
+    let of_kind = folder(variable).or_else(|| Some(home?.join(in_home)))?;
     Some(of_kind.join("ackproof"))
 }
 
