@@ -1,6 +1,5 @@
-//! `ackproof doctor`: what this machine has and lacks, each with what to do about it.
-//! A folder of workers comes in; one line for each need and an exit code come out.
-//! It must never install or start anything.
+//! `ackproof doctor`: checks each requirement of a run and says how to fix those that fail.
+//! It installs and pulls nothing. One short-lived container tests published ports.
 
 use std::path::Path;
 
@@ -41,12 +40,15 @@ pub async fn doctor(workers: &Path) -> u8 {
     match Engine::connect().await {
         Ok(engine) => {
             line(true, "container engine", engine.version().to_owned());
+            line(true, "engine address", engine.address());
             if let Ok(left) = leftovers(&engine).await {
                 let runs: Vec<String> =
                     left.iter().map(|(run, count)| format!("{run} ({count} containers)")).collect();
                 let detail = if runs.is_empty() { "none".into() } else { runs.join(", ") };
                 line(true, "runs with containers", detail);
             }
+            let (usable, detail) = check_ports(&engine).await;
+            line(usable, "published ports", detail);
         }
         Err(error) => line(false, "container engine", error.to_string()),
     }
@@ -76,6 +78,14 @@ pub async fn doctor(workers: &Path) -> u8 {
     }
     let code = if lacking { exit::INCONCLUSIVE } else { exit::OK };
     output::result(&lines.join("\n"), code)
+}
+
+async fn check_ports(engine: &Engine) -> (bool, String) {
+    match engine.probe_ports().await {
+        Ok(true) => (true, "reachable on 127.0.0.1".into()),
+        Ok(false) => (true, "not tested without a server image; run `ackproof images`".into()),
+        Err(error) => (false, error.to_string()),
+    }
 }
 
 /// Describes how the worker of a manifest is obtained, or why it is unavailable.

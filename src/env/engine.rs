@@ -2,14 +2,18 @@
 //! A `ServerSpec`, an image and labels come in; a running, labelled container comes out.
 //! It must never start a container without the run's labels, nor bind a port beyond 127.0.0.1.
 
+mod connection;
+mod endpoint;
 mod holder;
+mod loopback;
 mod outage;
+mod queries;
 mod successor;
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::Write;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
 use bollard::Docker;
@@ -22,6 +26,9 @@ use testcontainers::core::{IntoContainerPort, Mount};
 use testcontainers::runners::AsyncRunner;
 use testcontainers::{ContainerAsync, GenericImage, ImageExt};
 
+use self::endpoint::Endpoint;
+pub(super) use self::endpoint::cli_config;
+pub use self::endpoint::select_context;
 use self::holder::VolumeHolder;
 use super::EnvError;
 use super::container::ServerSpec;
@@ -36,12 +43,15 @@ const LINE_CHARS: usize = 400;
 const LOG_LINES_READ: usize = 200;
 /// How long the engine may take to create and start a container.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the engine may take to report its version.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A connection to the engine that `DOCKER_HOST` names, or to the local one.
+/// A connection to the engine of `DOCKER_HOST` or of the Docker context, or to the local one.
 #[derive(Debug, Clone)]
 pub struct Engine {
     docker: Docker,
     version: String,
+    endpoint: Arc<Endpoint>,
 }
 
 /// A server's container on its labelled volume.
@@ -81,20 +91,16 @@ impl Engine {
     /// # Errors
     /// When no engine answers; the error says what to do.
     pub async fn connect() -> Result<Self, EnvError> {
-        let help = "start Docker (as root on Debian, run `ci/engine ensure`), or set DOCKER_HOST";
-        let error = |e: bollard::errors::Error| {
-            EnvError::new("cannot connect to Docker", format!("{e}; {help}"))
-        };
-        let docker = Docker::connect_with_defaults().map_err(error)?;
-        // Engines refuse versions of their interface that are too old or too new for them.
-        let docker = docker.negotiate_version().await.map_err(error)?;
-        let answer = docker.version().await.map_err(error)?;
-        let version = format!(
-            "{} (API {})",
-            answer.version.unwrap_or_default(),
-            answer.api_version.unwrap_or_default()
-        );
-        Ok(Self { docker, version })
+        let error = |why: String| EnvError::new("cannot connect to Docker", why);
+        let endpoint = Arc::new(Endpoint::current().map_err(error)?);
+        let (docker, version) =
+            connection::open(&endpoint, CONNECT_TIMEOUT).await.map_err(error)?;
+        Ok(Self { docker, version, endpoint })
+    }
+
+    /// The engine's address and context, for display.
+    pub(crate) fn address(&self) -> String {
+        self.endpoint.to_string()
     }
 
     /// The engine's version as it answered.
@@ -156,8 +162,8 @@ impl Engine {
         }
         let holder = holder.map_err(|e| EnvError::new(&what, e))?;
         let request = request(spec, image, name, labels, settings.memory_mb);
-        match request.start().await {
-            Ok(container) => Ok(ServerContainer {
+        let server = match request.start().await {
+            Ok(container) => ServerContainer {
                 engine: self.clone(),
                 spec: spec.clone(),
                 id: container.id().to_owned(),
@@ -166,13 +172,20 @@ impl Engine {
                 holder,
                 keep,
                 searched: Default::default(),
-            }),
+            },
             Err(error) => {
                 holder.release(&self.docker).await;
                 self.discard(name).await;
-                Err(classify(&what, &error))
+                return Err(classify(&what, &error));
             }
+        };
+        if let Some((port, _)) = spec.ports.first()
+            && let Err(error) = self.check_port(server.id(), *port).await
+        {
+            server.remove().await;
+            return Err(error.into());
         }
+        Ok(server)
     }
 
     /// Removes a container that was created but did not start, and its volume.
@@ -281,7 +294,7 @@ impl ServerContainer {
     pub async fn state(&self) -> Result<ContainerState, EnvError> {
         let error =
             |e| EnvError::new(format!("cannot inspect the {} container", self.spec.kind), e);
-        let answer = self.engine.docker.inspect_container(self.id(), None).await.map_err(error)?;
+        let answer = self.engine.inspect(self.id()).await.map_err(error)?;
         let state = answer.state.unwrap_or_default();
         Ok(ContainerState {
             server: self.spec.kind,

@@ -1,0 +1,102 @@
+//! Opens the connection to an engine, and explains how to fix one that fails.
+
+use std::time::Duration;
+
+use bollard::errors::Error;
+use bollard::{API_DEFAULT_VERSION, Docker};
+
+use super::chain;
+use super::endpoint::Endpoint;
+use super::loopback::RUNNER_IMAGE;
+
+/// Time limit of a request, as in bollard's defaults.
+const REQUEST_S: u64 = 120;
+
+/// Returns a client and the engine's version, if the engine responds within `limit`.
+pub(super) async fn open(endpoint: &Endpoint, limit: Duration) -> Result<(Docker, String), String> {
+    let why = match tokio::time::timeout(limit, handshake(endpoint)).await {
+        Ok(Ok(connected)) => return Ok(connected),
+        Ok(Err(error)) => chain(&error),
+        Err(_) => format!("no response within {limit:?}"),
+    };
+    Err(format!("{endpoint}: {why}; {}", remedy(endpoint, &why)))
+}
+
+async fn handshake(endpoint: &Endpoint) -> Result<(Docker, String), Error> {
+    // Engines refuse API versions that are too old or too new for them.
+    let docker = client(endpoint)?.negotiate_version().await?;
+    let response = docker.version().await?;
+    let version = response.version.unwrap_or_default();
+    Ok((docker, format!("{version} (API {})", response.api_version.unwrap_or_default())))
+}
+
+fn client(endpoint: &Endpoint) -> Result<Docker, Error> {
+    let host = endpoint.host.as_str();
+    if host.starts_with("unix://") {
+        return Docker::connect_with_unix(host, REQUEST_S, API_DEFAULT_VERSION);
+    }
+    if endpoint.tcp_address().is_none() {
+        return Err(Error::UnsupportedURISchemeError { uri: host.to_owned() });
+    }
+    let Some(folder) = &endpoint.certificates else {
+        return Docker::connect_with_http(host, REQUEST_S, API_DEFAULT_VERSION);
+    };
+    let [key, cert, ca] = ["key.pem", "cert.pem", "ca.pem"].map(|name| folder.join(name));
+    Docker::connect_with_ssl(host, &key, &cert, &ca, REQUEST_S, API_DEFAULT_VERSION)
+}
+
+fn remedy(endpoint: &Endpoint, why: &str) -> String {
+    if endpoint.host.starts_with("unix://") {
+        let remedy = if why.contains("Permission denied") {
+            "add this user to the group that owns the socket and log in again (in a container, \
+             use `--group-add`), or set DOCKER_HOST to a rootless engine"
+        } else {
+            "start Docker (in a checkout, as root on Debian: `ci/engine ensure`) or \
+             `podman system service`, or set DOCKER_HOST to the engine's socket"
+        };
+        return remedy.to_owned();
+    }
+    match (endpoint.tcp_address(), &endpoint.certificates) {
+        (None, _) => format!("use a unix:// or tcp:// address, or {RUNNER_IMAGE}"),
+        (Some(_), Some(folder)) => format!(
+            "check that the engine is running, that its certificate covers this address, and that \
+             ca.pem, cert.pem and key.pem in {} are readable and belong to it",
+            folder.display()
+        ),
+        (Some(_), None) => String::from(
+            "start the engine or correct DOCKER_HOST; if the engine requires TLS, set \
+             DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH",
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use super::*;
+
+    fn at(host: &str) -> Endpoint {
+        Endpoint { host: host.to_owned(), certificates: None, context: None }
+    }
+
+    #[tokio::test]
+    async fn a_silent_engine_times_out_with_and_without_tls() {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let mut endpoint = at(&format!("tcp://{}", listener.local_addr().expect("an address")));
+        let folder = tempfile::TempDir::new().expect("a folder");
+        std::fs::write(folder.path().join("ca.pem"), "").expect("written");
+        for (certificates, fix) in [(None, "DOCKER_HOST"), (Some(folder.path()), "key.pem")] {
+            endpoint.certificates = certificates.map(std::path::Path::to_path_buf);
+            let error = open(&endpoint, Duration::from_millis(50)).await.expect_err("silent");
+            assert!(error.contains("no response within 50ms") && error.contains(fix), "{error}");
+        }
+    }
+
+    #[test]
+    fn the_remedy_fits_the_cause() {
+        assert!(remedy(&at("unix:///a"), "Permission denied (os error 13)").contains("group"));
+        assert!(remedy(&at("unix:///a"), "Socket not found").contains("start Docker"));
+        assert!(remedy(&at("ssh://build"), "").contains("runner image"));
+    }
+}
