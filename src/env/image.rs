@@ -2,11 +2,11 @@
 //! A `ServerSpec` and the user's choice come in; an image that the engine has comes out.
 //! It must never run an image without saying which one and from where.
 
+mod registry;
+
 use std::path::{Path, PathBuf};
 
-use bollard::query_parameters::CreateImageOptionsBuilder;
-use futures_util::StreamExt;
-
+use self::registry::pull;
 use super::EnvError;
 use super::container::ServerSpec;
 use super::engine::Engine;
@@ -77,6 +77,10 @@ pub async fn resolve(
         }
     }
     if choice != ImageChoice::Upstream {
+        // A build takes minutes, and its success would hide a rate limit or an expired login.
+        if let Some(failure) = tried.first() {
+            tracing::warn!("{failure}; building {} instead", spec.local_image);
+        }
         match build(spec, recipes).await {
             Ok(()) => {
                 if let Some(found) = present(engine, &spec.local_image, "local").await {
@@ -130,15 +134,6 @@ async fn present(engine: &Engine, name: &str, source: &'static str) -> Option<Re
         .or(image.id)
         .unwrap_or_default();
     Some(ResolvedImage { name: name.to_owned(), digest, source })
-}
-
-async fn pull(engine: &Engine, name: &str) -> Result<(), bollard::errors::Error> {
-    let options = CreateImageOptionsBuilder::new().from_image(name).build();
-    let mut progress = engine.docker().create_image(Some(options), None, None);
-    while let Some(step) = progress.next().await {
-        step?;
-    }
-    Ok(())
 }
 
 async fn build(spec: &ServerSpec, recipes: Option<&Path>) -> Result<(), EnvError> {
