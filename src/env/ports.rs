@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::EnvError;
+use super::run_lock::pid_namespace;
 use super::settings::PORTS;
 
 /// Ports that are tried when nobody names any; Linux hands out its own from 32768 on.
@@ -25,7 +26,7 @@ impl Ports {
     /// Of this range only, or of whatever is free.
     pub fn new(fixed: Option<RangeInclusive<u16>>) -> Self {
         // Two runs at once begin in different places, so that they seldom want the same port.
-        let start = u32::from(std::process::id() as u16).wrapping_mul(37);
+        let start = u32::from((std::process::id() as u16) ^ pid_namespace()).wrapping_mul(37);
         let start = if fixed.is_some() { 0 } else { start };
         Self { fixed, next: Arc::new(AtomicU32::new(start)) }
     }

@@ -2,9 +2,10 @@
 //! Nothing comes in but a clock and a process id; an id, a lock file and labels come out.
 //! It must never remove another run's lock, and never trust a file that is not locked.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fs::{self, File, OpenOptions};
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
@@ -20,6 +21,12 @@ pub const LABEL_HOST: &str = "dev.ackproof.host";
 pub const LABEL_LOCK: &str = "dev.ackproof.lock";
 /// Label that spares a run from sweeps until `clean --all`.
 pub const LABEL_KEEP: &str = "dev.ackproof.keep";
+/// Label with the identity of the runner's mount namespace.
+const LABEL_MOUNTS: &str = "dev.ackproof.mounts";
+/// Label with the identity of the directory that holds the lock file.
+const LABEL_FOLDER: &str = "dev.ackproof.folder";
+/// The kernel's fixed inode number for the host's pid namespace.
+const HOST_PID_NAMESPACE: u64 = 0xEFFF_FFFC;
 
 /// Whether what a run started is left standing at its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,11 +56,17 @@ impl RunLock {
         };
         fs::create_dir_all(&folder).map_err(|e| error(&e))?;
         let now = jiff::Timestamp::now().strftime("%y%m%d%H%M%S").to_string();
+        let namespace = match pid_namespace() {
+            0 => String::new(),
+            number => format!("n{number:x}"),
+        };
         for serial in 0..1000 {
-            let id = format!("{now}-{:x}-{serial}", std::process::id());
+            let id = format!("{now}-{:x}-{serial}{namespace}", std::process::id());
             let path = folder.join(format!("{id}.lock"));
-            let Ok(file) = OpenOptions::new().write(true).create_new(true).open(&path) else {
-                continue;
+            let file = match OpenOptions::new().write(true).create_new(true).open(&path) {
+                Ok(file) => file,
+                Err(e) if e.kind() == io::ErrorKind::AlreadyExists => continue,
+                Err(e) => return Err(error(&e)),
             };
             let Ok(lock) = Flock::lock(file, FlockArg::LockExclusiveNonblock) else { continue };
             if !path.exists() {
@@ -79,6 +92,7 @@ impl RunLock {
             (LABEL_LOCK, self.path.display().to_string()),
         ]
         .into_iter()
+        .chain(view_of(&self.path))
         .map(|(name, value)| (name.to_owned(), value))
         .collect();
         if self.keep == Keep::Everything {
@@ -138,6 +152,33 @@ pub fn is_free(path: &Path) -> bool {
     }
 }
 
+/// Whether the run with these labels is known to have ended. A runner in a container can share the
+/// machine's name but not its files, so a missing lock file counts only if it would be visible.
+pub(super) fn has_ended(labels: &HashMap<String, String>) -> bool {
+    let Some(lock) = labels.get(LABEL_LOCK).map(Path::new) else { return false };
+    // Runs of version 0.1.0 lack these labels.
+    let visible = !labels.contains_key(LABEL_MOUNTS)
+        || view_of(lock).iter().any(|(label, ours)| labels.get(*label) == Some(ours));
+    (visible || lock.exists()) && is_free(lock)
+}
+
+/// Two processes that agree on either label see the same file at this path.
+fn view_of(lock: &Path) -> Vec<(&'static str, String)> {
+    let places =
+        [(LABEL_MOUNTS, Some(Path::new("/proc/self/ns/mnt"))), (LABEL_FOLDER, lock.parent())];
+    let identities = places.into_iter().filter_map(|(label, path)| {
+        let found = fs::metadata(path?).ok()?;
+        Some((label, format!("{}:{}", found.dev(), found.ino())))
+    });
+    identities.collect()
+}
+
+/// Tells apart runners in different containers, which often have the same pid. It is 0 on the host.
+pub(super) fn pid_namespace() -> u16 {
+    let own = fs::metadata("/proc/self/ns/pid");
+    own.map_or(0, |own| own.ino().wrapping_sub(HOST_PID_NAMESPACE) as u16)
+}
+
 /// What names this machine, so that a shared engine's other users are left alone.
 pub fn machine() -> String {
     fs::read_to_string("/etc/machine-id")
@@ -174,6 +215,23 @@ mod tests {
         drop(first);
         assert!(is_free(&path));
         assert!(!path.exists() && !scratch.exists());
+    }
+
+    #[test]
+    fn a_lock_in_another_mount_namespace_is_not_taken_for_a_missing_one() {
+        let folder = tempfile::TempDir::new().expect("a folder");
+        let lock = folder.path().join("run.lock");
+        let mut labels = HashMap::from([(LABEL_LOCK.to_owned(), lock.display().to_string())]);
+        assert!(has_ended(&labels), "a run without the namespace labels");
+        labels.extend([LABEL_MOUNTS, LABEL_FOLDER].map(|name| (name.to_owned(), "0:0".to_owned())));
+        assert!(!has_ended(&labels), "the lock may be held where it cannot be seen");
+        for (label, ours) in view_of(&lock) {
+            let mut shared = labels.clone();
+            shared.insert(label.to_owned(), ours);
+            assert!(has_ended(&shared), "{label} matches");
+        }
+        fs::write(&lock, "").expect("written");
+        assert!(has_ended(&labels), "the file is visible and unlocked");
     }
 
     #[test]

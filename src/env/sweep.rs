@@ -3,17 +3,16 @@
 //! It must never touch a run that lives, a kept run (unless asked to), or another machine's.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::path::PathBuf;
 
 use bollard::query_parameters::{
-    ListContainersOptionsBuilder, ListNetworksOptionsBuilder, ListVolumesOptionsBuilder,
-    RemoveContainerOptionsBuilder, RemoveVolumeOptionsBuilder,
+    ListNetworksOptionsBuilder, ListVolumesOptionsBuilder, RemoveContainerOptionsBuilder,
+    RemoveVolumeOptionsBuilder,
 };
 
 use super::EnvError;
 use super::engine::Engine;
 use super::run_lock::{
-    LABEL_HOST, LABEL_KEEP, LABEL_LOCK, LABEL_RUN, is_free, lock_of, machine, remove_dead_locks,
+    LABEL_HOST, LABEL_KEEP, LABEL_RUN, has_ended, is_free, lock_of, machine, remove_dead_locks,
 };
 use super::{family, tool};
 
@@ -50,8 +49,7 @@ pub async fn sweep(engine: &Engine, scope: SweepScope) -> Result<Swept, EnvError
         [(String::from("label"), vec![LABEL_RUN.to_owned()])].into();
     let mut swept = Swept { kept: kept_runs(engine, scope).await?, ..Swept::default() };
 
-    let options = ListContainersOptionsBuilder::new().all(true).filters(&filter).build();
-    for found in docker.list_containers(Some(options)).await.map_err(error)? {
+    for found in engine.labelled(LABEL_RUN).await.map_err(error)? {
         let Some(run) = dead_run(found.labels.as_ref(), scope) else { continue };
         let Some(id) = found.id else { continue };
         let remove = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
@@ -89,12 +87,8 @@ async fn kept_runs(engine: &Engine, scope: SweepScope) -> Result<BTreeSet<String
     if scope == SweepScope::DeadAndKeptRuns {
         return Ok(BTreeSet::new());
     }
-    let filter: HashMap<String, Vec<String>> =
-        [(String::from("label"), vec![LABEL_KEEP.to_owned()])].into();
-    let options = ListContainersOptionsBuilder::new().all(true).filters(&filter).build();
     let found = engine
-        .docker()
-        .list_containers(Some(options))
+        .labelled(LABEL_KEEP)
         .await
         .map_err(|e| EnvError::new("cannot list containers", e))?;
     let labels = found.into_iter().filter_map(|container| container.labels);
@@ -124,11 +118,8 @@ fn end_orphans() {
 /// When the engine does not answer.
 pub async fn leftovers(engine: &Engine) -> Result<BTreeMap<String, usize>, EnvError> {
     let error = |e: bollard::errors::Error| EnvError::new("cannot list containers", e);
-    let filter: HashMap<String, Vec<String>> =
-        [(String::from("label"), vec![LABEL_RUN.to_owned()])].into();
-    let options = ListContainersOptionsBuilder::new().all(true).filters(&filter).build();
     let mut left = BTreeMap::new();
-    for found in engine.docker().list_containers(Some(options)).await.map_err(error)? {
+    for found in engine.labelled(LABEL_RUN).await.map_err(error)? {
         if let Some(run) = found.labels.and_then(|labels| labels.get(LABEL_RUN).cloned()) {
             *left.entry(run).or_default() += 1;
         }
@@ -146,7 +137,7 @@ fn dead_run(labels: Option<&Labels>, scope: SweepScope) -> Option<String> {
     if labels.contains_key(LABEL_KEEP) && scope == SweepScope::DeadRuns {
         return None;
     }
-    is_free(&PathBuf::from(labels.get(LABEL_LOCK)?)).then(|| run.clone())
+    has_ended(labels).then(|| run.clone())
 }
 
 #[cfg(test)]
