@@ -17,7 +17,7 @@ use bollard::query_parameters::{
 };
 use futures_util::{Stream, StreamExt};
 use tokio::io::AsyncWriteExt;
-use tokio::sync::oneshot;
+use tokio::sync::{OnceCell, oneshot};
 
 use super::EnvError;
 use super::engine::Engine;
@@ -35,6 +35,8 @@ const SAID: usize = 2000;
 const SIGNALLED: i64 = 128;
 /// The highest number of a signal.
 const SIGNALS: i64 = 64;
+const SAME_PIDS: &str = "an image worker needs an engine on this host without `userns-remap`; \
+    if ackproof runs in a container, start it with `--pid host`";
 
 /// Starts the program in a container of its image: with the host's network, and as the user who
 /// runs this program, so that the kernel shows its sockets and takes signals for it. The engine
@@ -51,7 +53,7 @@ pub(super) async fn start(
     let error = |e: Error| EnvError::new(&what, e);
     let engine = Engine::connect().await?;
     let docker = engine.docker();
-    let body = body(program, image, labels);
+    let body = body(program, image, labels, user(docker).await);
     let id = docker.create_container(None::<CreateContainerOptions>, body).await.map_err(error)?.id;
     // Asked for before it can end: afterwards the engine has forgotten it.
     let removed = WaitContainerOptionsBuilder::new().condition("removed").build();
@@ -63,7 +65,7 @@ pub(super) async fn start(
     let pipes =
         AttachContainerOptionsBuilder::new().stream(true).stdin(true).stdout(true).stderr(true);
     let attached = docker.attach_container(&id, Some(pipes.build())).await.map_err(error)?;
-    match process(program, docker, &id, ended).await {
+    match process(program, &engine, &id, ended).await {
         Ok(process) => connect(process, attached).map_err(|e| EnvError::new(&what, e)),
         Err(why) => {
             let said = last_words(docker, &id, attached).await;
@@ -75,15 +77,16 @@ pub(super) async fn start(
 /// Starts the container, and gives its process once that is the worker.
 async fn process(
     program: &Program,
-    docker: &Docker,
+    engine: &Engine,
     id: &str,
     ended: oneshot::Receiver<Exit>,
 ) -> Result<RunningProcess, Box<dyn std::error::Error + Send + Sync>> {
-    docker.start_container(id, None::<StartContainerOptions>).await?;
-    let state = docker.inspect_container(id, None).await?.state;
+    engine.docker().start_container(id, None::<StartContainerOptions>).await?;
+    let state = engine.inspect(id).await?.state;
     let pid = state.and_then(|state| state.pid).and_then(|pid| u32::try_from(pid).ok());
     let pid = pid.filter(|pid| *pid > 0).ok_or("the container exited immediately")?;
-    let process = RunningProcess::in_container(pid, ended)?;
+    let process = RunningProcess::in_container(pid, ended)
+        .map_err(|e| format!("process {pid} has exited or is not visible ({e}); {SAME_PIDS}"))?;
     is_worker(program, pid).await?;
     Ok(process)
 }
@@ -106,14 +109,31 @@ async fn last_words(docker: &Docker, id: &str, attached: AttachContainerResults)
     }
 }
 
-fn body(program: &Program, image: &str, labels: &BTreeMap<String, String>) -> ContainerCreateBody {
+/// This user's ids inside a container. A rootless engine maps its own user to root.
+async fn user(docker: &Docker) -> String {
+    static ROOTLESS: OnceCell<bool> = OnceCell::const_new();
+    let rootless = ROOTLESS.get_or_init(|| async {
+        let options = docker.info().await.ok().and_then(|info| info.security_options);
+        options.unwrap_or_default().contains(&String::from("name=rootless"))
+    });
+    if *rootless.await {
+        return String::from("0:0");
+    }
+    format!("{}:{}", nix::unistd::getuid(), nix::unistd::getgid())
+}
+
+fn body(
+    program: &Program,
+    image: &str,
+    labels: &BTreeMap<String, String>,
+    user: String,
+) -> ContainerCreateBody {
     let env = program.env.iter().map(|(name, value)| format!("{name}={value}"));
-    let (user, group) = (nix::unistd::getuid(), nix::unistd::getgid());
     ContainerCreateBody {
         image: Some(image.to_owned()),
         cmd: (!program.command.is_empty()).then(|| program.command.clone()),
         env: Some(env.collect()),
-        user: Some(format!("{user}:{group}")),
+        user: Some(user),
         labels: Some(labels.clone().into_iter().collect()),
         open_stdin: Some(true),
         // Its standard input ends with this program, too.
@@ -153,11 +173,9 @@ async fn is_worker(program: &Program, pid: u32) -> Result<(), wait::WaitError> {
     wait::until(&what, Instant::now() + BECOME, LOOK_EVERY, || async {
         match family::carries(pid, &mark) {
             true => Seen::Done(()),
-            false => Seen::NotYet(
-                "the process lacks the worker's marker variable; Docker must run on this host, \
-                 without user namespaces"
-                    .to_owned(),
-            ),
+            false => {
+                Seen::NotYet(format!("the process lacks the worker's marker variable; {SAME_PIDS}"))
+            }
         }
     })
     .await
