@@ -3,13 +3,20 @@
 use std::ffi::OsStr;
 use std::process::ExitCode;
 
-#[expect(unsafe_code, reason = "sqlx reads PGOPTIONS and has no way to discard it")]
+#[expect(unsafe_code, reason = "sqlx and testcontainers take these settings from the environment")]
 fn main() -> ExitCode {
     // Inherited settings describe the user's own database. Removing them here covers the runner's
     // connections and every child process. Variables from a suite are set per process, later.
     for (name, _) in std::env::vars_os().filter(|(name, _)| configures_postgres(name)) {
         // SAFETY: no other thread exists yet, and `vars_os` iterates over a copy.
         unsafe { std::env::remove_var(name) };
+    }
+    for (name, value) in ackproof::env::engine::select_context() {
+        // SAFETY: no other thread exists yet.
+        match value {
+            Some(value) => unsafe { std::env::set_var(name, value) },
+            None => unsafe { std::env::remove_var(name) },
+        }
     }
     ExitCode::from(ackproof::cli::command::main())
 }

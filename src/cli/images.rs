@@ -92,7 +92,7 @@ pub async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
             return exit::INCONCLUSIVE;
         }
     };
-    let engine = match Engine::connect().await {
+    let engine = match Engine::connect_for_servers().await {
         Ok(engine) => engine,
         Err(error) => {
             output::message(&error.to_string());

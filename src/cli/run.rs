@@ -155,7 +155,7 @@ async fn run_plan(
     let _ =
         notices.send(ProgressEvent::PlanReady { cells: plan.cells.len(), units: plan.units.len() });
     let mut cancel = interrupt::on_signal("stopping units, removing servers, writing reports");
-    let engine = Engine::connect().await;
+    let engine = Engine::connect_for_servers().await;
     match &engine {
         Ok(engine) => tokio::select! {
             () = sweep_dead_runs(engine, &notices) => {}
