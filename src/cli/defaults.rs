@@ -120,6 +120,7 @@ fn overlay(mut built_in: Loaded, own: Loaded) -> Loaded {
         }
     }
     let suites = built_in.suites.iter_mut().map(|read| &mut read.source);
+    let suites = suites.chain(built_in.pins.iter_mut().map(|read| &mut read.source));
     for source in suites.chain(built_in.deviations.iter_mut().map(|read| &mut read.source)) {
         source.is_built_in = !own.pins.is_empty();
     }
