@@ -57,8 +57,7 @@ impl Check for WithinLimitSpec {
                     let away_ms = away_us / 1000;
                     tally.undecided(&event, format!("the runner stalled for {away_ms} ms"));
                 } else if took_us >= limit_us {
-                    tally
-                        .broken_because(&event, format!("redelivered after {} ms", took_us / 1000));
+                    tally.broken_because(&event, format!("took {} ms", took_us / 1000));
                 }
             }
         }

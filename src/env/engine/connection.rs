@@ -51,8 +51,7 @@ fn remedy(endpoint: &Endpoint, why: &str) -> String {
             "add this user to the group that owns the socket and log in again (in a container, \
              use `--group-add`), or set DOCKER_HOST to a rootless engine"
         } else {
-            "start Docker (in a checkout, as root on Debian: `ci/engine ensure`) or \
-             `podman system service`, or set DOCKER_HOST to the engine's socket"
+            "start Docker or `podman system service`, or set DOCKER_HOST"
         };
         return remedy.to_owned();
     }
