@@ -102,8 +102,9 @@ fn the_table_of_a_plan_names_what_is_known_and_what_is_expected_by_version() {
     request.filters = vec!["id(example/by-version)".to_owned()];
     let table = cli::plan::table(&cli::plan::plan(&[VALID], request).unwrap());
     let line = table.lines().find(|line| line.contains("by-version@kafka-4.1.2+rdkafka-")).unwrap();
-    let said = "controls: no-inbox; known: drained; known: effects; by version: deliveries; by \
-                version: effects; by version: conserved";
+    let said = "controls: no-inbox; known deviation: drained; known deviation: effects; \
+                version-specific: deliveries; version-specific: effects; version-specific: \
+                conserved";
     assert!(line.ends_with(said), "{line}");
     let line = table.lines().find(|line| line.contains("by-version@pulsar-4.0.7+pulsar-")).unwrap();
     assert!(line.ends_with("controls: no-inbox"), "{line}");

@@ -81,6 +81,7 @@ mod tests {
     use crate::plan::{ClientPin, UnitKind};
     use crate::suite::change::ControlSpec;
     use crate::suite::control::Story;
+    use crate::suite::library::Libraries;
     use crate::suite::vocabulary::CONTRACT_VERSION;
 
     fn place(broker: BrokerKind, library: &str) -> Place {
@@ -113,12 +114,13 @@ mod tests {
         hashes(&planned, Criteria { hazard: scenario.hazard, repeat }).join(" ")
     }
 
-    fn lines(subject: &Subject<'_>, broker: BrokerKind) -> Vec<String> {
+    fn lines(subject: &Subject<'_>, broker: BrokerKind, known: &Libraries) -> Vec<String> {
         let (scenario, id) = (subject.scenario, &subject.id);
         assert!(scenario.expect_for.is_empty(), "{id}: the list cannot express `expect_for`");
         let own = scenario.workers.values().flat_map(|w| w.value.client_options.keys());
         let changed = controls(scenario, broker).flat_map(|c| c.change.workers.values());
         let named = own.chain(changed.flat_map(|worker| worker.client_options.keys()));
+        let named = named.filter(|name| known.get(name).is_none_or(|own| own.broker == broker));
         let libraries: BTreeSet<&str> = named.map(String::as_str).chain([ANY]).collect();
         let mut lines = Vec::new();
         for control in controls(scenario, broker).map(Some).chain([None]) {
@@ -137,7 +139,11 @@ mod tests {
     #[test]
     fn the_newest_set_matches_the_shipped_suites() {
         assert_eq!(SETS.len(), crate::verdict::REVISION as usize);
-        let loaded = crate::suite::load(&["suites"]);
+        let mut loaded = crate::suite::load(&["suites"]);
+        for worker in ["go", "java", "node", "python", "rust"] {
+            let path = format!("fixtures/workers/{worker}/worker.yaml");
+            loaded.libraries.learn(&crate::suite::manifest::load(path.as_ref()).expect("a worker"));
+        }
         assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
         let mut all = Vec::new();
         for subject in &subjects(&loaded) {
@@ -145,7 +151,13 @@ mod tests {
             if crate::suite::machinery::missing(subject.scenario, None).is_some() {
                 continue;
             }
-            all.extend(subject.scenario.brokers.iter().flat_map(|broker| lines(subject, *broker)));
+            all.extend(
+                subject
+                    .scenario
+                    .brokers
+                    .iter()
+                    .flat_map(|broker| lines(subject, *broker, &loaded.libraries)),
+            );
         }
         all.sort();
         let (hash, all) = (loaded.hash(), all.join("\n"));

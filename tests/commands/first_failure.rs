@@ -65,7 +65,7 @@ fn a_unit_that_was_not_started_any_more_is_cancelled_and_the_run_is_broken() {
     world.run.stopped_after = Some(world.plan.cells[0].id.clone());
     let report = world.report();
     assert_eq!(report.cells[0].outcome, Outcome::Fail);
-    let why = "was not started, because";
+    let why = "was skipped because";
     assert_outcome(&report.cells[1], Outcome::Inconclusive, Some(Cause::Cancelled), why);
     assert_eq!(report.exit_code(), 1);
     // The control of a cell that passes was not started either.

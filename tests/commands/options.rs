@@ -55,8 +55,8 @@ const MANNER: &[(&str, Effect)] = &[
 /// The same, whatever their outcomes.
 const CONDUCT: &[(&str, Effect)] = &[
     ("images", Seen("an_image_that_nobody_has_is_named_with_every_way_that_was_tried")),
-    ("keep", Seen("a_kept_run_is_spared_until_it_is_asked_for")),
-    ("jobs", Seen("with_one_job_no_two_units_overlap")),
+    ("keep", Seen("only_clean_all_removes_a_kept_run")),
+    ("jobs", Seen("units_overlap_only_with_several_jobs")),
     ("quiet", Seen("a_quiet_run_says_only_its_result")),
 ];
 
@@ -140,7 +140,7 @@ const OTHERS: &[(&str, &[(&str, Effect)])] = &[
             ("new", Pair(SAME, &["{passed}", "{evidence}"])),
             ("format", Pair(SAME, &["{passed}", "{passed}", "--format", "json"])),
             ("budgets", Pair(SAME, &["{passed}", "{passed}", "--budget", "deliveries=0"])),
-            ("accept", Pair(OTHERS_RUN, &["{evidence}", "{passed}", "--accept", "suites"])),
+            ("accept", Pair(OTHERS_RUN, &["{evidence}", "{passed}", "--accept", "profile"])),
         ],
     ),
     (
@@ -197,7 +197,7 @@ const OTHERS: &[(&str, &[(&str, Effect)])] = &[
             ("lock", Seen("a_locked_run_wants_what_is_locked_and_nothing_else")),
         ],
     ),
-    ("clean", &[("all", Seen("a_kept_run_is_spared_until_it_is_asked_for"))]),
+    ("clean", &[("all", Seen("only_clean_all_removes_a_kept_run"))]),
     ("completions", &[("shell", Pair(&["bash"], &["fish"]))]),
     ("doctor", &[("workers", Pair(&[], &["--workers", "fixtures/suites/valid"]))]),
 ];

@@ -11,7 +11,7 @@ fn commands(page: &Page) -> Vec<Vec<String>> {
     let argument = Regex::new(r"'[^']*'|\S+").unwrap();
     let mut commands = Vec::new();
     for block in page.blocks.iter().filter(|block| block.language == "console") {
-        let text = block.text.replace("\\\n", " ");
+        let text = block.text.replace("\\\n", " ").replace("ROOTHASH", &"0".repeat(64));
         for line in text.lines().filter_map(|line| line.strip_prefix("$ ackproof ")) {
             let words = argument.find_iter(line).map(|found| found.as_str());
             let words = words.take_while(|word| *word != "#");

@@ -80,8 +80,13 @@ fn charges() -> Group {
             three(once()).without(|event| matches!(event, Event::Settle { .. }))
         })
         .indeterminate("nothing-published", {
-            let story = Story::new().and(planned(1)).and(publish(1, CallOutcome::Error, None));
-            story.and(reads_done())
+            Story::new()
+                .and(planned(1))
+                .and(publish(1, CallOutcome::Unknown, None))
+                .and(reads_done())
+        })
+        .violated("publish-refused", &[1], {
+            Story::new().and(planned(1)).and(publish(1, CallOutcome::Error, None)).and(reads_done())
         })
 }
 

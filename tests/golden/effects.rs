@@ -87,6 +87,12 @@ fn effects() -> Group {
             one_each.with(during)
         })
         .indeterminate("nothing-published", {
+            Story::new()
+                .and(planned(1))
+                .and(publish(1, CallOutcome::Unknown, None))
+                .and(reads_done())
+        })
+        .violated("publish-refused", &[1], {
             Story::new().and(planned(1)).and(publish(1, CallOutcome::Error, None)).and(reads_done())
         })
 }

@@ -59,7 +59,13 @@ fn a_message_that_is_not_due_is_inconclusive() {
 
 #[test]
 fn a_consumer_that_has_not_started_is_inconclusive() {
-    let unready = |story: Story| story.without(|event| matches!(event, Event::ClaimReady { .. }));
+    let unready = |story: Story| {
+        story.with(|event| {
+            if matches!(event, Event::ClaimReady { .. }) {
+                *event = Event::Phase { name: "starting".into() };
+            }
+        })
+    };
     assert_late(&timed_out(55, &json!({}), unready), "no running consumer");
 }
 
