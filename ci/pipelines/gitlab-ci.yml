@@ -1,10 +1,12 @@
 # Add to .gitlab-ci.yml. Set the CI/CD variable ACKPROOF_RUNNER_IMAGE to your copy of the runner image.
 ackproof:
-  image: {name: $ACKPROOF_RUNNER_IMAGE, entrypoint: ['']}
+  image: docker:cli
   services: ['docker:dind']
   variables: {DOCKER_HOST: 'tcp://docker:2375', DOCKER_TLS_CERTDIR: ''}
   script:
-    - ackproof run suites --workers rust
+    - >-
+      docker run --rm --network host -v /var/run/docker.sock:/var/run/docker.sock
+      -v "$CI_PROJECT_DIR:/workspace" "$ACKPROOF_RUNNER_IMAGE" run suites --workers rust
   artifacts:
     when: always
     paths: [ackproof-out/]

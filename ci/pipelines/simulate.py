@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -95,6 +96,16 @@ def github(path: Path) -> Path:
     return result
 
 
+def on_local_engine(script: str) -> str:
+    """Mount this machine's engine instead of docker:dind, and keep the output deletable."""
+    host = os.environ["DOCKER_HOST"]
+    if not host.startswith("unix://"):
+        sys.exit(f"the engine at '{host}' has no socket to mount: select a unix:// address")
+    socket = Path(host.removeprefix("unix://"))
+    user = f"--user {os.getuid()}:{os.getgid()} --group-add {socket.stat().st_gid}"
+    return script.replace("-v /var/run/docker.sock:", f"{user} -v {shlex.quote(str(socket))}:")
+
+
 def gitlab(path: Path) -> Path:
     for name, job in load(path).items():
         total = job.get("parallel", 1)
@@ -104,7 +115,12 @@ def gitlab(path: Path) -> Path:
                 copy(ARTIFACTS / needed, workspace)
             # The job's own variables are left out: they point to the docker:dind service.
             env = {"CI_NODE_INDEX": str(index), "CI_NODE_TOTAL": str(total)}
-            shell(["sh"], "\n".join(job["script"]), workspace, env)
+            env["CI_PROJECT_DIR"] = str(workspace)
+            script = on_local_engine("\n".join(job["script"]))
+            if job["image"] == "docker:cli":
+                # That image has no ackproof, so the one on PATH must not stand in for it.
+                script = f"ackproof() {{ return 127; }}\n{script}"
+            shell(["sh"], script, workspace, env)
             for kept in job["artifacts"]["paths"]:
                 copy(workspace / kept, ARTIFACTS / name / kept)
     return Path(ARTIFACTS, name, job["artifacts"]["reports"]["junit"]).parent

@@ -1,12 +1,13 @@
 # Add to .gitlab-ci.yml. Set the CI/CD variable ACKPROOF_RUNNER_IMAGE to your copy of the runner image.
 ackproof-shard:
-  image: {name: $ACKPROOF_RUNNER_IMAGE, entrypoint: ['']}
+  image: docker:cli
   services: ['docker:dind']
   variables: {DOCKER_HOST: 'tcp://docker:2375', DOCKER_TLS_CERTDIR: ''}
   parallel: 2
   script:
     - >-
-      ackproof run suites --workers rust --repeat 10
+      docker run --rm --network host -v /var/run/docker.sock:/var/run/docker.sock
+      -v "$CI_PROJECT_DIR:/workspace" "$ACKPROOF_RUNNER_IMAGE" run suites --workers rust --repeat 10
       --shard "$CI_NODE_INDEX/$CI_NODE_TOTAL" --out "ackproof-out/shard-$CI_NODE_INDEX"
   artifacts:
     when: always
