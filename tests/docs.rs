@@ -16,6 +16,8 @@ mod links;
 mod markdown;
 #[path = "docs/reference.rs"]
 mod reference;
+#[path = "docs/wording.rs"]
+mod wording;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -32,22 +34,22 @@ static PAGES: LazyLock<Vec<Page>> = LazyLock::new(|| {
         }
     }
     let mut paths = vec![PathBuf::from("README.md"), PathBuf::from("CHANGELOG.md")];
-    paths.extend(markdown_files(Path::new("docs")));
+    paths.extend(files(Path::new("docs"), "md"));
     paths.sort();
     paths.iter().map(|path| Page::read(path)).collect()
 });
 
-fn markdown_files(directory: &Path) -> Vec<PathBuf> {
-    let mut files = Vec::new();
+fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut found = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            files.extend(markdown_files(&path));
-        } else if path.extension().is_some_and(|extension| extension == "md") {
-            files.push(path);
+            found.extend(files(&path, extension));
+        } else if path.extension().is_some_and(|own| own == extension) {
+            found.push(path);
         }
     }
-    files
+    found
 }
 
 fn page(path: &str) -> &'static Page {
