@@ -152,7 +152,7 @@ pub(in crate::suite) fn validate_pins(
     let sets = Route::default().key("sets");
     let is_empty = file.sets.is_empty() && file.paths.is_empty() && file.client_paths.is_empty();
     // A user's pins may have replaced every set of the built-in file.
-    if is_empty && !source.is_built_in {
+    if is_empty && file.clients.is_empty() && !source.is_built_in {
         problems.push(source.problem(Rule::IncompletePins, &sets, "the file has no pin sets"));
     }
     for (name, pins) in &file.sets {
