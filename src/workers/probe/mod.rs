@@ -98,7 +98,7 @@ impl Probe {
         let mut start = lines::start(broker);
         match self {
             Self::Hello | Self::InputClosed => return None,
-            Self::Garbage => return Some(format!("{STRANGER} is no JSON")),
+            Self::Garbage => return Some(format!("{STRANGER} is not JSON")),
             Self::UnknownMessage => return Some(json!({"type": STRANGER}).to_string()),
             Self::UnknownField => start[STRANGER] = json!(true),
             Self::UnknownPattern => start["pattern"] = json!(STRANGER),
