@@ -189,7 +189,8 @@ impl DeadLettersSpec {
 fn letters(history: &History) -> BTreeMap<&str, BTreeMap<Position, &LogEntry>> {
     let mut letters: BTreeMap<&str, BTreeMap<Position, &LogEntry>> = BTreeMap::new();
     for entry in entries(history, TopicRole::DeadLetter) {
-        let id = entry.event.as_deref().unwrap_or("a dead letter without an event id");
+        // This text is an event id in saved reports, so it cannot be reworded.
+        let id = entry.event.as_deref().unwrap_or("a letter without an event id");
         // Several events may be in one entry, so the whole position keeps them apart.
         let position = match &entry.event {
             Some(_) => entry.position.clone(),
