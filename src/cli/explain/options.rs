@@ -40,7 +40,8 @@ pub(super) fn names(libraries: &Libraries) -> Vec<&str> {
 }
 
 pub(super) fn explain(name: &str, libraries: &Libraries) -> Option<String> {
-    let name = names(libraries).into_iter().find(|known| known.eq_ignore_ascii_case(name))?;
+    let known = names(libraries).into_iter().find(|known| known.eq_ignore_ascii_case(name));
+    let name = known.unwrap_or(name);
     worker_option(name).or_else(|| client_option(name, libraries))
 }
 
