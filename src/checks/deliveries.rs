@@ -131,7 +131,7 @@ pub(super) fn claims(history: &History) -> BTreeMap<String, u64> {
 }
 
 /// Messages that went to programs, by event.
-fn on_links(history: &History) -> BTreeMap<String, u64> {
+pub(crate) fn on_links(history: &History) -> BTreeMap<String, u64> {
     let mut seen = BTreeMap::new();
     for event in history.events() {
         if let Event::Delivered { event, .. } = event {

@@ -20,6 +20,9 @@ pub(crate) fn applied(plan: &Plan, cell: &Cell, histories: &Histories) -> Vec<&'
     for unit in plan.units.iter().filter(|unit| ids.contains(&unit.id)) {
         rules.extend(history(&unit.id).into_iter().flat_map(|history| of_unit(unit, history)));
         let is_swept = cell.crash_point.is_some() && unit.id == cell.subject;
+        if is_swept && history(&unit.id).is_some_and(super::crash_map::is_redelivered_to_program) {
+            rules.insert("a sweep shows redeliveries to a program");
+        }
         let recording = history(&cell.baseline).filter(|_| is_swept);
         if recording.and_then(|recording| coverage::missed(unit, recording)).is_some() {
             rules.insert("a sweep must reach the commit and the ACK");

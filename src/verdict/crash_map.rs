@@ -66,9 +66,14 @@ pub struct Window {
     pub most_us: u64,
 }
 
+pub(super) fn is_redelivered_to_program(history: &History) -> bool {
+    crate::checks::deliveries::on_links(history).values().any(|times| *times > 1)
+}
+
 /// What a history shows of its events beside the marks.
 fn harms(history: &History, report: &CellReport) -> BTreeSet<Harm> {
-    let comes_again = history.deliveries().values().any(|times| *times > 1);
+    let comes_again =
+        history.deliveries().values().any(|times| *times > 1) || is_redelivered_to_program(history);
     let is_late = settle_step(history, SettleStep::Expected) == Some(false);
     let conflicts = report.counts.conflicts.is_some_and(|number| number.value > 0);
     let found = [

@@ -49,7 +49,7 @@ pub struct Frame {
     pub kind: String,
     /// Correlation, request or sequence id, where it has one.
     pub id: Option<u64>,
-    /// Ids of the events that it carries, confirms or acknowledges, without repetitions. PostgreSQL
+    /// Ids of the events that it carries, confirms or acknowledges. PostgreSQL
     /// has no place for them: there it is every event that the open transaction has mentioned.
     pub events: Vec<String>,
     /// The whole frame, as it came.
@@ -108,7 +108,9 @@ impl Content {
 
     fn into_frame(mut self, bytes: &[u8]) -> Frame {
         let mut seen = BTreeSet::new();
-        self.events.retain(|event| !event.is_empty() && seen.insert(event.clone()));
+        // Two copies in one fetch are two deliveries.
+        let repeats = is_delivery(&self.kind);
+        self.events.retain(|event| !event.is_empty() && (repeats || seen.insert(event.clone())));
         Frame { kind: self.kind, id: self.id, events: self.events, bytes: bytes.to_vec() }
     }
 }

@@ -16,6 +16,7 @@ const VERDICTS: &[(&str, &str, &str)] = &[
     ("exits-write-crash-once", "pass", ""),
     ("exits-write-crash-loop", "fail", "cannot book e-0003"),
     ("exits-write-cannot-start", "nothing_examined", "missing configuration"),
+    ("copies", "pass", ""),
     ("hangs", "fail", "made no progress on e-0003"),
     ("late-write-slow", "deadline", "limits.deadline_s"),
     ("late-write-slow-start", "deadline", "limits.deadline_s"),
@@ -61,12 +62,12 @@ fn a_sweep_follows_one_event_of_a_fetch_to_its_ack() {
     let rows = super::sweep::table(ended.expect_code(1));
     let expected = [
         "before FetchResponse 1: pass []",
-        "before Execute 1: pass []",
-        "after Execute 1: fail [lost]",
-        "before Execute 2: fail [lost]",
-        "after Execute 2: pass []",
-        "before OffsetCommitRequest 1: pass []",
-        "after OffsetCommitRequest 1: pass []",
+        "before Execute 1: pass [duplicate_delivery]",
+        "after Execute 1: fail [lost,duplicate_delivery]",
+        "before Execute 2: fail [lost,duplicate_delivery]",
+        "after Execute 2: pass [duplicate_delivery]",
+        "before OffsetCommitRequest 1: pass [duplicate_delivery]",
+        "after OffsetCommitRequest 1: pass [duplicate_delivery]",
     ];
     assert_eq!(rows, expected);
 }

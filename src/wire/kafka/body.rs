@@ -2,6 +2,8 @@
 //! What stands behind a header's correlation id comes in; events and committed positions come out.
 //! It must never read a body of another version than it knows: then nothing comes out.
 
+use std::collections::BTreeMap;
+
 use super::super::Resource;
 use super::super::fields::{array, take, text, varint};
 use super::super::known::{Commit, Known, Partition};
@@ -27,8 +29,28 @@ pub fn produced(api: Api, rest: &[u8]) -> Option<Vec<String>> {
     Some(events)
 }
 
+/// The offset from which a fetch request reads each partition.
+pub fn fetch_offsets(api: Api, rest: &[u8], known: &Known) -> Option<Vec<(Partition, i64)>> {
+    (4..=18).contains(&api.version).then_some(())?;
+    let since = |version, size| if api.version >= version { size } else { 0 };
+    let mut body = Body::of_question(api, rest)?;
+    // Replica id until version 14, three limits, isolation level, session.
+    body.skip(4 - since(15, 4) + 3 * 4 + 1 + since(7, 8))?;
+    body.partitions(known, |body| {
+        body.skip(since(9, 4))?;
+        let offset = body.i64()?;
+        body.skip(since(12, 4) + since(5, 8) + 4)?;
+        Some(offset)
+    })
+}
+
 /// Events of the records that were fetched; where they lie is known from then on.
-pub fn fetched(api: Api, rest: &[u8], known: &mut Known) -> Option<Vec<String>> {
+pub fn fetched(
+    api: Api,
+    rest: &[u8],
+    from: &BTreeMap<Partition, i64>,
+    known: &mut Known,
+) -> Option<Vec<String>> {
     (4..=18).contains(&api.version).then_some(())?;
     let mut body = Body::of_answer(api, rest)?;
     body.skip(4)?;
@@ -54,7 +76,10 @@ pub fn fetched(api: Api, rest: &[u8], known: &mut Known) -> Option<Vec<String>> 
             }
             for (offset, event) in records(body.blob()?) {
                 known.note_record(&partition, offset, event.clone());
-                events.push(event);
+                // The broker sends whole batches; the client drops the records before its offset.
+                if from.get(&partition).is_none_or(|from| offset >= *from) {
+                    events.push(event);
+                }
             }
             body.tags()?;
         }

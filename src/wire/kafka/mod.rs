@@ -15,7 +15,7 @@ use self::api::{
     TXN_OFFSET_COMMIT,
 };
 use super::fields::{array, size};
-use super::known::{Commit, Known};
+use super::known::{Commit, Known, Partition};
 use super::{Content, Dissector, Length, OTHER, Way, is_tls};
 use crate::names::ACK;
 
@@ -39,6 +39,8 @@ pub(super) fn answered() -> impl Iterator<Item = String> {
 #[derive(Debug, Default)]
 pub(super) struct Kafka {
     asked: BTreeMap<u32, Asked>,
+    /// An incremental fetch names only the partitions whose offset has changed.
+    fetch_offsets: BTreeMap<Partition, i64>,
 }
 
 /// A question that an answer will belong to.
@@ -95,6 +97,13 @@ impl Kafka {
         let mut asked =
             Asked { api, events: Vec::new(), commits: Vec::new(), transaction: String::new() };
         match api.key {
+            FETCH => {
+                if self.fetch_offsets.len() > OPEN_MAX {
+                    self.fetch_offsets.clear();
+                }
+                self.fetch_offsets
+                    .extend(body::fetch_offsets(api, rest, known).unwrap_or_default());
+            }
             PRODUCE => asked.events = body::produced(api, rest).unwrap_or_default(),
             OFFSET_COMMIT => asked.commits = body::commits(api, rest, known).unwrap_or_default(),
             TXN_OFFSET_COMMIT => {
@@ -130,7 +139,9 @@ impl Kafka {
         let id = u32::from_be_bytes(array(&mut rest)?);
         let Asked { api, mut events, mut commits, transaction } = self.asked.remove(&id)?;
         match api.key {
-            FETCH => events = body::fetched(api, rest, known).unwrap_or_default(),
+            FETCH => {
+                events = body::fetched(api, rest, &self.fetch_offsets, known).unwrap_or_default()
+            }
             SHARE_FETCH => events = acks::share_fetched(api, rest, known).unwrap_or_default(),
             OFFSET_COMMIT | TXN_OFFSET_COMMIT => {
                 // The retry of a refused commit is about the same events.
