@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::judged::Histories;
+use super::judged::{Histories, is_lost_during_cut};
 use super::{black_box, coverage, liveness};
 use crate::checks::aborted::aborted_reads;
 use crate::checks::observed::{Publication, publications};
@@ -49,6 +49,7 @@ fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str>
     [
         (liveness::unfinished(unit, history).is_some(), "a missed deadline alone is not a failure"),
         (unit.checks.iter().any(is_late), "an overloaded machine does not fail `within_limit`"),
+        (is_lost_during_cut(unit, history), "a loss during a network fault is a failure"),
         (is_refused, "a refused publish is not unknown"),
         (!aborted_reads(history).is_empty(), "reading an aborted record is a failure"),
         (unit.faults.iter().any(is_unconfirmed), "the kill of a program must be confirmed"),

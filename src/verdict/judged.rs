@@ -9,12 +9,14 @@ use super::liveness::{State, Unfinished, unfinished};
 use super::slowness::{overload, withdraw};
 use super::validity::{Problem, problems};
 use super::{FaultReport, RunRecord};
+use crate::checks::disposition::{Fate, accounts};
 use crate::checks::observed::settle_step;
 use crate::checks::{AlwaysOn, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
 use crate::names::Cause;
 use crate::plan::{Unit, UnitKind};
+use crate::spec::FaultSpec;
 
 /// Histories by unit id, each readable or with the reason why not.
 pub(super) type Histories = BTreeMap<String, Result<History, String>>;
@@ -79,6 +81,11 @@ impl<'a> Judged<'a> {
             finding.check == AlwaysOn::LinksOnly.name() && finding.result == FindingResult::Violated
         });
         problems.extend(past.map(|finding| Problem::new(Cause::Environment, said(finding))));
+        if is_lost_during_cut(unit, history)
+            && findings.iter().any(|own| own.result == FindingResult::Violated)
+        {
+            problems.retain(|problem| problem.cause != Cause::HealNotVerified);
+        }
         let (late, stuck) = (None, None);
         let mut judged =
             Self { unit, history: Some(history), findings, faults, problems, late, stuck };
@@ -176,6 +183,20 @@ impl<'a> Judged<'a> {
             _ => Standing::Good,
         }
     }
+}
+
+/// Whether events were lost, and only network faults are not shown to have healed. A consumer
+/// that drops its work never reconnects, so no traffic can show the heal.
+pub(super) fn is_lost_during_cut(unit: &Unit, history: &History) -> bool {
+    if !unit.scope.faults.iter().any(|fault| matches!(fault, FaultSpec::Cut(_))) {
+        return false;
+    }
+    let faults = unit.scope.faults.iter().zip(receipts(history, &unit.scope));
+    let mut unhealed = faults.filter(|(_, report)| report.healed == Some(false)).peekable();
+    unhealed.peek().is_some()
+        && unhealed.all(|(fault, _)| matches!(fault, FaultSpec::Cut(_)))
+        && accounts(history, &unit.scope)
+            .is_ok_and(|all| all.values().any(|own| matches!(own.fate, Fate::Lost(_))))
 }
 
 /// A finding as a sentence.

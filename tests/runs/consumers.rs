@@ -17,6 +17,7 @@ const VERDICTS: &[(&str, &str, &str)] = &[
     ("exits-write-crash-loop", "fail", "cannot book e-0003"),
     ("exits-write-cannot-start", "nothing_examined", "missing configuration"),
     ("copies", "pass", ""),
+    ("swallow", "fail", "lost"),
     ("hangs", "fail", "made no progress on e-0003"),
     ("late-write-slow", "deadline", "limits.deadline_s"),
     ("late-write-slow-start", "deadline", "limits.deadline_s"),
