@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::ControlReport;
 use super::judged::{Judged, said};
 use super::validity::Problem;
-use crate::checks::Finding;
+use crate::checks::{AlwaysOn, Finding};
 use crate::names::Cause;
 use crate::plan::ControlRef;
 
@@ -23,7 +23,12 @@ pub(super) fn control(
         .or_else(|| judged.findings.iter().find(|f| f.check == reference.caught_by));
     let (reason, problem) = match verdict {
         Ok(reason) => (reason, None),
-        Err(problem) => {
+        Err(mut problem) => {
+            let is_capped = judged.violated().any(|own| own.check == AlwaysOn::HotLoop.name());
+            if is_capped && reference.caught_by != AlwaysOn::HotLoop.name() {
+                let cap = judged.unit.scope.delivery_cap;
+                problem.why.insert_str(0, &format!("it stopped at `limits.deliveries` ({cap}); "));
+            }
             let why = format!("negative control {}: {}", reference.id, problem.why);
             (problem.why, Some(Problem::new(problem.cause, why)))
         }
