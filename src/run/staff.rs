@@ -2,6 +2,7 @@
 //! A worker's name in the scenario comes in; live processes, armed and recorded, come out.
 //! It must never hand a worker an address that is not a link.
 
+use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
 
 use super::stage::Stage;
@@ -43,7 +44,7 @@ pub async fn start_worker(stage: &Stage, name: &str) -> Result<Vec<Process>, Env
 /// When it cannot be started.
 pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Result<(), EnvError> {
     let spec = spec(stage, name)?;
-    let log = stage.logs.join(format!("{}-{}.stderr", process.worker, process.incarnation));
+    let log = log_of(stage, &process);
     let (program, claims_max) = match &spec.program {
         Some(own) => (program::command(stage, spec, own, &process).await?, None),
         None => {
@@ -81,6 +82,11 @@ pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Resul
         None => worker.say(String::from("go")),
     }
     Ok(())
+}
+
+/// The file with the redacted stderr of a process.
+pub(super) fn log_of(stage: &Stage, process: &Process) -> PathBuf {
+    stage.logs.join(format!("{}-{}.stderr", process.worker, process.incarnation))
 }
 
 fn spec<'a>(stage: &'a Stage, name: &str) -> Result<&'a WorkerSpec, EnvError> {

@@ -19,6 +19,9 @@ const EXITS_MAX: u32 = 10;
 const FAILED_STARTS_MAX: u32 = 5;
 /// The delay before a restart grows by this much with each exit.
 const BACKOFF: Duration = Duration::from_millis(300);
+/// How long a program with unacknowledged messages may pause before the deadline stops moving.
+/// Its timers are unknown, and waiting tells a long one from a stall.
+const PAUSE_MAX: Duration = Duration::from_secs(80);
 const SAMPLE_EVERY: Duration = Duration::from_millis(250);
 
 /// Records that a program has exited by itself, and restarts it within the bounds.
@@ -30,7 +33,7 @@ pub(super) fn exited(stage: &Arc<Stage>, process: Process, exit: Exit) {
     }
     let Some(worker) = stage.worker(&process) else { return };
     worker.end_family();
-    let output = worker.log_tail();
+    let output = last_errors(stage, &process).unwrap_or_else(|| worker.log_tail());
     let exited = Event::ProgramExited { process: process.clone(), exit, output: output.clone() };
     stage.recorder.record(exited);
     // Exiting is a valid reaction to an outage, or to having nothing to do.
@@ -64,6 +67,15 @@ pub(super) fn exited(stage: &Arc<Stage>, process: Process, exit: Exit) {
     });
 }
 
+/// The last lines of a program's stderr, without the indented lines of a stack trace.
+fn last_errors(stage: &Stage, process: &Process) -> Option<String> {
+    let log = std::fs::read(staff::log_of(stage, process)).ok()?;
+    let log = String::from_utf8_lossy(&log);
+    let lines = log.lines().rev().filter(|line| line.starts_with(|c: char| !c.is_whitespace()));
+    let lines = lines.take(4).map(|line| line.chars().take(300).collect::<String>());
+    lines.reduce(|later, earlier| format!("{earlier}\n{later}"))
+}
+
 /// Whether a fault is keeping a server or topic from the program.
 fn is_outage(stage: &Stage) -> bool {
     let is_active = |fault: &FaultSpec| match fault {
@@ -82,21 +94,28 @@ pub(super) async fn watch(stage: Arc<Stage>) {
     if programs().next().is_none() {
         return;
     }
-    let mut best = (0, 0);
+    let (mut best, mut last) = ((0, 0), Instant::now());
     while stage.board.halted().is_none() {
         wait::late(Instant::now() + SAMPLE_EVERY).await;
         // A server that a fault has taken down shows no progress.
         let effects = stage.ledger.effects_in_all().await.unwrap_or(0).max(best.0);
-        let acknowledged = acknowledged(&stage).await.max(best.1);
+        let now = acknowledged(&stage).await;
+        let acknowledged = now.max(best.1);
         let supervised = stage.board.programs.supervised.lock().await;
         if supervised.is_empty() {
             continue;
         }
         if (effects, acknowledged) != best {
-            best = (effects, acknowledged);
+            (best, last) = ((effects, acknowledged), Instant::now());
             stage.recorder.record(Event::Progressed { effects, acknowledged });
             stage.deadline.went_forward();
             stage.board.programs.forgive_exits();
+        }
+        let owed = u64::from(stage.board.events_received()) * stage.names.destinations.len() as u64;
+        if now >= owed {
+            last = Instant::now();
+        } else if stage.deadline.at() < last + PAUSE_MAX {
+            stage.deadline.went_forward();
         }
         if let Some(detail) = programs().find_map(|(name, spec)| misdirected(&stage, name, spec)) {
             nemesis::trouble(&stage, Cause::NothingExamined, "program", detail);

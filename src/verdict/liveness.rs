@@ -16,6 +16,8 @@ use crate::suite::model::WorkerSpec;
 
 /// Exits in a row with the same message that make a crash loop.
 const CRASH_LOOP_EXITS: usize = 3;
+/// Deliveries to one program after which a redelivery delay no longer explains a pause.
+const REDELIVERY_LOOP: usize = 10;
 /// A program's timers are unknown. It has stalled after this many times its slowest earlier step,
 const SLOWEST_STEPS: u64 = 3;
 /// but not before this, which covers the usual auto-commit interval of 5 s.
@@ -86,7 +88,8 @@ pub(super) fn unfinished(unit: &Unit, history: &History) -> Option<Unfinished> {
             named(&events),
             unit.limits.deadline_s
         ),
-        State::Stalled | State::CrashLoop => why,
+        State::Stalled => format!("{why} (raise `limits.deadline_s` if such a pause is expected)"),
+        State::CrashLoop => why,
     };
     Some(Unfinished { events, state, why })
 }
@@ -121,7 +124,7 @@ struct Timeline<'a> {
     slowest_ms: Option<u64>,
     /// Processes that became ready, and that the runner has not ended.
     ready: BTreeSet<&'a Process>,
-    delivered: BTreeSet<(&'a Process, &'a str)>,
+    delivered: BTreeMap<(&'a Process, &'a str), usize>,
     /// Events that had been published.
     published: BTreeSet<&'a str>,
     /// Exits of programs since the last progress or fault.
@@ -183,7 +186,11 @@ impl<'a> Timeline<'a> {
                 self.exits.clear();
                 return true;
             }
-            Event::Delivered { process, event } => return self.delivered.insert((process, event)),
+            Event::Delivered { process, event } => {
+                let times = self.delivered.entry((process, event)).or_default();
+                *times += 1;
+                return *times == 1;
+            }
             Event::WorkerExited { process, signalled_by_us: Some(_), .. } => {
                 self.ready.remove(process);
             }
@@ -218,7 +225,7 @@ impl<'a> Timeline<'a> {
         }
         let running = self.ready.iter().find_map(|process| {
             let (_, spec) = workers.iter().find(|(name, _)| process.is_of(name))?;
-            let has_it = spec.program.is_none() || self.delivered.contains(&(process, event));
+            let has_it = spec.program.is_none() || self.delivered.contains_key(&(process, event));
             has_it.then_some((process, spec))
         });
         let Some((process, spec)) = running else {
@@ -228,9 +235,10 @@ impl<'a> Timeline<'a> {
             let exit = exit.unwrap_or_default();
             return (State::NotDue, format!("no running {role} had received {event}{exit}"));
         };
+        let is_retried = self.delivered.get(&(*process, event)) >= Some(&REDELIVERY_LOOP);
         let (timer, due_ms) = match (&spec.program, self.slowest_ms) {
             (None, _) => timers::longest(unit, spec),
-            (Some(_), Some(slowest_ms)) if !pending.may_be_nacked => {
+            (Some(_), Some(slowest_ms)) if is_retried || !pending.may_be_nacked => {
                 ("a slow handler".into(), PROGRAM_STALL_MS.max(slowest_ms * SLOWEST_STEPS))
             }
             (Some(_), _) => ("a slow handler or a redelivery delay".into(), UNKNOWN_DELAY_MS),
@@ -250,7 +258,7 @@ impl<'a> Timeline<'a> {
 
     fn crash_loop(&self, worker: &str, event: &str) -> Option<String> {
         let exits = self.exits.iter().filter(|(process, ..)| {
-            process.is_of(worker) && self.delivered.contains(&(process, event))
+            process.is_of(worker) && self.delivered.contains_key(&(process, event))
         });
         let (times, (_, exit, output)) = (1..).zip(exits).last()?;
         (times >= CRASH_LOOP_EXITS).then(|| {
