@@ -60,8 +60,8 @@ impl Suites {
         refuse_errors(suite::validate(&self.loaded))
     }
 
-    /// Builds the plan. By default, the other built-in workers are added only if the request
-    /// cannot be planned with the Rust worker, as with `--filter 'client(kafkajs)'`.
+    /// Builds the plan. The default is the Rust worker and the workers of pinned libraries, or all
+    /// built-in workers if the request needs more, as with `--filter 'client(kafkajs)'`.
     pub(super) fn select(
         &self,
         workers: Option<&Path>,
@@ -72,13 +72,43 @@ impl Suites {
         if let Some(workers) = workers.map(Path::to_path_buf).or_else(checkout_workers) {
             return plan(&workers);
         }
-        let (selected, used) = match plan(&default_workers()) {
-            Ok(selected) => (selected, "the built-in Rust worker"),
+        let pinned = self.pinned_libraries(request);
+        let rust = default_workers();
+        let folder = if pinned.is_empty() { rust.clone() } else { select::usual_workers() };
+        let mut manifests = select::manifests(&folder, "--workers")?;
+        manifests.retain(|(manifest, dir)| {
+            *dir == rust || manifest.libraries().any(|library| pinned.contains(&library))
+        });
+        let usual = manifests.iter().filter(|(manifest, _)| manifest.is_usual);
+        let names: Vec<&str> = usual.map(|(manifest, _)| manifest.name.as_str()).collect();
+        let used = match names.len() {
+            1 => String::from("the built-in Rust worker"),
+            _ => format!("the built-in workers {}", names.join(", ")),
+        };
+        let (selected, used) = match select::plan_with(&self.loaded, manifests, request.clone()) {
+            Ok(selected) => (selected, used.as_str()),
             Err(_) => (plan(&select::usual_workers())?, "all built-in workers"),
         };
         let profile = &selected.plan.profile;
         output::message(&format!("using {used} (profile {profile}); select others with --workers"));
         Ok(selected)
+    }
+
+    /// The libraries of the selected client sets, and of client upgrade paths that replace the
+    /// built-in ones.
+    fn pinned_libraries(&self, request: &Request) -> Vec<&str> {
+        let is_overlay = self.built_in.is_some() && !self.paths.is_empty();
+        let mut libraries = Vec::new();
+        for read in &self.loaded.pins {
+            for set in request.clients.iter().filter_map(|name| read.file.clients.get(name)) {
+                libraries.extend(set.keys().map(String::as_str));
+            }
+            if is_overlay && !read.source.is_built_in {
+                let paths = read.file.client_paths.iter();
+                libraries.extend(paths.map(|path| path.value.library.as_str()));
+            }
+        }
+        libraries
     }
 
     /// The `pins.lock` that belongs to the pins in use.

@@ -141,6 +141,14 @@ pub(super) fn warn(warnings: &[Problem]) {
 pub(super) fn plan_valid(
     loaded: &Loaded,
     workers: &Path,
+    request: Request,
+) -> Result<Selected, Vec<Problem>> {
+    plan_with(loaded, manifests(workers, "--workers")?, request)
+}
+
+pub(super) fn plan_with(
+    loaded: &Loaded,
+    mut manifests: Vec<(Manifest, PathBuf)>,
     mut request: Request,
 ) -> Result<Selected, Vec<Problem>> {
     if request.sets.is_empty() {
@@ -150,7 +158,6 @@ pub(super) fn plan_valid(
     if request.profile.is_none() && request.filters.is_empty() && has_default {
         request.profile = Some(DEFAULT_PROFILE.to_owned());
     }
-    let mut manifests = manifests(workers, "--workers")?;
     request.manifests = manifests.iter().map(|(manifest, _)| manifest.clone()).collect();
     let publishes =
         |one: &Manifest| one.libraries().any(|own| Some(own) == request.producer.as_deref());

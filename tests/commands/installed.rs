@@ -235,3 +235,15 @@ fn a_missing_or_stale_worker_executable_is_not_used() {
     assert_has(&stale.stderr, "a different build of ackproof");
     assert_has(&stale.stderr, "cannot run cargo");
 }
+
+#[test]
+fn the_worker_of_a_pinned_library_is_selected_by_default() {
+    let user = User::new();
+    let pins = "kind: pins\nclients:\n  old: {kafka-clients: 4.1.2}\n";
+    fs::write(user.path("pins.yaml"), pins).unwrap();
+    let ended = user.run("plan --clients old", 0);
+    assert_has(&ended.stdout, "+kafka-clients-4.1.2");
+    assert_has(&ended.stderr, "using the built-in workers java, rust (");
+    assert_eq!(workers(&user.plan("")), ["rust"]);
+    assert_eq!(workers(&user.plan("--clients old --workers rust")), ["rust"]);
+}
