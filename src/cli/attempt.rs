@@ -19,6 +19,7 @@ use crate::names::{BrokerKind, Outcome};
 use crate::plan::Request;
 use crate::suite::program::IDS;
 use crate::verdict::CellReport;
+use crate::verdict::command::shell_line;
 
 const SUITE: &str = include_str!("../../fixtures/init/try.yaml");
 const PINS: &str = include_str!("../../suites/pins.yaml");
@@ -230,7 +231,7 @@ fn write(arguments: &Arguments, answers: &Answers) -> Result<(), String> {
         return Err(format!(
             "{shown} is not empty: rerun its suite with `{}`, or choose a new directory with \
              --dir",
-            next_time(arguments).join(" ")
+            shell_line(&next_time(arguments))
         ));
     }
     let error = |e: std::io::Error| format!("cannot write to {shown}: {e}");

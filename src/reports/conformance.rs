@@ -18,6 +18,7 @@ use super::text::line;
 use crate::names::{Level, Outcome};
 use crate::plan::fingerprint::Fingerprints;
 use crate::suite::vocabulary::CONTRACT_VERSION;
+use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, KnownReport, REVISION, RateReport, RunReport};
 
 /// Name of the document below the output directory.
@@ -175,7 +176,7 @@ impl Conformance {
                 seed: run.seed,
                 suite_hash: run.suite_hash.clone(),
                 plan_sha256: plan_sha256.to_owned(),
-                reproduce: run.command.join(" "),
+                reproduce: shell_line(&run.command),
                 partial: partial.clone(),
             },
             versions: versions(report),

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use super::story::{self, seconds};
 use super::{control_kinds, crash_map, text};
 use crate::names::Outcome;
+use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, ControlReport, RunReport, WorkerRun};
 
 /// Characters of one value in a table.
@@ -270,7 +271,7 @@ fn evidence(report: &RunReport) -> String {
         run.seed,
         words(&run.profile),
         words(&run.ackproof),
-        code(&run.command.join(" ")),
+        code(&shell_line(&run.command)),
     )
 }
 

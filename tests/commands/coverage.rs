@@ -89,10 +89,35 @@ fn an_unmeasured_success_is_a_corrected_rule_only_in_revision_1() {
         conformance(&dir, OWN).expect_code(0);
         let path = dir.path().join("conformance.yaml");
         let text = fs::read_to_string(&path).unwrap();
-        let (results, _) = text.split_once("coverage:").unwrap();
+        let results = in_revision_1(&text);
         fs::write(&path, results.replace("result: partial", "result: success")).unwrap();
         let ended = run(&["verify", path.to_str().unwrap()]);
         ended.expect_code(code);
         assert!(ended.stdout.contains(says), "{}", ended.stdout);
     }
+}
+
+#[test]
+fn the_command_is_shell_quoted_except_in_documents_of_revision_1() {
+    let mut world = World::new();
+    world.run.command = ["ackproof", "run", "my suites"].map(String::from).into();
+    let dir = judged(world, 0);
+    edit_json(&dir.path().join("run.json"), |record| record["revision"] = json!(1));
+    conformance(&dir, OWN).expect_code(0);
+    let read = |name: &str| fs::read_to_string(dir.path().join(name)).unwrap();
+    assert!(read("summary.md").contains("ackproof run 'my suites'"));
+    let text = read("conformance.yaml");
+    let document: Value = serde_saphyr::from_str(&text).unwrap();
+    assert_eq!(document["run"]["reproduce"], "ackproof run 'my suites'");
+
+    let quoted = text.lines().find(|line| line.starts_with("  reproduce:")).unwrap();
+    let old = in_revision_1(&text).replace(quoted, "  reproduce: ackproof run my suites");
+    let path = dir.path().join("conformance.yaml");
+    fs::write(&path, old).unwrap();
+    run(&["verify", path.to_str().unwrap()]).expect_code(0);
+}
+
+/// The document of a `World` as the first release wrote it.
+fn in_revision_1(text: &str) -> String {
+    text.split_once("coverage:").unwrap().0.to_owned()
 }

@@ -123,7 +123,9 @@ impl Audit {
         let mut expected =
             ConformanceFile::of(&report, &self.plan, hash, self.revision, own.clone());
         if is_original {
-            let results = Conformance::unmeasured(&report, hash, own.clone());
+            let mut results = Conformance::unmeasured(&report, hash, own.clone());
+            // Revision 1 did not quote the command.
+            results.run.reproduce = report.run.command.join(" ");
             for ((level, old), now) in results.levels.iter().zip(expected.results.levels.values()) {
                 let (old, now) = (wire_name(&old.result), wire_name(&now.result));
                 if old != now {

@@ -14,6 +14,7 @@ use super::story::{self, seconds};
 use super::{JSON, control_kinds, crash_map, text};
 use crate::checks::FindingResult;
 use crate::names::Outcome;
+use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, RunReport};
 
 mod cell;
@@ -226,7 +227,7 @@ fn run(report: &RunReport) -> Markup {
                 dt { "root hash" } dd { code { (words(&run.root_hash)) } }
                 dt { "suite hash" } dd { code { (words(&run.suite_hash)) } }
                 dt { "run" } dd { (words(&run.id)) " by ackproof " (words(&run.ackproof)) }
-                dt { "command" } dd { code { (words(&run.command.join(" "))) } }
+                dt { "command" } dd { code { (words(&shell_line(&run.command))) } }
                 dt { "host" }
                 dd {
                     (words(&run.host.os)) ", kernel " (words(&run.host.kernel)) ", "
