@@ -41,7 +41,7 @@ pub struct Conformance {
     pub versions: BTreeMap<String, BTreeSet<String>>,
     /// Version of the delivery contract.
     pub contract: u32,
-    /// Clauses of the delivery contract that a passing cell covers.
+    /// Clauses of the delivery contract that an official cell passed and no cell violated.
     pub clauses: BTreeSet<String>,
     pub levels: BTreeMap<Level, Shown>,
     /// Expected losses that were observed, by cell.
@@ -148,7 +148,7 @@ impl Conformance {
     pub fn of(report: &RunReport, plan_sha256: &str, implementation: Implementation) -> Self {
         let ran = Fingerprints::of_suites(&report.run.suite_hash);
         let coverage = Coverage::of(report, ran.as_ref(), REVISION);
-        coverage.apply(Self::unmeasured(report, plan_sha256, implementation))
+        coverage.apply(report, Self::unmeasured(report, plan_sha256, implementation))
     }
 
     /// The results of the cells that ran, regardless of the official scenario set.

@@ -119,5 +119,18 @@ fn the_command_is_shell_quoted_except_in_documents_of_revision_1() {
 
 /// The document of a `World` as the first release wrote it.
 fn in_revision_1(text: &str) -> String {
-    text.split_once("coverage:").unwrap().0.to_owned()
+    text.split_once("coverage:").unwrap().0.replace("clauses: []", "clauses:\n- ACK-3")
+}
+
+#[test]
+fn one_violation_withdraws_a_clause() {
+    let dir = without_engine(&["run", "suites", "--quiet"]).out;
+    let mut report = ackproof::judge(dir.path()).unwrap();
+    report.cells.retain(|cell| cell.clauses.iter().any(|clause| clause == "ACK-3"));
+    report.cells[0].outcome = Outcome::Pass;
+    for outcome in [Outcome::Pass, Outcome::Fail, Outcome::Known] {
+        report.cells[1].outcome = outcome;
+        let document = shown(dir.path(), &report, serde_saphyr::from_str(OWN).unwrap()).unwrap();
+        assert_eq!(document.clauses.contains("ACK-3"), outcome == Outcome::Pass, "{outcome:?}");
+    }
 }

@@ -49,7 +49,8 @@ fn a_level_is_a_success_only_if_nothing_of_it_was_skipped() {
     assert!(ended.stdout.contains("core: partial, 1 of 1 cells pass"), "{}", ended.stdout);
     assert!(ended.stdout.contains("missing official core scenarios: "), "{}", ended.stdout);
     let document = fs::read_to_string(dir.path().join("conformance.yaml")).unwrap();
-    for told in ["organization: Example", "result: partial", "ACK-3", "client rdkafka", "root_hash"]
+    for told in
+        ["organization: Example", "result: partial", "clauses: []", "client rdkafka", "root_hash"]
     {
         assert!(document.contains(told), "{told} is missing in {document}");
     }
@@ -74,7 +75,7 @@ fn a_document_is_verified_line_by_line() {
         ("profile: core", "profile: all", "run.profile"),
         ("result: partial", "result: success", "levels.core.result"),
         ("- redrive/interrupted@kafka", "- redrive/other@kafka", "coverage.missing.core"),
-        ("ACK-3", "ACK-4", "clauses"),
+        ("clauses: []", "clauses:\n- ACK-3", "clauses"),
     ] {
         assert!(written.contains(from), "{from} is not in {written}");
         fs::write(&document, written.replace(from, to)).unwrap();

@@ -72,8 +72,14 @@ impl Coverage {
         coverage
     }
 
-    /// Downgrades each successful level that is not fully covered to `partial`.
-    pub(crate) fn apply(&self, mut document: Conformance) -> Conformance {
+    /// Downgrades each successful level that is not fully covered to `partial`, and keeps only the
+    /// clauses that an official cell passed and no cell violated.
+    pub(crate) fn apply(&self, report: &RunReport, mut document: Conformance) -> Conformance {
+        document.clauses.retain(|clause| {
+            let cells = || report.cells.iter().filter(|cell| cell.clauses.contains(clause));
+            cells().any(|cell| cell.outcome == Outcome::Pass && !self.unofficial.contains(&cell.id))
+                && !cells().any(|cell| matches!(cell.outcome, Outcome::Fail | Outcome::Known))
+        });
         for (level, shown) in &mut document.levels {
             let is_covered = self.missing.get(&level.to_string()).is_some_and(BTreeSet::is_empty)
                 && !shown.passed.is_subset(&self.unofficial);

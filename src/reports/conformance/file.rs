@@ -33,7 +33,8 @@ impl ConformanceFile {
         implementation: Implementation,
     ) -> Self {
         let coverage = Coverage::of(report, Some(&Fingerprints::of(plan)), revision);
-        let results = coverage.apply(Conformance::unmeasured(report, plan_sha256, implementation));
+        let results =
+            coverage.apply(report, Conformance::unmeasured(report, plan_sha256, implementation));
         Self { results, coverage: Some(coverage) }
     }
 
