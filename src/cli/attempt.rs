@@ -122,8 +122,8 @@ pub async fn attempt(arguments: &Arguments) -> u8 {
 
 /// The command that runs the suite again: this one would write a new suite.
 fn next_time(arguments: &Arguments) -> Vec<String> {
-    let (dir, workers) = (arguments.dir.display(), arguments.workers.display());
-    let words = ["ackproof", "run", &dir.to_string(), "--workers", &workers.to_string()];
+    let (dir, workers) = (arguments.dir.display(), select::worker_argument(&arguments.workers));
+    let words = ["ackproof", "run", &dir.to_string(), "--workers", &workers];
     let mut command = Vec::from(words.map(str::to_owned));
     if arguments.images != ImageChoice::Auto
         && let Some(images) = arguments.images.to_possible_value()
@@ -277,7 +277,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_rerun_command_keeps_the_image_source() {
+    fn the_rerun_command_names_the_worker_and_keeps_the_image_source() {
         let rerun = |images: &str| {
             let parser = Arguments::augment_args(Command::new("try"));
             let matches = parser
@@ -285,6 +285,7 @@ mod tests {
                 .expect("valid options");
             next_time(&Arguments::from_arg_matches(&matches).expect("valid options")).join(" ")
         };
+        assert_eq!(rerun("auto"), "ackproof run ackproof-try --workers rust");
         for images in ["local", "upstream"] {
             assert_eq!(rerun(images), format!("{} --images {images}", rerun("auto")));
         }

@@ -42,6 +42,13 @@ fn worker_named(path: &Path) -> Option<PathBuf> {
     }
 }
 
+/// The `--workers` value for a directory. A built-in name also works on other machines.
+pub(super) fn worker_argument(dir: &Path) -> String {
+    let mut names = worker_names().into_iter().chain(["all"]);
+    let name = names.find(|name| worker_named(Path::new(name)).as_deref() == Some(dir));
+    name.map_or_else(|| dir.display().to_string(), str::to_owned)
+}
+
 pub(super) fn built_in_worker(name: &str) -> PathBuf {
     checkout::find(Path::new(WORKERS).join(name))
 }
