@@ -10,7 +10,7 @@ use crate::suite::problem::{Words, refuse_errors};
 use crate::suite::rule::Rule;
 use crate::suite::{self, Loaded, Problem};
 
-const SUITES: &str = "suites";
+pub(super) const SUITES: &str = "suites";
 const PINS: &str = "pins.yaml";
 
 /// The suites that a command works on.
@@ -29,9 +29,7 @@ impl Suites {
         let workers = workers.map_or_else(select::usual_workers, Path::to_path_buf);
         let mut paths = paths.to_vec();
         if paths.is_empty() {
-            // A dangling symlink is an error to report, not a reason to run other suites.
-            let mut local = [SUITES, PINS].into_iter().map(PathBuf::from);
-            paths.extend(local.find(|path| path.symlink_metadata().is_ok()));
+            paths.extend(local_path());
         }
         let own = if paths.is_empty() { Loaded::default() } else { select::load(&paths, &workers) };
         let only_pins = own.suites.is_empty() && own.problems.is_empty() && !own.pins.is_empty();
@@ -118,6 +116,12 @@ impl Suites {
             _ => lock::place(&self.paths),
         }
     }
+}
+
+/// `suites` or else `pins.yaml`, if the working directory has one.
+pub(super) fn local_path() -> Option<PathBuf> {
+    // A dangling symlink is an error to report, not a reason to run other suites.
+    [SUITES, PINS].into_iter().map(PathBuf::from).find(|path| path.symlink_metadata().is_ok())
 }
 
 /// Every worker of a checkout, or else the Rust worker, which needs no toolchain.

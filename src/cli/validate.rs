@@ -8,7 +8,7 @@ use clap::{Args, ValueEnum};
 
 use super::conform::Candidate;
 use super::select::{WORKERS, WORKERS_VARIABLE, in_checkout, load, manifest_paths, usual_workers};
-use super::{exit, output};
+use super::{defaults, exit, output};
 use crate::plan;
 use crate::suite::problem::Words;
 use crate::suite::rule::Rule;
@@ -17,8 +17,7 @@ use crate::suite::{self, Problem, manifest};
 /// What `ackproof validate` is asked.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// Load suites from these files or directories.
-    #[arg(default_value = "suites")]
+    /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml.
     paths: Vec<PathBuf>,
     /// Check a built-in worker or the manifests in this directory. Defaults to ./fixtures/workers,
     /// then all built-in workers.
@@ -80,7 +79,11 @@ pub fn run(arguments: &Arguments, surroundings: Surroundings) -> u8 {
     if arguments.rules {
         return output::result(&rules(), exit::OK);
     }
-    let validation = with_workers(&arguments.paths, arguments.workers.as_deref());
+    let mut paths = arguments.paths.clone();
+    if paths.is_empty() {
+        paths.push(defaults::local_path().unwrap_or_else(|| PathBuf::from(defaults::SUITES)));
+    }
+    let validation = with_workers(&paths, arguments.workers.as_deref());
     if arguments.workers.is_none() && manifest_paths(&usual_workers()).is_empty() {
         output::message(&format!(
             "no workers were validated: none found in {WORKERS}; pass a directory with --workers"

@@ -247,3 +247,11 @@ fn the_worker_of_a_pinned_library_is_selected_by_default() {
     assert_eq!(workers(&user.plan("")), ["rust"]);
     assert_eq!(workers(&user.plan("--clients old --workers rust")), ["rust"]);
 }
+
+#[test]
+fn validate_defaults_to_a_local_pins_file() {
+    let user = User::new();
+    assert_has(&user.run("validate", 2).stdout, "unreadable-file");
+    fs::write(user.path("pins.yaml"), OWN_PINS).unwrap();
+    assert_has(&user.run("validate", 0).stdout, "1 file: no problems");
+}
