@@ -1,21 +1,24 @@
 //! `ackproof export`: writes an editable copy of the built-in suites, pins or a worker.
 
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
 use super::init::{is_occupied, unwritable};
+use super::schema;
 use super::select::{WORKERS, worker_names};
 use crate::env::checkout::embedded;
 use crate::suite::Problem;
 use crate::suite::problem::Words;
 use crate::suite::rule::Rule;
+use crate::suite::schema::FileKind;
 use crate::verdict::command::quoted;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Export the suites, only their pins.yaml, or the worker with this name.
+    /// Export the suites, only their pins.yaml, the example worker, or a built-in worker.
     #[arg(value_parser = choices())]
     what: String,
     /// Write to this directory. For suites and workers it must be new or empty. Defaults to
@@ -24,7 +27,7 @@ pub(super) struct Arguments {
 }
 
 fn choices() -> PossibleValuesParser {
-    PossibleValuesParser::new(["suites", "pins"].into_iter().chain(worker_names()))
+    PossibleValuesParser::new(["suites", "pins", "example"].into_iter().chain(worker_names()))
 }
 
 /// Writes the files and returns a summary with the command that uses them.
@@ -33,6 +36,11 @@ pub(super) fn export(arguments: &Arguments) -> Result<String, Problem> {
     let (source, destination, command) = match arguments.what.as_str() {
         "suites" => (String::from("suites"), dir_or("suites"), "run"),
         "pins" => (String::from("suites/pins.yaml"), dir_or("").join("pins.yaml"), "run"),
+        "example" => (
+            String::from("fixtures/example-worker"),
+            dir_or("workers/example"),
+            "validate --producer rust --worker",
+        ),
         name => (format!("{WORKERS}/{name}"), dir_or(&format!("workers/{name}")), "run --workers"),
     };
     let shown = destination.display().to_string();
@@ -47,6 +55,20 @@ pub(super) fn export(arguments: &Arguments) -> Result<String, Problem> {
         // Unlike `join`, this adds no trailing slash when the source is a single file.
         let path: PathBuf = destination.components().chain(relative.components()).collect();
         file.create(&path).map_err(|error| unwritable(&path, &error))?;
+        if relative == Path::new("worker.yaml") {
+            add_schema(&path).map_err(|error| unwritable(&path, &error))?;
+        }
     }
     Ok(format!("wrote {shown}\n\nUse it with:\n  ackproof {command} {}\n", quoted(&shown)))
+}
+
+/// Points a manifest to a schema next to it. In suites and pins this would change the suite hash.
+fn add_schema(manifest: &Path) -> io::Result<()> {
+    const DIRECTIVE: &str = "# yaml-language-server: $schema=";
+    const NAME: &str = "worker.schema.json";
+    let text = fs::read_to_string(manifest)?;
+    let body: String =
+        text.split_inclusive('\n').filter(|line| !line.starts_with(DIRECTIVE)).collect();
+    fs::write(manifest.with_file_name(NAME), schema::text(FileKind::Worker))?;
+    fs::write(manifest, format!("{DIRECTIVE}{NAME}\n{body}"))
 }

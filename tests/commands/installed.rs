@@ -255,3 +255,15 @@ fn validate_defaults_to_a_local_pins_file() {
     fs::write(user.path("pins.yaml"), OWN_PINS).unwrap();
     assert_has(&user.run("validate", 0).stdout, "1 file: no problems");
 }
+
+#[test]
+fn an_exported_worker_comes_with_its_schema() {
+    let user = User::new();
+    for name in ["example", "java"] {
+        user.run(&format!("export {name} {name}"), 0);
+        user.run(&format!("validate {name}/worker.yaml"), 0);
+        let manifest = fs::read_to_string(user.path(name).join("worker.yaml")).unwrap();
+        let (_, schema) = manifest.lines().next().unwrap().split_once("$schema=").unwrap();
+        assert!(user.path(name).join(schema).is_file(), "{schema}");
+    }
+}
