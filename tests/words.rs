@@ -248,3 +248,9 @@ fn every_worker_option_is_explained() {
     let text = explained("outbox_batch");
     assert!(text.contains("values: an integer of at least 1\n  roles: relay\n"), "{text}");
 }
+
+#[test]
+fn explanations_name_only_real_locations_and_commands() {
+    assert!(!explained("cell").contains("glossary: term"));
+    assert!(explained("occupied-folder").contains("error of `init` and `export`"));
+}

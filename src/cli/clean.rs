@@ -3,6 +3,7 @@
 //! It must never touch a run that lives.
 
 use super::{exit, output};
+use crate::checks::counted;
 use crate::env::engine::Engine;
 use crate::env::sweep::{SweepScope, sweep};
 
@@ -16,11 +17,11 @@ pub async fn clean(scope: SweepScope) -> u8 {
         Ok(swept) => {
             let runs: Vec<&str> = swept.runs.iter().map(String::as_str).collect();
             let removed = format!(
-                "removed {} containers, {} volumes, {} networks from {} runs{}{}",
-                swept.containers,
-                swept.volumes,
-                swept.networks,
-                runs.len(),
+                "removed {}, {}, {} from {}{}{}",
+                counted(swept.containers as u64, "container"),
+                counted(swept.volumes as u64, "volume"),
+                counted(swept.networks as u64, "network"),
+                counted(runs.len() as u64, "run"),
                 if runs.is_empty() { "" } else { ": " },
                 runs.join(", ")
             );

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::run::{Known, Manner, OnFailure, Shown};
 use super::{exit, interrupt, output, run, select};
+use crate::checks::counted;
 use crate::env::EnvError;
 use crate::env::image::ImageChoice;
 use crate::env::process::Spawner;
@@ -62,7 +63,7 @@ pub async fn conform(candidate: &Candidate) -> u8 {
     }
     if wrong > 0 {
         let left = "fix them before the scenarios can run on real servers";
-        output::message(&format!("{wrong} probe(s) failed; {left}"));
+        output::message(&format!("{} failed; {left}", counted(wrong as u64, "probe")));
         return exit::BROKEN;
     }
     let options = match stories(candidate, &manifests) {

@@ -8,6 +8,7 @@ use nix::unistd::{AccessFlags, access};
 use super::hidden::hide_what_is_asked_for;
 use super::select::manifest_paths;
 use super::{exit, output};
+use crate::checks::counted;
 use crate::env::engine::Engine;
 use crate::env::image::recipes_folder;
 use crate::env::run_lock::state_folder;
@@ -42,8 +43,10 @@ pub async fn doctor(workers: &Path) -> u8 {
             line(true, "container engine", engine.version().to_owned());
             line(true, "engine address", engine.address());
             if let Ok(left) = leftovers(&engine).await {
-                let runs: Vec<String> =
-                    left.iter().map(|(run, count)| format!("{run} ({count} containers)")).collect();
+                let runs: Vec<String> = left
+                    .iter()
+                    .map(|(run, count)| format!("{run} ({})", counted(*count as u64, "container")))
+                    .collect();
                 let detail = if runs.is_empty() { "none".into() } else { runs.join(", ") };
                 line(true, "runs with containers", detail);
             }
@@ -90,8 +93,9 @@ async fn check_ports(engine: &Engine) -> (bool, String) {
 
 /// Describes how the worker of a manifest is obtained, or why it is unavailable.
 async fn check_worker(path: &Path) -> Result<String, String> {
-    let manifest = manifest::load(path)
-        .map_err(|problems| format!("{} problem(s); run `validate`", problems.len()))?;
+    let manifest = manifest::load(path).map_err(|problems| {
+        format!("{}; run `validate`", counted(problems.len() as u64, "problem"))
+    })?;
     let Some(toolchain) = &manifest.toolchain else {
         let image = manifest.image.as_deref().unwrap_or_default();
         return Ok(format!("image {image}, pulled if missing"));

@@ -28,6 +28,7 @@ const EXAMPLES: [(&str, &str); 7] = [
     ("fragments", include_str!("../../suites/fragments/billing.yaml")),
     ("worker", include_str!("../../fixtures/suites/valid/worker.yaml")),
 ];
+const GLOSSARY: &str = "glossary";
 /// Lines of an example at most.
 const MOST_LINES: usize = 8;
 /// Columns of a list at most.
@@ -38,7 +39,7 @@ pub fn vocabulary() -> Words {
     let mut words = of_files().clone();
     words.add("report.json", &schema_of::<ReportWords>());
     words.add("worker protocol", &schema_of::<ProtocolWords>());
-    words.add("glossary", &schema_of::<Texts>());
+    words.add(GLOSSARY, &schema_of::<Texts>());
     words
 }
 
@@ -95,8 +96,11 @@ impl Explanations {
             let _ = writeln!(text, "  {}", presence(holds));
             text.push_str(&each(&self.words.behind(word)));
         }
-        text.push_str("  used at:\n");
-        for place in &word.places {
+        let places: Vec<_> = word.places.iter().filter(|place| place.file != GLOSSARY).collect();
+        if !places.is_empty() {
+            text.push_str("  used at:\n");
+        }
+        for place in places {
             let _ = writeln!(text, "    {}: {}", place.file, place.text());
         }
         let uses = self.library.uses(&word.places);
@@ -134,7 +138,14 @@ impl Explanations {
 fn rule(word: &str) -> Option<String> {
     let rule = Rule::ALL.iter().find(|rule| rule.name() == word)?;
     let (severity, about, help) = (rule.severity(), rule.about(), rule.help());
-    Some(format!("{word}  ({severity} of `validate` and `plan`)\n  {about}\n  help: {help}\n"))
+    let commands = match rule {
+        Rule::OccupiedFolder => "`init` and `export`",
+        Rule::NoPins => "`validate`",
+        Rule::NoWorker | Rule::SameLibrary => "`validate` and `plan`",
+        _ if rule.is_of_request() => "`plan` and `run`",
+        _ => "`validate` and `plan`",
+    };
+    Some(format!("{word}  ({severity} of {commands})\n  {about}\n  help: {help}\n"))
 }
 
 /// A verb, or an option with all of its verbs.

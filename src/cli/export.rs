@@ -6,13 +6,11 @@ use std::{fs, io};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
-use super::init::{is_occupied, unwritable};
+use super::init::{is_occupied, occupied, unwritable};
 use super::schema;
 use super::select::{WORKERS, worker_names};
 use crate::env::checkout::embedded;
 use crate::suite::Problem;
-use crate::suite::problem::Words;
-use crate::suite::rule::Rule;
 use crate::suite::schema::FileKind;
 use crate::verdict::command::quoted;
 
@@ -46,9 +44,7 @@ pub(super) fn export(arguments: &Arguments) -> Result<String, Problem> {
     let shown = destination.display().to_string();
     if is_occupied(&destination) {
         let help = "choose another directory: `ackproof export` never overwrites files";
-        let message = "the path already exists and is not an empty directory";
-        let words = Words::new(message).help(help.to_owned());
-        return Err(Problem::of_file(Rule::OccupiedFolder, &shown, words));
+        return Err(occupied(&destination, help));
     }
     for file in embedded::FILES {
         let Ok(relative) = Path::new(file.path).strip_prefix(&source) else { continue };

@@ -77,9 +77,7 @@ pub fn init(folder: &Path, choice: Choice) -> Result<String, Problem> {
     let shown = folder.display().to_string();
     if is_occupied(folder) {
         let help = "choose a new or empty directory: `ackproof init DIR` never overwrites files";
-        let message = "the path already exists and is not an empty directory";
-        let words = Words::new(message).help(help.to_owned());
-        return Err(Problem::of_file(Rule::OccupiedFolder, &shown, words));
+        return Err(occupied(folder, help));
     }
     let mut text = String::new();
     for (name, content) in files(choice) {
@@ -101,6 +99,15 @@ pub(super) fn is_occupied(folder: &Path) -> bool {
         Ok(mut entries) => entries.next().is_some(),
         Err(error) => error.kind() != io::ErrorKind::NotFound,
     }
+}
+
+pub(super) fn occupied(path: &Path, help: &str) -> Problem {
+    let message = match path.is_file() {
+        true => "the file already exists",
+        false => "the path already exists and is not an empty directory",
+    };
+    let words = Words::new(message).help(help.to_owned());
+    Problem::of_file(Rule::OccupiedFolder, &path.display().to_string(), words)
 }
 
 pub(super) fn unwritable(path: &Path, error: &io::Error) -> Problem {

@@ -86,10 +86,11 @@ fn units(plan: &Plan, text: &mut String) {
             UnitKind::Baseline => "baseline",
         };
         let (events, wait) = (unit.workload.events, seconds(total(unit)));
+        let noun = if events == 1 { "event" } else { "events" };
         let limit = unit.limits.deadline_s;
         let _ = writeln!(
             text,
-            "  {:width$}  {kind:8}  {events:3} events  waits {wait:>6}  deadline {limit:3} s",
+            "  {:width$}  {kind:8}  {events:3} {noun:6}  waits {wait:>6}  deadline {limit:3} s",
             unit.id
         );
     }

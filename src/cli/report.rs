@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 
 use super::{evidence, exit, merge, output};
+use crate::checks::counted;
 use crate::names::wire_name;
 use crate::reports::conformance::coverage::Coverage;
 use crate::reports::conformance::file::ConformanceFile;
@@ -76,8 +77,8 @@ fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
         .map_err(|e| format!("cannot write {CONFORMANCE}: {e}"))?;
     let levels = shown.levels.iter().map(|(level, own)| {
         let LevelCounts { passed, failed, skipped, unsupported } = own.counts;
-        let cells = passed + failed + skipped + unsupported;
-        format!("{level}: {}, {passed} of {cells} cells pass", wire_name(&own.result))
+        let cells = counted((passed + failed + skipped + unsupported) as u64, "cell");
+        format!("{level}: {}, {passed} of {cells} passed", wire_name(&own.result))
     });
     let partial = shown.run.partial.iter().map(|why| format!("partial: {why}"));
     let place = format!("wrote {}", dir.join(CONFORMANCE).display());

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use super::run::{Known, Manner, run_selected};
 use super::select::{self, Selected};
 use super::{evidence, exit, output};
+use crate::checks::counted;
 use crate::names::Outcome;
 use crate::plan::Unit;
 use crate::suite::Problem;
@@ -37,9 +38,9 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
         .map(|cell| cell.id.clone())
         .collect();
     if wanted.is_empty() {
-        let all = report.cells.len();
+        let all = counted(report.cells.len() as u64, "cell");
         let dir = dir.display();
-        output::message(&format!("none of {all} cells in {dir} failed or was inconclusive"));
+        output::message(&format!("nothing failed or was inconclusive in {dir} ({all})"));
         return exit::OK;
     }
     let plan = plan.only(&wanted);
@@ -70,9 +71,9 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
     let command = command(&record.command, &wanted, &manner);
     let words: Vec<String> = command.iter().map(|word| quoted(word)).collect();
     output::message(&format!(
-        "rerunning {} of {} cells; equivalent command: {}",
+        "rerunning {} of {}; equivalent command: {}",
         wanted.len(),
-        report.cells.len(),
+        counted(report.cells.len() as u64, "cell"),
         words.join(" ")
     ));
     run_selected(&manner, command, &Selected { plan, manifests }, None).await

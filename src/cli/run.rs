@@ -14,6 +14,7 @@ use super::evidence::OutputDirectory;
 use super::fail_fast::{self, FirstFailure};
 use super::select::Selected;
 use super::{evidence, exit, interrupt, lock, output, programs, record, select, verbosity};
+use crate::checks::counted;
 use crate::env::EnvError;
 use crate::env::engine::Engine;
 use crate::env::image::{ImageChoice, recipes_folder};
@@ -240,10 +241,10 @@ async fn sweep_dead_runs(engine: &Engine, notices: &Notices) {
         Ok(swept) if swept.runs.is_empty() => {}
         Ok(swept) => {
             let text = format!(
-                "cleaned up after {} earlier runs ({} containers, {} volumes)",
-                swept.runs.len(),
-                swept.containers,
-                swept.volumes
+                "cleaned up after {} ({}, {})",
+                counted(swept.runs.len() as u64, "earlier run"),
+                counted(swept.containers as u64, "container"),
+                counted(swept.volumes as u64, "volume")
             );
             let _ = notices.send(ProgressEvent::Note { text });
         }

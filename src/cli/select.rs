@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::{exit, output};
+use crate::checks::counted;
 use crate::env::checkout::{self, embedded};
 use crate::plan::{self, Plan, Request};
 use crate::suite::library::Libraries;
@@ -196,7 +197,7 @@ pub fn report(problems: &[Problem]) -> u8 {
     for problem in problems {
         output::message(&format!("{}\n", problem.rendered));
     }
-    output::message(&format!("{} problem(s); nothing was run", problems.len()));
+    output::message(&format!("{}; nothing was run", counted(problems.len() as u64, "problem")));
     exit::USAGE
 }
 

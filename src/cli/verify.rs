@@ -64,7 +64,8 @@ pub fn verify(report: &Path, expect: Option<&RootHash>) -> u8 {
         (format!("{list}\nthe rest matches; root hash {hash}\n{next}"), exit::INCONCLUSIVE)
     } else {
         let count = cells.len();
-        (format!("verified: {count} verdicts match the evidence; root hash {hash}"), exit::OK)
+        let verdicts = if count == 1 { "verdict matches" } else { "verdicts match" };
+        (format!("verified: {count} {verdicts} the evidence; root hash {hash}"), exit::OK)
     };
     if audit.is_old() {
         text.push_str(&format!(

@@ -12,6 +12,7 @@ use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use super::cell_progress::CellProgress;
 use super::story::seconds;
 use super::text;
+use crate::checks::counted;
 use crate::evidence::secrets::hide;
 
 /// Characters of a name or detail in a line.
@@ -93,7 +94,11 @@ impl ProgressEvent {
     pub fn line(&self) -> String {
         let name = |name: &str| text::line(&hide(name), WIDTH);
         match self {
-            Self::PlanReady { cells, units } => format!("plan: {cells} cells, {units} units"),
+            Self::PlanReady { cells, units } => format!(
+                "plan: {}, {}",
+                counted(*cells as u64, "cell"),
+                counted(*units as u64, "unit")
+            ),
             Self::WorkerBuilding { worker } => format!("worker {}: building", name(worker)),
             Self::WorkerBuilt { worker, took_ms } => {
                 format!("worker {}: built in {}", name(worker), seconds(*took_ms))
@@ -273,7 +278,7 @@ impl Bars {
             0 => String::new(),
             n => format!(", {n} incomplete"),
         };
-        self.whole.set_message(format!("{} faults injected{trouble}", self.faults));
+        self.whole.set_message(format!("{} injected{trouble}", counted(self.faults, "fault")));
     }
 }
 

@@ -181,6 +181,7 @@ fn export_never_overwrites() {
     for what in ["suites", "pins", "java"] {
         assert_has(&user.run(&format!("export {what} mine"), 2).stderr, "never overwrites");
     }
+    assert_has(&user.run("export pins mine", 2).stderr, "the file already exists");
     assert_eq!(fs::read_dir(user.path("mine")).unwrap().count(), 1);
     assert_eq!(fs::read_to_string(user.path("mine/pins.yaml")).unwrap(), "mine");
 }

@@ -352,7 +352,7 @@ fn a_quiet_run_says_only_its_result() {
     let loud = without_engine(&run);
     let quiet = without_engine(&[&run[..], &["--quiet"]].concat());
     assert_eq!((loud.code, quiet.code), (3, 3));
-    assert!(loud.stderr.contains("plan: 1 cells"), "{}", loud.stderr);
+    assert!(loud.stderr.contains("plan: 1 cell,"), "{}", loud.stderr);
     assert_eq!(quiet.stderr, "");
     assert!(quiet.stdout.contains("INCONCLUSIVE"), "{}", quiet.stdout);
     let evidence = quiet.out.path().to_str().unwrap();

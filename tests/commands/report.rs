@@ -46,7 +46,7 @@ fn a_level_is_a_success_only_if_nothing_of_it_was_skipped() {
     let dir = judged(world(|_| {}), 0);
     let ended = conformance(&dir, OWN);
     ended.expect_code(0);
-    assert!(ended.stdout.contains("core: partial, 1 of 1 cells pass"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("core: partial, 1 of 1 cell passed"), "{}", ended.stdout);
     assert!(ended.stdout.contains("missing official core scenarios: "), "{}", ended.stdout);
     let document = fs::read_to_string(dir.path().join("conformance.yaml")).unwrap();
     for told in

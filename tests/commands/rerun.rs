@@ -78,7 +78,7 @@ fn where_all_passed_there_is_nothing_to_run() {
     let earlier = judged(World::new(), 0);
     let (ended, out) = again(&earlier);
     ended.expect_code(0);
-    assert!(ended.stderr.contains("none of 1 cells"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("(1 cell)"), "{}", ended.stderr);
     assert!(std::fs::read_dir(out.path()).unwrap().next().is_none());
 }
 

@@ -9,7 +9,7 @@ use maud::{Markup, html};
 
 use super::diagram::{self, row_of};
 use super::{badge, words};
-use crate::checks::{Finding, FindingResult};
+use crate::checks::{Finding, FindingResult, counted};
 use crate::names::Outcome;
 use crate::reports::logs::LogTail;
 use crate::reports::story::{self, seconds};
@@ -292,7 +292,7 @@ fn evidence(cell: &CellReport) -> Markup {
         pre.command tabindex="0" { (words(&cell.reproduce)) }
         @if !cell.histories.is_empty() {
             details {
-                summary { "Evidence: " (cell.histories.len()) " histories" }
+                summary { "Evidence: " (counted(cell.histories.len() as u64, "history")) }
                 ul.evidence {
                     @for history in &cell.histories {
                         li {

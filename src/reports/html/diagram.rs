@@ -5,6 +5,7 @@
 use maud::{Markup, html};
 
 use super::words;
+use crate::checks::counted;
 use crate::reports::text;
 use crate::verdict::course::{Course, Moment, MomentKind};
 
@@ -38,7 +39,7 @@ pub(super) fn timeline(index: usize, course: &Course) -> Markup {
         p.soft {
             "Hollow markers are self-reported by a worker; filled ones were observed by the "
             "runner. Times are seconds since the first entry, on the runner's clock."
-            @if course.untold > 0 { " Not shown: " (course.untold) " more events." }
+            @if course.untold > 0 { " Not shown: " (counted(course.untold, "more event")) "." }
         }
     }
 }
