@@ -140,8 +140,7 @@ fn rule(word: &str) -> Option<String> {
     let (severity, about, help) = (rule.severity(), rule.about(), rule.help());
     let commands = match rule {
         Rule::OccupiedFolder => "`init` and `export`",
-        Rule::NoPins => "`validate`",
-        Rule::NoWorker | Rule::SameLibrary => "`validate` and `plan`",
+        Rule::NoWorker | Rule::NoPins => "`validate` and `plan`",
         _ if rule.is_of_request() => "`plan` and `run`",
         _ => "`validate` and `plan`",
     };
