@@ -13,6 +13,7 @@ use crate::checks::disposition::{Account, Disposition, Fate};
 use crate::checks::observed::handed_over;
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::History;
+use crate::evidence::event::Event;
 use crate::names::{Grade, Operation, wire_name};
 
 mod frames;
@@ -122,7 +123,7 @@ fn that_matter(history: &History, findings: &[Finding], marks: &Marks) -> Vec<St
         findings.flat_map(|finding| finding.events.iter().cloned())
     };
     let marked = marks.lost.iter().chain(&marks.doubled).cloned();
-    let again = handed_over(history).into_iter().filter(|(_, times)| times.len() > 1);
+    let again = deliveries(history).into_iter().filter(|(_, times)| *times > 1);
     let letters = history.results(Operation::DeadLetter).map(|result| result.event.clone());
     let mut seen = BTreeSet::new();
     let mut matter: Vec<String> = found(FindingResult::Violated)
@@ -158,11 +159,24 @@ fn without_the_middle(mut moments: Vec<Moment>) -> Vec<Moment> {
     moments
 }
 
+/// Deliveries by event: those that workers reported, and those to programs, seen at the proxy.
+fn deliveries(history: &History) -> BTreeMap<&str, u64> {
+    let reported = handed_over(history).into_iter();
+    let mut counts: BTreeMap<&str, u64> =
+        reported.map(|(event, times)| (event, times.len() as u64)).collect();
+    for event in history.events() {
+        if let Event::Delivered { event, .. } = event {
+            *counts.entry(event.as_str()).or_default() += 1;
+        }
+    }
+    counts
+}
+
 fn attempts(history: &History) -> BTreeMap<u64, u64> {
-    let handed = handed_over(history);
+    let handed = deliveries(history);
     let mut attempts = BTreeMap::new();
     for planned in history.planned() {
-        let times = handed.get(planned.event.as_str()).map_or(0, Vec::len) as u64;
+        let times = handed.get(planned.event.as_str()).copied().unwrap_or(0);
         *attempts.entry(times).or_default() += 1;
     }
     attempts

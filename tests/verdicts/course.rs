@@ -2,6 +2,7 @@
 //! A run in order, or with one thing changed, comes in; moments and sums are compared.
 //! It must never look at a report's format.
 
+use ackproof::evidence::event::Event;
 use ackproof::names::{Grade, Point, Role};
 use ackproof::verdict::course::{Balance, Course, MomentKind};
 use ackproof::verdict::{CellReport, Graded};
@@ -28,9 +29,9 @@ fn a_struck_event_is_told_from_its_publication_to_its_end() {
     let expected = [
         "producer/1 publishes",
         "consumer/1 receives it, attempt 1",
-        "kill: triggered at before_ack",
+        "fault `kill`: triggered at before_ack",
         "state before the fault: 1 effect, not acknowledged",
-        "kill: consumer/1 is killed by signal 9",
+        "fault `kill`: consumer/1 is killed by signal 9",
         "consumer/2 receives it, attempt 2",
         "final state for `shop`: effect",
     ];
@@ -65,4 +66,15 @@ fn an_event_that_comes_for_ever_is_told_briefly() {
     assert!(course.moments.len() <= 56, "{}", course.moments.len());
     assert!(course.moments.iter().any(|own| own.words.ends_with("similar steps omitted")));
     assert_eq!(course.attempts.keys().max(), Some(&301));
+}
+
+#[test]
+fn deliveries_seen_at_the_proxy_are_counted() {
+    let delivered = |story: Story| {
+        let story = story.and(started("consumer/9", Role::Consumer));
+        story.and(Event::Delivered { process: process("consumer/9"), event: id(1) })
+    };
+    let course = cell(|world| world.tell(SUBJECT, delivered)).course;
+    tells(&course, &["consumer/9 receives it, attempt 2"]);
+    assert_eq!(Vec::from_iter(course.attempts), [(2, 2)]);
 }

@@ -269,7 +269,8 @@ fn versions(cell: &CellReport) -> Markup {
     html! {
         p.soft {
             (story::broker(cell)) " · " (story::client(cell)) " · " (story::database(cell))
-            " · worker " (words(&cell.worker)) " (" (words(&cell.pattern)) ")"
+            " · worker " (words(&cell.worker))
+            @if !cell.pattern.is_empty() { " (" (words(&cell.pattern)) ")" }
             @if !cell.clauses.is_empty() { " · clauses " (words(&cell.clauses.join(" "))) }
         }
     }

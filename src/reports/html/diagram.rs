@@ -65,7 +65,7 @@ fn drawing(
 ) -> Markup {
     // Both drawings of a cell count from the same moment.
     let first = course.moments.first().map_or(0, |moment| moment.at_us);
-    let said: Vec<String> = moments.iter().map(said).collect();
+    let said: Vec<String> = moments.iter().map(|moment| said(moment, &course.told)).collect();
     let width_of = |(moment, words): (&Moment, &String)| {
         words.chars().count() * if moment.kind == MomentKind::End { BOLD } else { CHARACTER }
     };
@@ -122,15 +122,33 @@ fn class(kind: MomentKind) -> Option<&'static str> {
 }
 
 /// The events that a moment is about, and what it says.
-fn said(moment: &Moment) -> String {
-    let named = moment.events.iter().take(NAMED).map(|event| text::line(event, 24));
-    let named = named.collect::<Vec<_>>().join(", ");
-    let said = match (moment.events.len(), moment.events.len().saturating_sub(NAMED)) {
-        (0, _) => moment.words.clone(),
-        (_, 0) => format!("{named}: {}", moment.words),
-        (_, more) => format!("{named} and {more} more: {}", moment.words),
+fn said(moment: &Moment, told: &[String]) -> String {
+    let said = match moment.events.as_slice() {
+        [] => moment.words.clone(),
+        events => format!("{}: {}", event_list(events, told), moment.words),
     };
     text::line(&said, WORDS)
+}
+
+/// Shortens a list of events. Consecutive ids become a range, and those in `first` lead.
+fn event_list(events: &[String], first: &[String]) -> String {
+    let number = |event: &str| event.strip_prefix("e-")?.parse::<u32>().ok().map(u64::from);
+    let runs = events.chunk_by(|a, b| number(a).is_some_and(|n| number(b) == Some(n + 1)));
+    let mut parts: Vec<&[String]> =
+        runs.flat_map(|run| run.chunks(if run.len() > NAMED { run.len() } else { 1 })).collect();
+    if parts.len() > NAMED {
+        parts.sort_by_key(|part| first.iter().take_while(|event| !part.contains(event)).count());
+        parts.truncate(NAMED);
+    }
+    let named = parts.iter().map(|part| match *part {
+        [from, .., to] => format!("{from} to {to}"),
+        single => text::line(&single.concat(), 24),
+    });
+    let named = named.collect::<Vec<_>>().join(", ");
+    match events.len() - parts.iter().map(|part| part.len()).sum::<usize>() {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
 }
 
 /// An arrow from who did it to whom, a dot where it concerns one lane, a line where all.
@@ -157,4 +175,20 @@ fn sign(moment: &Moment, lanes: usize) -> Markup {
 /// `12.345`
 fn clock(us: u64) -> String {
     format!("{}.{:03}", us / 1_000_000, us % 1_000_000 / 1000)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shortened_list_includes_the_affected_event() {
+        let list = |numbers: &[u32]| {
+            let events: Vec<String> = numbers.iter().map(|n| format!("e-{n:04}")).collect();
+            event_list(&events, &[String::from("e-0007")])
+        };
+        assert_eq!(list(&[6, 7]), "e-0006, e-0007");
+        assert_eq!(list(&[2, 3, 4, 5, 6, 7, 8]), "e-0002 to e-0008");
+        assert_eq!(list(&[1, 2, 4, 7, 9]), "e-0007, e-0001, e-0002 and 2 more");
+    }
 }

@@ -127,6 +127,11 @@ impl<'a> Teller<'a> {
             Event::ClaimResult(result) if self.told.contains(result.event.as_str()) => {
                 self.result(result);
             }
+            Event::Delivered { process, event } if self.told.contains(event.as_str()) => {
+                let lanes = (Some(self.broker()), self.worker(process));
+                let words = self.received(process, event);
+                self.tell(MomentKind::Frame, lanes, &[event], words);
+            }
             Event::Probe(probe) => self.probe(probe),
             Event::Fault(step) => self.fault(&step.fault, &step.stage),
             Event::Blocked { event, waiter, blocker } if self.told.contains(event.as_str()) => {
@@ -158,17 +163,19 @@ impl<'a> Teller<'a> {
         self.tell(MomentKind::Seen, lanes, &[], format!("{process} {words}"));
     }
 
+    fn received(&mut self, process: &Process, event: &'a str) -> String {
+        let attempt = self.attempts.entry(event).or_default();
+        *attempt += 1;
+        format!("{process} receives it, attempt {attempt}")
+    }
+
     fn at(&mut self, at: &'a At) {
         let Process { worker, .. } = &at.process;
         let lane = self.worker(&at.process);
         if at.point == Point::Received {
             let mut words = match self.redrivers.contains(worker.as_str()) {
                 true => format!("{} receives the dead letter", at.process),
-                false => {
-                    let attempt = self.attempts.entry(&at.event).or_default();
-                    *attempt += 1;
-                    format!("{} receives it, attempt {attempt}", at.process)
-                }
+                false => self.received(&at.process, &at.event),
             };
             if let Some(count) = at.redelivery_count {
                 words.push_str(&format!(", redelivery count {count}"));
@@ -287,7 +294,7 @@ impl<'a> Teller<'a> {
                 format!("healed: {proof}")
             }
         };
-        self.tell(kind, (lane, None), &events, format!("{fault}: {words}"));
+        self.tell(kind, (lane, None), &events, format!("fault `{fault}`: {words}"));
     }
 
     fn end(&mut self) {
