@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::{exit, output};
+use crate::checks::counted;
 use crate::env::checkout::{self, embedded};
 use crate::plan::{self, Plan, Request};
 use crate::suite::library::Libraries;
@@ -40,6 +41,13 @@ fn worker_named(path: &Path) -> Option<PathBuf> {
         "all" => Some(usual_workers()),
         name => worker_names().contains(&name).then(|| built_in_worker(name)),
     }
+}
+
+/// The `--workers` value for a directory. A built-in name also works on other machines.
+pub(super) fn worker_argument(dir: &Path) -> String {
+    let mut names = worker_names().into_iter().chain(["all"]);
+    let name = names.find(|name| worker_named(Path::new(name)).as_deref() == Some(dir));
+    name.map_or_else(|| dir.display().to_string(), str::to_owned)
 }
 
 pub(super) fn built_in_worker(name: &str) -> PathBuf {
@@ -141,6 +149,14 @@ pub(super) fn warn(warnings: &[Problem]) {
 pub(super) fn plan_valid(
     loaded: &Loaded,
     workers: &Path,
+    request: Request,
+) -> Result<Selected, Vec<Problem>> {
+    plan_with(loaded, manifests(workers, "--workers")?, request)
+}
+
+pub(super) fn plan_with(
+    loaded: &Loaded,
+    mut manifests: Vec<(Manifest, PathBuf)>,
     mut request: Request,
 ) -> Result<Selected, Vec<Problem>> {
     if request.sets.is_empty() {
@@ -150,7 +166,6 @@ pub(super) fn plan_valid(
     if request.profile.is_none() && request.filters.is_empty() && has_default {
         request.profile = Some(DEFAULT_PROFILE.to_owned());
     }
-    let mut manifests = manifests(workers, "--workers")?;
     request.manifests = manifests.iter().map(|(manifest, _)| manifest.clone()).collect();
     let publishes =
         |one: &Manifest| one.libraries().any(|own| Some(own) == request.producer.as_deref());
@@ -182,7 +197,7 @@ pub fn report(problems: &[Problem]) -> u8 {
     for problem in problems {
         output::message(&format!("{}\n", problem.rendered));
     }
-    output::message(&format!("{} problem(s); nothing was run", problems.len()));
+    output::message(&format!("{}; nothing was run", counted(problems.len() as u64, "problem")));
     exit::USAGE
 }
 

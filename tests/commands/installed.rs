@@ -181,6 +181,7 @@ fn export_never_overwrites() {
     for what in ["suites", "pins", "java"] {
         assert_has(&user.run(&format!("export {what} mine"), 2).stderr, "never overwrites");
     }
+    assert_has(&user.run("export pins mine", 2).stderr, "the file already exists");
     assert_eq!(fs::read_dir(user.path("mine")).unwrap().count(), 1);
     assert_eq!(fs::read_to_string(user.path("mine/pins.yaml")).unwrap(), "mine");
 }
@@ -234,4 +235,36 @@ fn a_missing_or_stale_worker_executable_is_not_used() {
     let stale = user.run("validate --worker workers/rust", 3);
     assert_has(&stale.stderr, "a different build of ackproof");
     assert_has(&stale.stderr, "cannot run cargo");
+}
+
+#[test]
+fn the_worker_of_a_pinned_library_is_selected_by_default() {
+    let user = User::new();
+    let pins = "kind: pins\nclients:\n  old: {kafka-clients: 4.1.2}\n";
+    fs::write(user.path("pins.yaml"), pins).unwrap();
+    let ended = user.run("plan --clients old", 0);
+    assert_has(&ended.stdout, "+kafka-clients-4.1.2");
+    assert_has(&ended.stderr, "using the built-in workers java, rust (");
+    assert_eq!(workers(&user.plan("")), ["rust"]);
+    assert_eq!(workers(&user.plan("--clients old --workers rust")), ["rust"]);
+}
+
+#[test]
+fn validate_defaults_to_a_local_pins_file() {
+    let user = User::new();
+    assert_has(&user.run("validate", 2).stdout, "unreadable-file");
+    fs::write(user.path("pins.yaml"), OWN_PINS).unwrap();
+    assert_has(&user.run("validate", 0).stdout, "1 file: no problems");
+}
+
+#[test]
+fn an_exported_worker_comes_with_its_schema() {
+    let user = User::new();
+    for name in ["example", "java"] {
+        user.run(&format!("export {name} {name}"), 0);
+        user.run(&format!("validate {name}/worker.yaml"), 0);
+        let manifest = fs::read_to_string(user.path(name).join("worker.yaml")).unwrap();
+        let (_, schema) = manifest.lines().next().unwrap().split_once("$schema=").unwrap();
+        assert!(user.path(name).join(schema).is_file(), "{schema}");
+    }
 }
