@@ -10,15 +10,17 @@ use tempfile::TempDir;
 use super::evidence::{edit_plan, read_json, unit_of, without_engine};
 use crate::program::{Ended, run};
 
-/// The unpacked runs `pass`, `fail` and `sweep`.
+/// The unpacked runs `pass`, `fail` and `sweep` of revision 1, and `programs` of revision 2.
 struct Saved(TempDir);
 
 impl Saved {
     fn unpack() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let mut tar = Command::new("tar");
-        tar.args(["-xzf", "fixtures/saved-runs-4119861.tar.gz", "-C"]).arg(dir.path());
-        assert!(tar.status().unwrap().success());
+        for name in ["4119861", "revision-2"] {
+            let mut tar = Command::new("tar");
+            tar.args(["-xzf", &format!("fixtures/saved-runs-{name}.tar.gz"), "-C"]).arg(dir.path());
+            assert!(tar.status().unwrap().success());
+        }
         Self(dir)
     }
 
@@ -48,6 +50,7 @@ fn saved_runs_verify() {
     }
     let hash = "45ef20e22cf3b647fa05e2490d4b62893de312738a460dea1186ecae33275f2a";
     expect(&run(&["verify", &saved.path("pass"), "--expect", hash]), 0, "11 verdicts");
+    expect(&run(&["verify", &saved.path("programs")]), 0, "4 verdicts");
 }
 
 #[test]
