@@ -98,7 +98,9 @@ impl<'a> Judged<'a> {
         let is_control = matches!(self.unit.kind, UnitKind::Control(_));
         let enough = if is_control { State::NotDue } else { State::Stalled };
         let mut late = overload(self.unit, history, cpus, &self.findings).filter(|_| !is_control);
-        match unfinished(self.unit, history) {
+        let left = unfinished(self.unit, history);
+        let was_cut_short = left.as_ref().is_some_and(|left| left.state == State::Advancing);
+        match left {
             Some(Unfinished { mut events, state, why }) if state < enough => {
                 events.extend(late.into_iter().flat_map(|(events, _)| events));
                 late = Some((events, Problem::new(Cause::Deadline, why)));
@@ -109,7 +111,7 @@ impl<'a> Judged<'a> {
         withdraw(self.unit, history, &events, &mut self.findings);
         // A phase may be meant to time out, with checks that expect the backlog.
         let is_shown = self.findings.iter().all(|finding| finding.result == FindingResult::Holds);
-        self.late = (self.unit.scope.drained || !is_shown).then_some(problem);
+        self.late = (was_cut_short || self.unit.scope.drained || !is_shown).then_some(problem);
         // A worker that had no time to start has not reported its version or become ready.
         if let Some(late) = self.late.clone()
             && self.problems.iter().all(|problem| problem.is_missing_evidence)

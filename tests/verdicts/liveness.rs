@@ -20,7 +20,7 @@ fn pause(world: &mut World, ms: u64, then: Vec<Event>) {
 }
 
 /// Event 2 is still unacknowledged at a deadline of 60 s, after `quiet_s` without progress.
-fn timed_out(quiet_s: u64, options: &Value, more: impl FnOnce(Story) -> Story) -> CellReport {
+fn unfinished(quiet_s: u64, options: &Value, more: impl FnOnce(Story) -> Story) -> World {
     let mut world = World::new();
     let consumer = json!({"role": "consumer", "destination": SHOP, "options": {"kafka": options}});
     world.unit(SUBJECT).workers.insert("consumer".into(), from_value(consumer).unwrap());
@@ -32,7 +32,11 @@ fn timed_out(quiet_s: u64, options: &Value, more: impl FnOnce(Story) -> Story) -
             _ => {}
         }))
     });
-    world.outcome()
+    world
+}
+
+fn timed_out(quiet_s: u64, options: &Value, more: impl FnOnce(Story) -> Story) -> CellReport {
+    unfinished(quiet_s, options, more).outcome()
 }
 
 #[track_caller]
@@ -49,6 +53,14 @@ fn a_running_consumer_without_progress_fails() {
 #[test]
 fn a_consumer_that_still_advances_is_inconclusive() {
     assert_late(&timed_out(7, &json!({}), |story| story), "last made progress 7 s earlier");
+}
+
+#[test]
+fn a_unit_that_was_cut_short_does_not_pass_on_the_checks_so_far() {
+    let mut world = unfinished(7, &json!({}), |story| story);
+    world.unit(SUBJECT).scope.drained = false;
+    world.unit(SUBJECT).checks.retain(|check| check.name() == "effects");
+    assert_late(&world.outcome(), "time ran out");
 }
 
 #[test]
