@@ -3,5 +3,6 @@
 # configure script overwrites WITHOUT_OPTIMIZATION.
 ifeq ($(CARGO_PKG_NAME):$(OPT_LEVEL),rdkafka-sys:0)
 CFLAGS += -O0 -g0
-CXXFLAGS += -O0 -g0
+# The crate does not link the C++ library.
+override LIBSUBDIRS := src
 endif
