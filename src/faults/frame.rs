@@ -8,7 +8,7 @@ use async_trait::async_trait;
 
 use super::ground::Ground;
 use super::kill::SIGKILL;
-use super::{Fault, LOOK_EVERY, record, record_look};
+use super::{Fault, LOOK_EVERY, record, record_look, terminate};
 use crate::env::EnvError;
 use crate::evidence::event::{At, FaultStage, ProbeWhen, Process};
 pub use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec, FrameTrigger, Since, Which};
@@ -22,6 +22,9 @@ impl Fault for FrameSpec {
         events: &[String],
         ground: &dyn Ground,
     ) -> Result<(), EnvError> {
+        if self.action == FrameAction::Terminate {
+            return terminate::signal(&self.id, process, ground);
+        }
         if let Some(time) = self.held_for {
             wait::late(Instant::now() + super::length(&self.id, time, ground)?).await;
         }
@@ -37,7 +40,9 @@ impl Fault for FrameSpec {
         ground: &dyn Ground,
     ) -> Result<(), EnvError> {
         let Some(then) = self.then else { return Ok(()) };
-        if !self.action.holds() {
+        if self.action == FrameAction::Terminate {
+            terminate::reap(&self.id, process, ground).await?;
+        } else if !self.action.holds() {
             self.kill(process, events, ground).await?;
         }
         match then {

@@ -40,6 +40,17 @@ pub trait Ground: Send + Sync {
     fn sample_sockets(&self, why: &str);
     /// SIGKILL through the pidfd, then the wait status.
     async fn kill(&self, process: &Process) -> Result<Exit, EnvError>;
+    /// Sends SIGTERM to the process and its children.
+    ///
+    /// # Errors
+    /// When the process has already exited.
+    fn terminate(&self, process: &Process) -> Result<(), EnvError> {
+        Err(EnvError::new(format!("cannot terminate {process}"), "SIGTERM is not supported"))
+    }
+    /// The wait status, if the process and its children exit within the grace period.
+    async fn exit_within(&self, _process: &Process, _grace: Duration) -> Option<Exit> {
+        None
+    }
     /// SIGSTOP to the process and whatever it has started; says in which state they are then.
     async fn freeze(&self, process: &Process) -> Result<String, EnvError>;
     /// SIGCONT to them; says in which state they are then.

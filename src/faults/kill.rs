@@ -43,7 +43,11 @@ impl Fault for KillSpec {
 }
 
 /// The gate `ack_visible`: the worker stays at `ack_returned` until the broker shows its ACK.
-async fn ack_visible(fault: &str, held: &At, ground: &dyn Ground) -> Result<(), EnvError> {
+pub(super) async fn ack_visible(
+    fault: &str,
+    held: &At,
+    ground: &dyn Ground,
+) -> Result<(), EnvError> {
     let what = format!("the broker to show the ACK of {}", held.event);
     wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
         match ground.probe(fault, ProbeWhen::Before, held).await {

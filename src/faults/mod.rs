@@ -14,6 +14,7 @@ pub mod restart;
 mod scripted;
 pub mod stall;
 pub mod swap;
+mod terminate;
 pub mod unbuilt;
 pub mod withhold;
 
@@ -151,6 +152,7 @@ impl FaultSpec {
     pub fn action(&self) -> &dyn Fault {
         match self {
             Self::Kill(spec) => spec,
+            Self::Terminate(spec) => spec,
             Self::Stall(spec) => spec,
             Self::Freeze(spec) => spec,
             Self::Barrier(spec) => spec,

@@ -169,6 +169,16 @@ impl Ground for Scripted {
         Ok(Exit::Signal(9))
     }
 
+    fn terminate(&self, _process: &Process) -> Result<(), EnvError> {
+        self.note("terminate");
+        Ok(())
+    }
+
+    async fn exit_within(&self, _process: &Process, grace: Duration) -> Option<Exit> {
+        self.note(format!("wait {} s", grace.as_secs()));
+        None
+    }
+
     async fn freeze(&self, _process: &Process) -> Result<String, EnvError> {
         self.note("freeze");
         Ok(String::new())

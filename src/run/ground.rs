@@ -15,6 +15,7 @@ use crate::faults::cut::{HowCut, Server as Behind};
 use crate::faults::ground::{Ground, Machine};
 use crate::faults::swap::PathSpec;
 use crate::names::{Role, TopicRole};
+use crate::spec::terminate::SIGTERM;
 use crate::suite::model::Topology;
 use crate::wait::{self, Deadline, Seen};
 use crate::workers::live::LiveWorker;
@@ -132,9 +133,37 @@ impl Ground for Stage {
 
     async fn kill(&self, process: &Process) -> Result<Exit, EnvError> {
         let worker = self.told(process, "kill")?;
+        let was_terminated = self.board.signalled(process) == Some(SIGTERM);
         self.board.note_signalled(process.clone(), 9);
+        // After SIGTERM, children can outlive their launcher.
+        if let Some(exit) = self.board.ended(process).filter(|_| was_terminated) {
+            worker.end_family();
+            return Ok(exit);
+        }
         worker.kill().map_err(|e| EnvError::new(format!("cannot kill {process}"), e))?;
         self.reaped(process, Instant::now() + REAP).await
+    }
+
+    fn terminate(&self, process: &Process) -> Result<(), EnvError> {
+        let worker = self.told(process, "terminate")?;
+        // Noted first, so that the supervisor leaves the restart to the fault.
+        self.board.note_signalled(process.clone(), SIGTERM);
+        worker.terminate().map_err(|e| EnvError::new(format!("cannot terminate {process}"), e))
+    }
+
+    async fn exit_within(&self, process: &Process, grace: Duration) -> Option<Exit> {
+        let worker = self.worker(process)?;
+        let what = format!("{process} to exit");
+        wait::until(&what, Instant::now() + grace, LOOK_EVERY, || async {
+            // Using the grace period is not a stall.
+            self.deadline.went_forward();
+            match self.board.ended(process).filter(|_| worker.family().is_empty()) {
+                Some(exit) => Seen::Done(exit),
+                None => Seen::NotYet(String::from("the process is still running")),
+            }
+        })
+        .await
+        .ok()
     }
 
     async fn freeze(&self, process: &Process) -> Result<String, EnvError> {
@@ -151,7 +180,15 @@ impl Ground for Stage {
 
     async fn start_again(&self, process: &Process) -> Result<(), EnvError> {
         let next = Process { worker: process.worker.clone(), incarnation: process.incarnation + 1 };
-        staff::start_process(self, self.spec_name(process), next.clone()).await?;
+        // The lock excludes a restart by the supervisor, and a phase that stops the worker.
+        let supervised = self.board.programs.supervised.lock().await;
+        if !supervised.contains(self.spec_name(process)) {
+            return Ok(());
+        }
+        if self.worker(&next).is_none() {
+            staff::start_process(self, self.spec_name(process), next.clone()).await?;
+        }
+        drop(supervised);
         // Nothing may be left for it, and the story would end before it is back. Where it never is,
         // the history has no receipt of that.
         let what = format!("{next} to be ready");

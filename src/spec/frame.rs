@@ -135,6 +135,9 @@ pub enum FrameAction {
     DieBefore,
     /// Like `die_before`, but forward this frame first.
     DieAfter,
+    /// Send SIGTERM to the worker, then forward the frame. The worker is killed if it is still
+    /// running after 30 s. `then` says whether it restarts.
+    Terminate,
 }
 
 impl FrameAction {
@@ -171,6 +174,8 @@ impl FrameSpec {
         match (self.then, self.which) {
             // Whatever it still does, nobody hears of it.
             _ if self.action.parts() => None,
+            // A graceful shutdown needs a running handler.
+            _ if self.action == FrameAction::Terminate => None,
             (Some(AfterFrame::Restart), Which::Event(ordinal)) if !is_stuck => Some(PointTrigger {
                 worker: self.worker.clone(),
                 point: Point::AckReturned,

@@ -10,6 +10,7 @@ pub mod kill;
 pub mod restart;
 pub mod stall;
 pub mod swap;
+pub(crate) mod terminate;
 pub mod time;
 pub mod unbuilt;
 pub(crate) mod version;
@@ -54,6 +55,8 @@ pub enum FaultSpec {
     Skew(unbuilt::SkewSpec),
     /// Upgrade or roll back a server midway through a phase, on the same data.
     Swap(swap::SwapSpec),
+    /// Send SIGTERM to a worker at a failpoint, and SIGKILL if it is still running after 30 s.
+    Terminate(terminate::TerminateSpec),
 }
 
 impl FaultSpec {
@@ -61,6 +64,7 @@ impl FaultSpec {
     pub fn id(&self) -> &str {
         match self {
             Self::Kill(spec) => &spec.id,
+            Self::Terminate(spec) => &spec.id,
             Self::Stall(spec) => &spec.id,
             Self::Freeze(spec) => &spec.id,
             Self::Barrier(spec) => &spec.id,
@@ -96,6 +100,7 @@ impl FaultSpec {
             Self::Restart(spec) => Some((&spec.in_phase, spec.at.as_ref())),
             Self::Swap(spec) => Some((&spec.in_phase, spec.at.as_ref())),
             Self::Kill(_)
+            | Self::Terminate(_)
             | Self::Stall(_)
             | Self::Freeze(_)
             | Self::Barrier(_)
@@ -111,6 +116,7 @@ impl FaultSpec {
     pub fn trigger(&self) -> Option<&PointTrigger> {
         match self {
             Self::Kill(spec) => Some(&spec.when),
+            Self::Terminate(spec) => Some(&spec.when),
             Self::Stall(spec) => Some(&spec.when),
             Self::Freeze(spec) => Some(&spec.when),
             Self::Barrier(spec) => Some(&spec.when),
@@ -138,6 +144,7 @@ impl FaultSpec {
             Self::Frame(spec) => Some(&spec.worker),
             Self::Restart(_) | Self::Swap(_) => Some(&self.goes_down()?.1?.worker),
             Self::Kill(_)
+            | Self::Terminate(_)
             | Self::Stall(_)
             | Self::Freeze(_)
             | Self::Barrier(_)
@@ -152,8 +159,10 @@ impl FaultSpec {
     pub fn starts_again(&self) -> Option<&str> {
         match self {
             Self::Kill(spec) if spec.then == AfterKill::Restart => Some(&spec.when.worker),
+            Self::Terminate(spec) if spec.then == AfterKill::Restart => Some(&spec.when.worker),
             Self::Frame(spec) if spec.then == Some(AfterFrame::Restart) => Some(&spec.worker),
             Self::Kill(_)
+            | Self::Terminate(_)
             | Self::Stall(_)
             | Self::Freeze(_)
             | Self::Barrier(_)
@@ -172,6 +181,7 @@ impl FaultSpec {
         match self {
             Self::Frame(spec) => Some((&spec.frame, spec.which)),
             Self::Kill(_)
+            | Self::Terminate(_)
             | Self::Stall(_)
             | Self::Freeze(_)
             | Self::Barrier(_)
@@ -190,6 +200,7 @@ impl FaultSpec {
             Self::Barrier(spec) => spec.wants(worker).then(|| spec.when.clone()),
             Self::Frame(spec) => spec.hold().filter(|when| when.worker == worker),
             Self::Kill(_)
+            | Self::Terminate(_)
             | Self::Stall(_)
             | Self::Freeze(_)
             | Self::Withhold(_)
@@ -205,6 +216,7 @@ impl FaultSpec {
     pub fn trigger_mut(&mut self) -> Option<&mut PointTrigger> {
         match self {
             Self::Kill(spec) => Some(&mut spec.when),
+            Self::Terminate(spec) => Some(&mut spec.when),
             Self::Stall(spec) => Some(&mut spec.when),
             Self::Freeze(spec) => Some(&mut spec.when),
             Self::Barrier(spec) => Some(&mut spec.when),
@@ -243,6 +255,7 @@ impl FaultSpec {
     fn rename(&mut self, id: String) {
         match self {
             Self::Kill(spec) => spec.id = id,
+            Self::Terminate(spec) => spec.id = id,
             Self::Stall(spec) => spec.id = id,
             Self::Freeze(spec) => spec.id = id,
             Self::Cut(spec) => spec.id = id,

@@ -27,6 +27,7 @@ pub fn reason(fault: &FaultSpec) -> Option<&'static str> {
     match fault {
         FaultSpec::Skew(_) => Some("clock skew is not implemented"),
         FaultSpec::Kill(_)
+        | FaultSpec::Terminate(_)
         | FaultSpec::Stall(_)
         | FaultSpec::Freeze(_)
         | FaultSpec::Barrier(_)

@@ -6,6 +6,7 @@ use super::FaultReport;
 use super::barrier::barrier;
 use super::bracket::kill;
 use super::outage::{restart, swap};
+use super::terminate::at_point;
 use super::wire::{cut, frame, wanted};
 use crate::checks::Scope;
 use crate::evidence::History;
@@ -44,6 +45,10 @@ fn receipt(fault: &FaultSpec, history: &History, scope: &Scope) -> FaultReport {
                 AfterKill::StayDead => None,
             };
             ("kill", spec.when.worker.clone(), kill(spec, history), healed)
+        }
+        FaultSpec::Terminate(spec) => {
+            let healed = fault.starts_again().and_then(|_| restarted(history, fault.id()));
+            ("terminate", spec.when.worker.clone(), at_point(spec, history), healed)
         }
         FaultSpec::Stall(spec) => {
             ("stall", spec.when.worker.clone(), stall(spec, history, scope), None)
@@ -98,9 +103,11 @@ fn receipt(fault: &FaultSpec, history: &History, scope: &Scope) -> FaultReport {
 
 fn trigger(fault: &FaultSpec) -> String {
     match fault {
-        FaultSpec::Kill(_) | FaultSpec::Stall(_) | FaultSpec::Freeze(_) | FaultSpec::Barrier(_) => {
-            fault.trigger().map_or_else(|| String::from("start"), point)
-        }
+        FaultSpec::Kill(_)
+        | FaultSpec::Terminate(_)
+        | FaultSpec::Stall(_)
+        | FaultSpec::Freeze(_)
+        | FaultSpec::Barrier(_) => fault.trigger().map_or_else(|| String::from("start"), point),
         FaultSpec::Cut(spec) => match &spec.begins {
             Begin::At(when) => point(when),
             Begin::InPhase(phase) => format!("in phase {phase}"),

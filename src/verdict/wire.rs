@@ -30,6 +30,12 @@ pub(super) fn wanted(spec: &FrameSpec) -> String {
 pub(super) fn frame(spec: &FrameSpec, history: &History) -> Landing {
     let (struck, sentence) = struck(spec, history)?;
     match (struck, spec.then) {
+        _ if spec.action == FrameAction::Terminate => {
+            match super::terminate::at_frame(&spec.id, history) {
+                Ok(ending) => Ok(format!("{sentence} (terminate); {ending}")),
+                Err(why) => Err(format!("{sentence}, but {why}")),
+            }
+        }
         (1, Some(_)) if !was_killed(history, &spec.id, u64::MAX) => {
             Err(format!("{sentence}, but the worker was not killed"))
         }
@@ -61,7 +67,7 @@ pub(super) fn struck(spec: &FrameSpec, history: &History) -> Result<(u32, String
         FrameAction::Delay(_) | FrameAction::SeverAfter | FrameAction::DieAfter => 1..=1,
         FrameAction::Duplicate => 2..=2,
         // What is for a dead worker arrives nowhere.
-        FrameAction::Hold => 0..=1,
+        FrameAction::Hold | FrameAction::Terminate => 0..=1,
     };
     let mut struck = 0;
     let mut sentence = String::new();

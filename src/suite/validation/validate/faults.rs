@@ -11,7 +11,7 @@ use crate::spec::admin::{AdminAction, AdminSpec};
 use crate::spec::barrier::BarrierSpec;
 use crate::spec::cut::{Begin, CutSpec, HowCut, Pace, Server};
 use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec, Since, Which};
-use crate::spec::kill::{AfterKill, KillSpec};
+use crate::spec::kill::AfterKill;
 use crate::spec::restart::{HowDown, RestartSpec};
 use crate::spec::swap::{End, SwapSpec};
 use crate::spec::time::Time;
@@ -38,7 +38,8 @@ pub(super) fn validate(scene: &mut Scene) {
             );
         }
         match fault {
-            FaultSpec::Kill(spec) => kill(scene, &route, spec),
+            FaultSpec::Kill(spec) => kill(scene, &route, &spec.when, spec.then),
+            FaultSpec::Terminate(spec) => kill(scene, &route, &spec.when, spec.then),
             FaultSpec::Stall(spec) => {
                 let target = trigger(scene, &route.key("when"), &spec.when);
                 stall(scene, &route.key("until"), &spec.until, target, Some(spec.when.event));
@@ -63,10 +64,10 @@ pub(super) fn validate(scene: &mut Scene) {
 }
 
 /// After a death somebody has to go on.
-fn kill(scene: &mut Scene, route: &Route, spec: &KillSpec) {
-    let target = trigger(scene, &route.key("when"), &spec.when);
-    let deaths = spec.when.times.unwrap_or(1);
-    if spec.then == AfterKill::StayDead
+fn kill(scene: &mut Scene, route: &Route, when: &PointTrigger, then: AfterKill) {
+    let target = trigger(scene, &route.key("when"), when);
+    let deaths = when.times.unwrap_or(1);
+    if then == AfterKill::StayDead
         && target.is_some_and(|spec| scene.processes_of(spec.destination.as_deref()) <= deaths)
     {
         let help = "use `then: restart`, or add a second consumer";
@@ -231,7 +232,29 @@ pub(super) fn frame(scene: &mut Scene, route: &Route, spec: &FrameSpec, brokers:
             scene.report(Rule::UnknownFrame, &names, message);
         }
     }
-    let nothing = match (spec.which, spec.action) {
+    if let Some((key, message)) = frame_conflict(spec) {
+        scene.report(Rule::OutOfBounds, &route.key(key), message);
+    }
+    if let Some(ordinal) = spec.which.event() {
+        event(scene, &route.key("which"), EventRef::Ordinal(ordinal));
+    }
+    let Some(worker) = scene.known_worker(&route.key("worker"), &spec.worker) else { return };
+    if !scene.is_started(&spec.worker) {
+        let message =
+            format!("worker `{}` is never started, so it has no connections", spec.worker);
+        scene.report(Rule::NeverStarted, &route.key("worker"), message);
+    }
+    if spec.then == Some(AfterFrame::Restart)
+        && !spec.action.parts()
+        && spec.action != FrameAction::Terminate
+    {
+        passes(scene, &route.key("then"), worker.role, Point::AckReturned);
+    }
+}
+
+/// The key of a frame fault that cannot work as written, and why.
+fn frame_conflict(spec: &FrameSpec) -> Option<(&'static str, &'static str)> {
+    match (spec.which, spec.action) {
         (
             Which::Nth(0)
             | Which::Since(Since { nth: 0, .. })
@@ -250,22 +273,13 @@ pub(super) fn frame(scene: &mut Scene, route: &Route, spec: &FrameSpec, brokers:
         (_, action) if action.parts() && spec.then.is_none() => {
             Some(("action", "this action only disconnects the worker: add `then: restart`"))
         }
+        (Which::Every, FrameAction::Terminate) => {
+            Some(("which", "`terminate` needs a single frame: use `event` or `nth`"))
+        }
+        (_, FrameAction::Terminate) if spec.then.is_none() => {
+            Some(("action", "this action ends the worker: add `then: restart`"))
+        }
         _ => None,
-    };
-    if let Some((key, message)) = nothing {
-        scene.report(Rule::OutOfBounds, &route.key(key), message);
-    }
-    if let Some(ordinal) = spec.which.event() {
-        event(scene, &route.key("which"), EventRef::Ordinal(ordinal));
-    }
-    let Some(worker) = scene.known_worker(&route.key("worker"), &spec.worker) else { return };
-    if !scene.is_started(&spec.worker) {
-        let message =
-            format!("worker `{}` is never started, so it has no connections", spec.worker);
-        scene.report(Rule::NeverStarted, &route.key("worker"), message);
-    }
-    if spec.then == Some(AfterFrame::Restart) && !spec.action.parts() {
-        passes(scene, &route.key("then"), worker.role, Point::AckReturned);
     }
 }
 
@@ -303,6 +317,7 @@ fn admin(scene: &mut Scene, route: &Route, spec: &AdminSpec) {
 pub(in crate::suite) fn kind(fault: &FaultSpec) -> &'static str {
     match fault {
         FaultSpec::Kill(_) => "kill",
+        FaultSpec::Terminate(_) => "terminate",
         FaultSpec::Stall(_) => "stall",
         FaultSpec::Freeze(_) => "freeze",
         FaultSpec::Barrier(_) => "barrier",

@@ -1,0 +1,28 @@
+//! The `terminate` fault: SIGTERM at a failpoint.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::PointTrigger;
+use super::kill::AfterKill;
+use crate::names::ID_PATTERN;
+
+/// The signal number on every Linux architecture.
+pub(crate) const SIGTERM: i32 = 15;
+/// The time between SIGTERM and SIGKILL. This is the Kubernetes default.
+pub(crate) const GRACE: Duration = Duration::from_secs(30);
+
+/// Sends SIGTERM to a worker process at a failpoint, then releases its handler.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TerminateSpec {
+    /// Fault id, unique within the scenario.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub id: String,
+    /// The trigger of the fault.
+    pub when: PointTrigger,
+    /// Whether the worker restarts after it exits.
+    pub then: AfterKill,
+}
