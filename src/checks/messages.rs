@@ -162,10 +162,12 @@ impl<'a> Copies<'a> {
 /// again, and what faults do to workers loads none.
 fn counts_on(history: &History) -> bool {
     use FaultStage::{Cut, FrameStruck, Frozen, Healed, Held, Killed, Slowed, Triggered};
-    use FaultStage::{ServerBack, ServerDown};
+    use FaultStage::{ServerBack, ServerDown, Signalled};
     history.events().all(|event| match event {
         Event::Fault(step) => match &step.stage {
-            Triggered { .. } | Killed { .. } | Frozen { .. } | Held { .. } => true,
+            Triggered { .. } | Signalled { .. } | Killed { .. } | Frozen { .. } | Held { .. } => {
+                true
+            }
             FrameStruck { .. } | Cut { .. } | Slowed { .. } | ServerBack { .. } => true,
             // Who ends forgets its counters, and who is frozen has them still.
             ServerDown { then, .. } => then.paused,

@@ -280,6 +280,7 @@ fn does(fault: &FaultSpec, ack_timeout_ms: Option<u64>) -> Does {
         FrameAction::SeverAfter => Does::SeverAfter,
         FrameAction::Hold => Does::Hold,
         FrameAction::Swallow => Does::HoldAndSever,
+        FrameAction::Terminate => Does::Pause,
         FrameAction::Forget => Does::Forget,
         FrameAction::DieBefore => Does::PartBefore,
         FrameAction::DieAfter => Does::PartAfter,

@@ -7,10 +7,13 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ProbeWhen, ReadWhy};
 use crate::names::event_id::event_id;
 use crate::names::{ACK, STATEMENT, goes_by};
-use crate::spec::frame::{FrameSpec, Which};
+use crate::spec::frame::{FrameAction, FrameSpec, Which};
 
 /// The state that confirms or contradicts a kill; none where the fault implies no state.
 pub(super) fn confirmed(spec: &FrameSpec, history: &History) -> Option<Landing> {
+    if spec.action == FrameAction::Terminate {
+        return None;
+    }
     let (Which::Event(ordinal), Some(_)) = (spec.which, spec.then) else { return None };
     let (process, frame) = steps(history, &spec.id).find_map(|(_, stage)| match stage {
         FaultStage::FrameStruck { process, frame, passed: 0, .. } => Some((process, frame)),

@@ -217,3 +217,29 @@ fn a_cut_meets_connections_and_is_heard_to_be_over() {
     assert!(cell.faults[0].receipt.ends_with("while consumer/1 was handling e-0002"));
     assert_eq!(cell.faults[0].trigger, "before_ack of event 2");
 }
+
+#[test]
+fn sigterm_must_precede_the_frame_and_end_its_process() {
+    let judged = |steps| {
+        let FaultSpec::Frame(spec) = frame(Which::Event(2), FrameAction::Terminate) else {
+            unreachable!()
+        };
+        let spec = FrameSpec { then: Some(AfterFrame::Restart), ..spec };
+        instead(FaultSpec::Frame(spec), steps, None)
+    };
+    let signal =
+        |who: &str| fault("f", FaultStage::Signalled { process: process(who), signal: 15 });
+    let passed = || struck("consumer/1", "OffsetCommitRequest", 1);
+    let dead = || killed("f", "consumer/1");
+    let again = || Event::ClaimReady { process: process("consumer/2") };
+    let cell = judged(vec![signal("consumer/1"), passed(), dead(), again()]);
+    assert_outcome(&cell, Outcome::Pass, None, "");
+    assert!(cell.faults[0].receipt.ends_with("killed 30 s after SIGTERM"));
+    for (steps, reason) in [
+        (vec![passed(), signal("consumer/1"), dead(), again()], "released before SIGTERM"),
+        (vec![signal("consumer/2"), passed(), dead(), again()], "was not sent SIGTERM"),
+        (vec![signal("consumer/1"), passed()], "was not seen to exit"),
+    ] {
+        assert_outcome(&judged(steps), Outcome::Inconclusive, LOST, reason);
+    }
+}

@@ -217,7 +217,12 @@ impl Connection {
                 Does::SeverAfter => return Err(ErrorKind::BrokenPipe.into()),
                 // The lane ends all connections of the worker, this one too.
                 Does::PartBefore | Does::PartAfter => return pending().await,
-                Does::Drop | Does::Duplicate | Does::Delay(_) | Does::Hold | Does::Forget => {}
+                Does::Drop
+                | Does::Duplicate
+                | Does::Delay(_)
+                | Does::Hold
+                | Does::Forget
+                | Does::Pause => {}
             }
         }
         self.write(way, &together, ends).await
@@ -245,6 +250,12 @@ impl Connection {
                 held = Some(self.holding.lock().await);
                 line.hold(strike, frame).await;
                 u32::from(strike.does == Does::Hold && way == Way::ToServer)
+            }
+            Does::Pause => {
+                let _held = self.holding.lock().await;
+                line.hold(strike, frame).await;
+                // The worker may have exited by now, and the fault still needs its receipt.
+                return Ok(u32::from(self.write(way, &frame.bytes, ends).await.is_ok()));
             }
             Does::Forget => match self.answer(frame) {
                 Some(answer) => {

@@ -72,6 +72,8 @@ pub enum Does {
     PartBefore,
     /// It is the last that arrives.
     PartAfter,
+    /// The frame waits for the fault, then is forwarded in either direction.
+    Pause,
 }
 
 /// In what state a link is.

@@ -98,4 +98,6 @@ pub enum FaultStage {
     Refused { pin: String, now: ContainerState, said: String },
     /// What the fault had changed is back, as the broker or the kernel shows.
     Healed { proof: String, verified: bool },
+    /// A process was sent a signal that it can handle. `Killed` records its exit.
+    Signalled { process: Process, signal: i32 },
 }

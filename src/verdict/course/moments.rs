@@ -250,6 +250,7 @@ impl<'a> Teller<'a> {
                 lane = self.worker(process);
                 format!("{process} {}", ended(*exit))
             }
+            FaultStage::Signalled { process, signal } => format!("{process} gets signal {signal}"),
             FaultStage::Frozen { process, proof, .. } => {
                 lane = self.worker(process);
                 format!("{process} is frozen: {proof}")

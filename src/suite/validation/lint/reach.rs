@@ -135,6 +135,7 @@ fn is_wide(fault: &FaultSpec) -> bool {
         | FaultSpec::Skew(_)
         | FaultSpec::Swap(_) => true,
         FaultSpec::Kill(_)
+        | FaultSpec::Terminate(_)
         | FaultSpec::Stall(_)
         | FaultSpec::Freeze(_)
         | FaultSpec::Barrier(_)
@@ -213,6 +214,7 @@ fn clause(scene: &Scene, fault: &FaultSpec) -> &'static str {
         FaultSpec::Kill(_) => "ACK-3",
         FaultSpec::Stall(_) | FaultSpec::Freeze(_) | FaultSpec::Skew(_) => "LIFE-2",
         FaultSpec::Barrier(_) => "INB-2",
+        FaultSpec::Terminate(_) => "LIFE-3",
         FaultSpec::Cut(_) => "LIFE-1",
         FaultSpec::Frame(_) => "PRD-2",
         FaultSpec::Swap(_) => "VER-1",

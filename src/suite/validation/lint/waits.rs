@@ -244,6 +244,7 @@ impl<'a> Moment<'_, 'a> {
         let spec = self.scene.worker(name)?;
         let dies = self.faults().any(|fault| match fault {
             FaultSpec::Kill(kill) => kill.when.worker == name && kill.then == AfterKill::StayDead,
+            FaultSpec::Terminate(own) => own.when.worker == name && own.then == AfterKill::StayDead,
             _ => false,
         });
         let is_done = spec.role.has_workload()

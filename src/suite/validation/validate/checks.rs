@@ -216,7 +216,12 @@ fn during(scene: &mut Scene, route: &Route, id: &str) {
                 help,
             );
         }
-        Some(FaultSpec::Kill(_) | FaultSpec::Admin(_) | FaultSpec::Frame(_)) => {
+        Some(
+            FaultSpec::Kill(_)
+            | FaultSpec::Terminate(_)
+            | FaultSpec::Admin(_)
+            | FaultSpec::Frame(_),
+        ) => {
             scene.report(
                 Rule::NothingToExamine,
                 route,
