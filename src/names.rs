@@ -2,6 +2,7 @@
 //! It takes text and gives closed enums, so that YAML, histories and reports spell them alike.
 //! It must never import another module of this crate, nor know a clock, a file or a network.
 
+pub(crate) mod encoding;
 pub mod event_id;
 mod semantics;
 pub(crate) mod syntax;
