@@ -1,20 +1,28 @@
-//! Secrets in what workers and servers say: passwords in addresses, tokens, values of such options,
-//! and whatever fits a pattern of the user. Text or a line of JSON comes in; the same with `***` in
-//! the place of each secret comes out.
-//! It must never touch a line without one: evidence stays as it was said.
+//! Redacts secrets in text and JSON: known values, values with secret names, passwords in URLs
+//! and matches of the user's patterns.
+
+#![cfg_attr(not(feature = "servers"), allow(dead_code, unused_imports))]
+
+mod detect;
+mod known;
+mod references;
+#[cfg(test)]
+mod value_tests;
 
 use std::borrow::Cow;
+use std::ops::Range;
 use std::sync::OnceLock;
 
 use regex::{NoExpand, Regex};
 use serde_json::Value;
 
+use self::known::Scope;
+pub(crate) use self::known::{keep_identifiers, register};
+pub(crate) use self::references::{externalize, inherit, register_process, resolve, unresolved};
+use super::seal::sha256_of;
+
 /// What stands in the place of a secret.
 const HIDDEN: &str = "***";
-
-/// Parts of names whose value is a secret, in lower case.
-const NAMES: [&str; 8] =
-    ["password", "passwd", "secret", "token", "credential", "apikey", "api_key", "jaas.config"];
 
 /// What evidence cannot do without: nothing is secret in an id of the workload.
 const EVENT: &str = "e-0001";
@@ -28,7 +36,7 @@ static OWN: OnceLock<Vec<Regex>> = OnceLock::new();
 /// A sentence for each line that is none, or that would hide what the evidence rests on.
 pub fn patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
     let (mut patterns, mut problems) = (Vec::new(), Vec::new());
-    for (number, line) in (1..).zip(text.lines().map(str::trim)) {
+    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
@@ -58,19 +66,37 @@ fn own() -> &'static [Regex] {
     OWN.get().map_or(&[], Vec::as_slice)
 }
 
-/// Text in which addresses have no password, `password=`, `token:` and the like no value, and
-/// nothing fits a pattern of the user.
+/// Replaces each secret in a text with `***`.
 pub fn hide(text: &str) -> Cow<'_, str> {
-    without(hide_known(text), own())
+    // A single word can be an identifier that a check depends on.
+    let scope = if text.contains(char::is_whitespace) { Scope::All } else { Scope::Distinctive };
+    hide_in_scope(text, scope)
 }
 
-/// A value in whose texts nothing fits a pattern of the user; none where there are no patterns.
+fn hide_in_scope(text: &str, scope: Scope) -> Cow<'_, str> {
+    let mut ranges = known::find(text, scope);
+    let named = detect::find(text).into_iter().map(|(_, range)| range);
+    ranges.extend(named.filter(|range| !references::is_placeholder(&text[range.clone()])));
+    without(masked(text, ranges), own())
+}
+
+/// The value of a setting, for display.
+pub(crate) fn hide_setting(name: &str, value: &str) -> String {
+    let is_harmless = detect::is_ordinary(value) || references::is_placeholder(value);
+    if detect::is_secret_name(name) && !is_harmless {
+        return HIDDEN.to_owned();
+    }
+    hide_in_scope(value, Scope::All).into_owned()
+}
+
+/// Redacts the user's patterns and distinctive known values in a document, such as a plan.
+/// Returns `None` if there are no patterns and the document has no such value.
 pub fn without_own(value: &Value) -> Option<Value> {
-    (!own().is_empty()).then(|| {
-        let mut value = value.clone();
-        each_text(&mut value, &|text| without(Cow::Borrowed(text), own()));
-        value
-    })
+    let mut redacted = value.clone();
+    each_text(&mut redacted, "", &|_, text| {
+        without(masked(text, known::find(text, Scope::Distinctive)), own()).into_owned()
+    });
+    (!own().is_empty() || redacted != *value).then_some(redacted)
 }
 
 fn without<'a>(text: Cow<'a, str>, patterns: &[Regex]) -> Cow<'a, str> {
@@ -80,124 +106,81 @@ fn without<'a>(text: Cow<'a, str>, patterns: &[Regex]) -> Cow<'a, str> {
     })
 }
 
-fn hide_known(text: &str) -> Cow<'_, str> {
-    let mut hidden = Cow::Borrowed(text);
-    let mut from = 0;
-    while let Some((start, end)) = next_secret(&hidden, from) {
-        if &hidden[start..end] != HIDDEN {
-            hidden.to_mut().replace_range(start..end, HIDDEN);
+/// Sorts ranges and joins those that overlap.
+fn merged(mut ranges: Vec<Range<usize>>) -> Vec<Range<usize>> {
+    ranges.sort_by_key(|range| range.start);
+    ranges.dedup_by(|next, kept| {
+        let overlaps = next.start < kept.end;
+        if overlaps {
+            kept.end = kept.end.max(next.end);
         }
-        from = start + HIDDEN.len();
-    }
-    hidden
+        overlaps
+    });
+    ranges
 }
 
-/// A line of JSON without secrets: neither in its texts, nor as values of names that say so.
+fn masked(text: &str, ranges: Vec<Range<usize>>) -> Cow<'_, str> {
+    let mut text = Cow::Borrowed(text);
+    for range in merged(ranges).into_iter().rev() {
+        text.to_mut().replace_range(range, HIDDEN);
+    }
+    text
+}
+
+/// Redacts one record of a history.
 pub(super) fn hide_in_json(line: String) -> String {
-    let lower = line.to_ascii_lowercase();
-    if own().is_empty() && !NAMES.iter().chain(&["://", "bearer "]).any(|word| lower.contains(word))
-    {
+    if own().is_empty() && !detect::has_hint(&line) && !known::has_hint(&line) {
         return line;
     }
-    let Ok(said) = serde_json::from_str::<Value>(&line) else { return line };
-    let mut value = said.clone();
-    clean(&mut value);
-    // Written anew only where something is hidden: the order of its fields may change.
-    if value == said { line } else { value.to_string() }
+    let Ok(original) = serde_json::from_str::<Value>(&line) else { return line };
+    let mut value = original.clone();
+    each_text(&mut value, "", &hide_field);
+    let rows = original.pointer("/event/table/rows").and_then(Value::as_array);
+    for (index, row) in rows.into_iter().flatten().enumerate() {
+        if let Some(values) = value.pointer_mut(&format!("/event/table/rows/{index}/values")) {
+            values.clone_from(&row["values"]);
+            each_text(values, "", &hide_column);
+        }
+    }
+    if let Some(row) = original["event"]["audit_row"]["values"].as_str().and_then(hide_audit_row) {
+        value["event"]["audit_row"]["values"] = Value::String(row);
+    }
+    // Serialising again can change the order of the fields.
+    if value == original { line } else { value.to_string() }
 }
 
-fn clean(value: &mut Value) {
-    hide_named(value);
-    each_text(value, &|text| hide(text));
+fn hide_field(name: &str, text: &str) -> String {
+    if detect::is_secret_name(name) && !text.is_empty() {
+        return HIDDEN.to_owned();
+    }
+    hide(text).into_owned()
 }
 
-/// Hides the texts of fields whose names say that they are secret.
-fn hide_named(value: &mut Value) {
+/// Adds a hash to a redacted value, so that different rows stay different.
+fn hide_column(name: &str, text: &str) -> String {
+    let hidden = hide_field(name, text);
+    if hidden == text { hidden } else { format!("{hidden}#{}", &sha256_of(text.as_bytes())[..16]) }
+}
+
+/// Checks parse the row, so it must remain valid JSON.
+fn hide_audit_row(text: &str) -> Option<String> {
+    let original: Value = serde_json::from_str(text).ok()?;
+    let mut row = original.clone();
+    each_text(&mut row, "", &hide_column);
+    let text = if row == original { text.to_owned() } else { row.to_string() };
+    Some(without(Cow::Owned(text), own()).into_owned())
+}
+
+/// Replaces each string, given the name of its field.
+fn each_text(value: &mut Value, name: &str, hidden: &impl Fn(&str, &str) -> String) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(hide_named),
+        Value::String(text) => *text = hidden(name, text),
+        Value::Array(items) => items.iter_mut().for_each(|item| each_text(item, "", hidden)),
         Value::Object(fields) => {
-            for (name, value) in fields {
-                match value {
-                    Value::String(text) if is_secret(name) && !text.is_empty() => {
-                        HIDDEN.clone_into(text);
-                    }
-                    _ => hide_named(value),
-                }
-            }
+            fields.iter_mut().for_each(|(name, field)| each_text(field, name, hidden));
         }
         _ => {}
     }
-}
-
-fn each_text(value: &mut Value, hidden: &impl Fn(&str) -> Cow<'_, str>) {
-    match value {
-        Value::String(text) => {
-            if let Cow::Owned(less) = hidden(text) {
-                *text = less;
-            }
-        }
-        Value::Array(items) => items.iter_mut().for_each(|item| each_text(item, hidden)),
-        Value::Object(fields) => fields.values_mut().for_each(|field| each_text(field, hidden)),
-        _ => {}
-    }
-}
-
-fn is_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    NAMES.iter().any(|own| name.ends_with(own))
-}
-
-/// Where the next secret behind this place is.
-fn next_secret(text: &str, from: usize) -> Option<(usize, usize)> {
-    let rest = &text[from..];
-    let found = [in_address(rest), after_name(rest), after_bearer(rest)];
-    let first = found.into_iter().flatten().min()?;
-    Some((from + first.0, from + first.1))
-}
-
-/// `scheme://user:HERE@host`
-fn in_address(text: &str) -> Option<(usize, usize)> {
-    for (at, mark) in text.match_indices("://") {
-        let start = at + mark.len();
-        let end = text[start..].find(ends_value).map_or(text.len(), |end| start + end);
-        let authority = text[start..end].split('/').next().unwrap_or_default();
-        let Some((user, _)) = authority.rsplit_once('@') else { continue };
-        if let Some((name, password)) = user.split_once(':').filter(|(_, word)| !word.is_empty()) {
-            let begin = start + name.len() + 1;
-            return Some((begin, begin + password.len()));
-        }
-    }
-    None
-}
-
-/// `password=HERE`, `token: HERE`, with or without quotes.
-fn after_name(text: &str) -> Option<(usize, usize)> {
-    let lower = text.to_ascii_lowercase();
-    let found = NAMES.iter().flat_map(|name| {
-        lower.match_indices(*name).filter_map(|(at, name)| value_at(text, at + name.len()))
-    });
-    found.min()
-}
-
-/// The value behind a name that ends here, if there is a `=` or `:` between them.
-fn value_at(text: &str, name_end: usize) -> Option<(usize, usize)> {
-    let rest = text[name_end..].trim_start_matches(['"', '\'']).trim_start();
-    let rest = rest.strip_prefix(['=', ':'])?.trim_start().trim_start_matches(['"', '\'']);
-    let start = text.len() - rest.len();
-    let length = rest.find(ends_value).unwrap_or(rest.len());
-    (length > 0).then_some((start, start + length))
-}
-
-/// `Bearer HERE`
-fn after_bearer(text: &str) -> Option<(usize, usize)> {
-    const WORD: &str = "bearer ";
-    let start = text.to_ascii_lowercase().find(WORD)? + WORD.len();
-    let length = text[start..].find(ends_value).unwrap_or(text.len() - start);
-    (length > 0).then_some((start, start + length))
-}
-
-fn ends_value(c: char) -> bool {
-    c.is_whitespace() || matches!(c, '"' | '\'' | ',' | ';' | '&' | ')' | '}' | ']' | '<' | '>')
 }
 
 #[cfg(test)]
@@ -210,7 +193,11 @@ mod tests {
             ("postgres://app:pa55@db:5432/x failed", "postgres://app:***@db:5432/x failed"),
             ("a pulsar+ssl://u:p:q@h, amqp://u2:p2@h", "a pulsar+ssl://u:***@h, amqp://u2:***@h"),
             ("password=abc&x=1 token: 'xyz' z", "password=***&x=1 token: '***' z"),
-            ("sasl.jaas.config=x password=\"p;\"", "sasl.jaas.config=*** password=\"***;\""),
+            ("sasl.jaas.config=x password=\"p;\"", "sasl.jaas.config=*** password=\"***\""),
+            ("SMTP_PASSWORD=a&b, next", "SMTP_PASSWORD=***, next"),
+            ("{ AWS_SECRET_ACCESS_KEY: 'a b&c' }", "{ AWS_SECRET_ACCESS_KEY: '***' }"),
+            ("app --password abc x://u:a&b@h", "app --password *** x://u:***@h"),
+            ("Invalid token: eyJhbGciOi9", "Invalid token: ***"),
             ("Authorization: Bearer eyJhbGciOi.J9.x end", "Authorization: Bearer *** end"),
         ] {
             assert_eq!(hide(said), shown);
@@ -240,6 +227,10 @@ mod tests {
             "no password here",
             "http://host:80/a@b",
             "tokens: 3",
+            "Unexpected token: END",
+            "Token::new",
+            "TOKEN_TTL=30",
+            "API_TOKEN: '{env:API_TOKEN}'",
             "https://u@host/",
             "größe://",
         ] {

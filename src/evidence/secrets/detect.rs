@@ -1,0 +1,161 @@
+//! Recognises secrets by their name or position in a text.
+
+use std::ops::Range;
+
+/// Endings of secret names, in lower case and without separators.
+const ENDINGS: &str = "password passwd passphrase secret token credential credentials apikey \
+    accesskey secretkey privatekey signingkey encryptionkey accountkey keypem jaasconfig \
+    authparams authuserinfo authorization";
+/// Every secret name contains one of these. So do harmless names, such as `TOKEN_TTL`.
+const HINTS: &str = "pass pwd secret token credential key jaas auth";
+/// Words before the `token` of a parser error.
+const PARSER_WORDS: &str = "unexpected expected invalid unknown unrecognized illegal bad next near";
+/// Switches and well-known defaults.
+const ORDINARY: &str = "true false yes no on off none null undefined enabled disabled required \
+    default postgres kafka pulsar ackproof password secret test admin root guest";
+
+fn is_listed(list: &str, word: &str) -> bool {
+    list.split(' ').any(|own| own.eq_ignore_ascii_case(word))
+}
+
+/// A quick test that is true for every text with a secret name or position.
+pub(super) fn has_hint(text: &str) -> bool {
+    let lower = text.to_ascii_lowercase();
+    HINTS.split(' ').chain(["://", "bearer "]).any(|hint| lower.contains(hint))
+}
+
+pub(super) fn is_secret_name(name: &str) -> bool {
+    let mut name = name.to_ascii_lowercase();
+    if name.ends_with("_pass") || name.ends_with("_pwd") {
+        return true;
+    }
+    name.retain(|c| c.is_ascii_alphanumeric());
+    ENDINGS.split(' ').any(|ending| name.ends_with(ending))
+}
+
+/// Whether the whole value of a setting is secret. For a name like `STRIPE_KEY` or
+/// `PARTITION_KEY`, the value decides.
+pub(super) fn is_secret_setting(name: &str, value: &str) -> bool {
+    let is_hinted = name
+        .split(['_', '-', '.'])
+        .any(|word| word.eq_ignore_ascii_case("password") || is_listed(HINTS, word));
+    let is_location = value.starts_with('/') || value.contains("://");
+    is_secret_name(name) || (is_hinted && !is_location && is_distinctive(value))
+}
+
+/// Whether a value is harmless even under a secret name.
+pub(super) fn is_ordinary(value: &str) -> bool {
+    let is_number = value.len() < 4 && value.bytes().all(|byte| byte.is_ascii_digit());
+    let is_file = (value.starts_with('/') || value.starts_with("./")) && value.contains('.');
+    let is_variable = value.strip_prefix('$').is_some_and(|name| {
+        name.starts_with(['{', '('])
+            || name.chars().all(|c| matches!(c, 'A'..='Z' | '0'..='9' | '_'))
+    });
+    is_number || is_file || is_variable || is_listed(ORDINARY, value)
+}
+
+/// Whether a value is unlikely to occur by chance: it is more than plain words and numbers.
+pub(super) fn is_distinctive(value: &str) -> bool {
+    let is_plain = |part: &str| {
+        let is_word = part.starts_with(|c: char| c.is_ascii_alphabetic())
+            && part.bytes().skip(1).all(|byte| byte.is_ascii_lowercase());
+        let is_uniform = part.bytes().all(|byte| byte.is_ascii_digit())
+            || part.bytes().all(|byte| byte.is_ascii_uppercase());
+        part.len() <= 3 || (part.len() < 16 && (is_word || is_uniform))
+    };
+    value.len() >= 8 && !value.split(['-', '_', '.', '/', ':', ' ']).all(is_plain)
+}
+
+/// The option's name, if `word` is an option that can take the next word as its value.
+pub(super) fn option_name(word: &str) -> Option<&str> {
+    let name = word.strip_prefix('-')?.trim_start_matches('-');
+    (name.chars().all(is_in_name) && !name.starts_with("no-")).then_some(name)
+}
+
+fn is_in_name(c: char) -> bool {
+    c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')
+}
+
+/// Splits off the name at the end of a text.
+fn last_name(text: &str) -> (&str, &str) {
+    text.split_at(text.trim_end_matches(is_in_name).len())
+}
+
+/// The secrets in a text, in order, each with the name that identifies it.
+pub(super) fn find(text: &str) -> Vec<(&str, Range<usize>)> {
+    let mut found: Vec<(&str, Range<usize>)> = Vec::new();
+    if !has_hint(text) {
+        return found;
+    }
+    for (at, mark) in text.match_indices(['=', ':', ' ']) {
+        if found.last().is_some_and(|(_, last)| at < last.end) {
+            continue;
+        }
+        found.extend(match mark {
+            " " => after_word(text, at),
+            _ if text[at..].starts_with("://") => in_url(text, at + 3),
+            _ => assigned(text, at),
+        });
+    }
+    found
+}
+
+/// `scheme://user:HERE@host`
+fn in_url(text: &str, start: usize) -> Option<(&str, Range<usize>)> {
+    let ends = |c: char| c.is_whitespace() || matches!(c, '/' | '"' | '<' | '>');
+    let (login, _) = text[start..].split(ends).next()?.rsplit_once('@')?;
+    let (colon, _) = login.match_indices(':').find(|(at, _)| !login[..*at].ends_with("{env"))?;
+    (colon + 1 < login.len()).then_some(("password", start + colon + 1..start + login.len()))
+}
+
+/// `--password HERE` and `Bearer HERE`
+fn after_word(text: &str, at: usize) -> Option<(&str, Range<usize>)> {
+    let (_, word) = last_name(&text[..at]);
+    let name = if word.eq_ignore_ascii_case("bearer") { "token" } else { option_name(word)? };
+    if !is_secret_name(name) || text[at + 1..].starts_with(['-', '=']) {
+        return None;
+    }
+    Some((name, value_at(text, at + 1)?))
+}
+
+/// `password=HERE` and `"token": "HERE"`
+fn assigned(text: &str, at: usize) -> Option<(&str, Range<usize>)> {
+    let (before, name) = last_name(text[..at].trim_end_matches([' ', '\t', '"', '\'', '\\']));
+    if !is_secret_name(name) || text[at..].starts_with("::") {
+        return None;
+    }
+    let mut value = value_at(text, at + 1)?;
+    if is_listed("bearer basic", &text[value.clone()]) {
+        value = value_at(text, value.end)?;
+    }
+    let is_parser_error = name.eq_ignore_ascii_case("token")
+        && text[at..].starts_with(':')
+        && is_listed(PARSER_WORDS, last_name(before.trim_end()).1)
+        && !is_distinctive(&text[value.clone()]);
+    (!is_parser_error).then_some((name, value))
+}
+
+fn value_at(text: &str, from: usize) -> Option<Range<usize>> {
+    let rest = text[from..].trim_start_matches([' ', '\t']);
+    let quote = ["\"", "'", "\\\""].into_iter().find(|quote| rest.starts_with(*quote));
+    let rest = &rest[quote.map_or(0, str::len)..];
+    let value = quote.and_then(|quote| quoted(rest, quote)).unwrap_or_else(|| unquoted(rest));
+    let start = text.len() - rest.len();
+    value.contains(|c: char| !"{[(=".contains(c)).then_some(start..start + value.len())
+}
+
+fn quoted<'a>(rest: &'a str, quote: &str) -> Option<&'a str> {
+    let mut values = rest.match_indices(quote).map(|(at, _)| &rest[..at]);
+    values.find(|value| !value.ends_with('\\')).filter(|value| !value.contains('\n'))
+}
+
+/// `&`, `;` and `,` belong to the value unless another `name=` follows.
+fn unquoted(rest: &str) -> &str {
+    let ends = |c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`' | '<' | '>');
+    let word = rest.split(ends).next().unwrap_or_default();
+    let mut separators = word.match_indices(['&', ';', ',']).map(|(at, _)| at);
+    let next =
+        separators.find(|&at| word[at + 1..].trim_start_matches(is_in_name).starts_with('='));
+    let value = &word[..next.unwrap_or(word.len())];
+    value.trim_end_matches(|c: char| ",;)]\\".contains(c) || (c == '}' && !value.contains('{')))
+}

@@ -1,0 +1,195 @@
+//! Resolves `{env:NAME}` references, and replaces literal secrets with such references.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use super::known::{self, Scope};
+use super::{detect, merged, register};
+
+struct Variables {
+    /// The environment at startup.
+    inherited: BTreeMap<String, String>,
+    /// The literals that were replaced, by the name of their reference.
+    literals: BTreeMap<String, String>,
+    /// Names that the user refers to. A literal must not shadow them.
+    reserved: BTreeSet<String>,
+}
+
+fn variables() -> MutexGuard<'static, Variables> {
+    static VARIABLES: Mutex<Variables> = Mutex::new(Variables {
+        inherited: BTreeMap::new(),
+        literals: BTreeMap::new(),
+        reserved: BTreeSet::new(),
+    });
+    VARIABLES.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Keeps an inherited variable for `resolve`, and redacts its secrets.
+pub(crate) fn inherit(name: String, value: String) {
+    known::register_setting(&name, &value);
+    variables().inherited.insert(name, value);
+}
+
+/// Each `{placeholder}` and `{env:NAME}`, with the text between its braces.
+fn placeholders(text: &str) -> impl Iterator<Item = (&str, Range<usize>)> {
+    text.match_indices('{').filter_map(move |(at, _)| {
+        let (inner, _) = text[at + 1..].split_once('}')?;
+        let is_valid = match inner.strip_prefix("env:") {
+            Some(name) => name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'),
+            None => inner.chars().all(|c| c.is_ascii_lowercase() || c == '_'),
+        };
+        (is_valid && !matches!(inner, "" | "env:")).then_some((inner, at..at + inner.len() + 2))
+    })
+}
+
+pub(super) fn is_placeholder(text: &str) -> bool {
+    placeholders(text).next().is_some_and(|(_, range)| range.len() == text.len())
+}
+
+/// `${env:NAME}` is not a reference: Log4j and Kafka's config providers use that syntax.
+fn references(text: &str) -> impl Iterator<Item = (&str, Range<usize>)> {
+    placeholders(text)
+        .filter(move |(_, range)| !text[..range.start].ends_with('$'))
+        .filter_map(|(inner, range)| Some((inner.strip_prefix("env:")?, range)))
+}
+
+fn lookup(name: &str) -> Result<String, String> {
+    let variables = variables();
+    let kept = variables.literals.get(name).or_else(|| variables.inherited.get(name)).cloned();
+    kept.or_else(|| std::env::var(name).ok()).ok_or_else(|| {
+        format!("environment variable `{name}` is not set: export it to resolve `{{env:{name}}}`")
+    })
+}
+
+/// An error for each reference that cannot be resolved.
+pub(crate) fn unresolved(text: &str) -> Vec<String> {
+    references(text).filter_map(|(name, _)| lookup(name).err()).collect()
+}
+
+/// Substitutes each `{env:NAME}`. Substituted values are not scanned for further references.
+pub(crate) fn resolve(text: &str) -> Result<String, String> {
+    let (mut resolved, mut from) = (String::new(), 0);
+    for (name, range) in references(text) {
+        let value = lookup(name)?;
+        known::register_setting(name, &value);
+        if detect::is_distinctive(&value) && !value.starts_with('/') {
+            register(&value);
+        }
+        resolved.push_str(&text[from..range.start]);
+        resolved.push_str(&value);
+        from = range.end;
+    }
+    Ok(resolved + &text[from..])
+}
+
+/// Each variable, then each argument: the setting's name, the text, and the offset of the value.
+fn settings(command: &[String], env: &BTreeMap<String, String>) -> Vec<(String, String, usize)> {
+    let mut all: Vec<_> = env.iter().map(|(name, text)| (name.clone(), text.clone(), 0)).collect();
+    let mut option: Option<&str> = None;
+    for word in command {
+        let joined = word
+            .split_once('=')
+            .and_then(|(left, _)| Some((detect::option_name(left)?, left.len() + 1)));
+        let separate = option.filter(|_| !word.starts_with('-')).unwrap_or_default();
+        let (name, start) = joined.unwrap_or((separate, 0));
+        all.push((name.to_owned(), word.clone(), start));
+        option = detect::option_name(word);
+    }
+    all
+}
+
+/// Registers the secrets of a process and reserves the names that it refers to.
+pub(crate) fn register_process(command: &[String], env: &BTreeMap<String, String>) {
+    for (name, text, start) in settings(command, env) {
+        variables().reserved.extend(references(&text).map(|(name, _)| name.to_owned()));
+        // Planning does not need the variables. A run reports those that are missing.
+        let value = resolve(&text[start..]).unwrap_or_else(|_| text[start..].to_owned());
+        for (_, range) in literals(&name, &value) {
+            register(&value[range]);
+        }
+    }
+}
+
+/// Replaces literal secrets with references that this process can resolve. Returns the names of
+/// all variables that a later run needs.
+pub(crate) fn externalize(
+    command: &mut [String],
+    env: &mut BTreeMap<String, String>,
+) -> Vec<String> {
+    register_process(command, env);
+    let settings = settings(command, env);
+    let mut needed = BTreeSet::new();
+    for (target, (name, text, start)) in env.values_mut().chain(command).zip(settings) {
+        target.replace_range(start.., &with_references(&name, &text[start..]));
+        needed.extend(references(target).map(|(name, _)| name.to_owned()));
+    }
+    needed.into_iter().collect()
+}
+
+/// The literal secrets in the value of a setting, each with a name for its variable.
+fn literals(name: &str, value: &str) -> Vec<(String, Range<usize>)> {
+    let mut found = Vec::new();
+    if detect::is_secret_setting(name, value) {
+        found.push((name.to_owned(), 0..value.len()));
+        // The fixed parts of a value like `a1b2c3d4-{worker}`.
+        let mut from = 0;
+        let end = std::iter::once(value.len()..value.len());
+        for hole in placeholders(value).map(|(_, range)| range).chain(end) {
+            let part = &value[from..hole.start];
+            if detect::is_distinctive(part) && !part.contains([' ', '"']) {
+                found.push((name.to_owned(), from..hole.start));
+            }
+            from = hole.end;
+        }
+    }
+    for (inner, range) in detect::find(value) {
+        // SQL such as `SET token = excluded.token` is not a secret.
+        if !value[..range.start].ends_with(" = ") || detect::is_distinctive(&value[range.clone()]) {
+            found.push((format!("{name}_{inner}"), range));
+        }
+    }
+    found.retain(|(_, range)| {
+        !detect::is_ordinary(&value[range.clone()]) && is_literal(value, range)
+    });
+    found
+}
+
+/// Whether a reference can replace this range without changing what the process receives.
+fn is_literal(value: &str, range: &Range<usize>) -> bool {
+    !value[..range.start].ends_with('$')
+        && placeholders(value).all(|(_, own)| own.end <= range.start || range.end <= own.start)
+}
+
+fn with_references(name: &str, value: &str) -> String {
+    let literals = literals(name, value);
+    let mut ranges = known::find(value, Scope::Distinctive);
+    ranges.retain(|range| is_literal(value, range));
+    ranges.extend(literals.iter().map(|(_, range)| range.clone()));
+    let mut text = value.to_owned();
+    for range in merged(ranges).into_iter().rev() {
+        let named = literals.iter().find(|(_, own)| *own == range);
+        let wanted = named.map_or_else(|| format!("{name}_secret"), |(own, _)| own.clone());
+        let variable = remember(&wanted, &value[range.clone()]);
+        text.replace_range(range, &format!("{{env:{variable}}}"));
+    }
+    text
+}
+
+/// Stores a literal under a free variable name, and returns that name.
+fn remember(wanted: &str, value: &str) -> String {
+    let words = wanted.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let base = words.collect::<Vec<_>>().join("_").to_ascii_uppercase();
+    let mut variables = variables();
+    let (mut name, mut number) = (base.clone(), 1);
+    while variables
+        .literals
+        .get(&name)
+        .map_or(variables.reserved.contains(&name), |own| own != value)
+    {
+        number += 1;
+        name = format!("{base}_{number}");
+    }
+    variables.literals.insert(name.clone(), value.to_owned());
+    name
+}
