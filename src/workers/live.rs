@@ -284,11 +284,18 @@ const LOG_BYTES_MAX: u64 = 8 * 1024 * 1024;
 fn keep_log(stderr: impl Read, mut log: LogFile, tail: &Mutex<VecDeque<String>>) {
     let mut reader = BufReader::new(stderr);
     let mut written = 0;
+    let mut carried: Vec<u8> = Vec::new();
     loop {
-        let mut line = Vec::new();
-        match reader.by_ref().take(LINE_BYTES_MAX as u64).read_until(b'\n', &mut line) {
-            Ok(0) | Err(_) => return,
-            Ok(_) => {}
+        let mut line = std::mem::take(&mut carried);
+        let room = (LINE_BYTES_MAX - line.len()) as u64;
+        if reader.by_ref().take(room).read_until(b'\n', &mut line).is_err() || line.is_empty() {
+            return;
+        }
+        // Split a long line between words: half a secret would not be recognised.
+        if line.len() == LINE_BYTES_MAX
+            && let Some(at) = line.iter().rposition(|byte| b"\n ,".contains(byte))
+        {
+            carried = line.split_off(at + 1);
         }
         let text = String::from_utf8_lossy(&line);
         let said = hide(&text);
@@ -331,6 +338,17 @@ mod tests {
         read_lines(text.as_bytes(), &process, &said, claims_max);
         drop(said);
         std::iter::from_fn(|| hearing.try_recv().ok()).collect()
+    }
+
+    #[test]
+    fn a_secret_across_the_line_limit_is_redacted() {
+        crate::evidence::secrets::register("Zq7longLine1");
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let padding = "x".repeat(LINE_BYTES_MAX - 5);
+        let line = format!("{padding} Zq7longLine1");
+        keep_log(line.as_bytes(), file.reopen().expect("a handle"), &Mutex::default());
+        let log = std::fs::read_to_string(file.path()).expect("the log");
+        assert_eq!(log.strip_prefix(padding.as_str()), Some(" ***"));
     }
 
     #[test]
