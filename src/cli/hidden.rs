@@ -2,7 +2,10 @@
 //! The variable comes in; its patterns hold for the whole of the program, or a problem comes out.
 //! It must never go on without patterns that were asked for.
 
+use std::io::{self, Write};
+
 use crate::evidence::secrets;
+use crate::names::encoding::decode;
 
 /// Variable with a file of patterns, a regular expression a line.
 pub const HIDE: &str = "ACKPROOF_HIDE";
@@ -14,8 +17,33 @@ pub const HIDE: &str = "ACKPROOF_HIDE";
 pub fn hide_what_is_asked_for() -> Result<(), Vec<String>> {
     let Some(file) = std::env::var_os(HIDE).filter(|file| !file.is_empty()) else { return Ok(()) };
     let named = |why: String| format!("{HIDE}={}: {why}", file.display());
-    let text = std::fs::read_to_string(&file).map_err(|error| vec![named(error.to_string())])?;
+    let bytes = std::fs::read(&file).map_err(|error| vec![named(error.to_string())])?;
+    let text = decode(&bytes).map_err(|why| vec![named(why)])?;
     let patterns = secrets::patterns(&text);
     secrets::hide_also(patterns.map_err(|whys| whys.into_iter().map(named).collect::<Vec<_>>())?);
     Ok(())
+}
+
+/// Registers the secrets that child processes inherit, and keeps all variables for `{env:NAME}`.
+/// The binary calls this before it removes `PGPASSWORD` and the other libpq variables.
+pub fn capture_environment() {
+    for (name, value) in std::env::vars_os() {
+        if let (Ok(name), Ok(value)) = (name.into_string(), value.into_string()) {
+            secrets::inherit(name, value);
+        }
+    }
+}
+
+/// Standard error for `tracing`, which writes each event in one call.
+pub(super) struct RedactedStderr;
+
+impl Write for RedactedStderr {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        io::stderr().write_all(secrets::hide(&String::from_utf8_lossy(bytes)).as_bytes())?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
+    }
 }

@@ -52,3 +52,54 @@ fn patterns_that_cannot_be_used_stop_everything() {
     ended.expect_code(2);
     assert!(ended.stderr.contains("ACKPROOF_HIDE=/nonexistent/patterns"), "{}", ended.stderr);
 }
+
+const SECRETS: [(&str, &str); 3] = [
+    ("DOCKER_HOST", "unix:///nonexistent/ackproof-test.sock"),
+    ("ACKPROOF_HIDE", "fixtures/secrets/hide.txt"),
+    ("PGPASSWORD", "FAKEenv777"),
+];
+
+fn assert_no_secrets(ended: &Ended) {
+    let all = texts(ended.out.path()) + &ended.stdout + &ended.stderr;
+    assert_eq!(all.lines().find(|line| line.contains("FAKE") || line.contains("ACME-")), None);
+}
+
+#[test]
+fn a_plan_shows_references_and_needs_no_variables() {
+    assert_no_secrets(run_with(&["plan", "fixtures/secrets"], &SECRETS[..2]).expect_code(0));
+    let ended = run_with(&["plan", "fixtures/secrets", "--json"], &SECRETS[..2]);
+    assert_no_secrets(ended.expect_code(0));
+    for kept in ["{env:API_TOKEN}", r#""TOKEN_TTL": "30""#, r#""ADMIN_PASSWORD": "postgres""#] {
+        assert!(ended.stdout.contains(kept), "{kept}: {}", ended.stdout);
+    }
+}
+
+#[test]
+fn a_run_stores_no_secrets_and_rerun_asks_for_them() {
+    let first = run_with(&["run", "fixtures/secrets"], &SECRETS);
+    assert_no_secrets(first.expect_code(3));
+    let earlier = first.out.path().to_str().unwrap();
+    run_with(&["verify", earlier], &[]).expect_code(0);
+
+    let (mut rerun, out) = crate::program::command(&["rerun", earlier]);
+    rerun.arg("--out").arg(out.path()).envs(SECRETS);
+    let names = [
+        "API_TOKEN",
+        "AWS_SECRET_ACCESS_KEY",
+        "CACHE_URL_PASSWORD",
+        "PASSWORD",
+        "SMTP_PASSWORD",
+        "STRIPE_SECRET_KEY",
+    ];
+    for name in names {
+        rerun.env_remove(name);
+    }
+    let refused = crate::program::ended(rerun.output().unwrap(), out);
+    refused.expect_code(2);
+    for name in names {
+        assert!(refused.stderr.contains(&format!("`{name}` is not set")), "{}", refused.stderr);
+        rerun.env(name, "FAKEnew888");
+    }
+    assert!(!refused.path("plan.json").exists());
+    assert_no_secrets(crate::program::ended(rerun.output().unwrap(), refused.out).expect_code(3));
+}
