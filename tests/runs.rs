@@ -19,6 +19,7 @@ mod runs {
     mod long;
     mod options;
     mod programs;
+    mod secrets;
     mod stories;
     mod sweep;
 }

@@ -11,7 +11,7 @@ use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::defaults::{Suites, default_workers};
 use super::diff::Baseline;
 use super::explain::Explanations;
-use super::hidden::hide_what_is_asked_for;
+use super::hidden::{RedactedStderr, hide_what_is_asked_for};
 use super::manner::{MannerArguments, one_or_more};
 use super::run::Manner;
 use super::verbosity::Verbosity;
@@ -377,7 +377,7 @@ pub fn main() -> u8 {
 fn log_to_stderr() {
     let filter = tracing_subscriber::EnvFilter::try_from_default_env()
         .unwrap_or_else(|_| tracing_subscriber::EnvFilter::new("warn,librdkafka=error"));
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(|| RedactedStderr);
     // It would say on standard error that it cannot write there, and panic over that: under
     // `| head` any task that logs would end, and nobody wait for the rest of its unit.
     log.log_internal_errors(false).init();
@@ -427,9 +427,10 @@ async fn dispatch(verb: Verb) -> u8 {
                 Ok((selected, _)) => selected,
                 Err(problems) => return select::report(&problems),
             };
-            match json.then(|| plan::json(&selected.plan)) {
-                None => output::result(&plan::table(&selected.plan), exit::OK),
-                Some(text) => output::document("plan", text),
+            match super::plan_secrets::redacted(selected.plan) {
+                Ok(shown) if json => output::document("plan", plan::json(&shown)),
+                Ok(shown) => output::result(&plan::table(&shown), exit::OK),
+                Err(why) => select::refuse(&[why]),
             }
         }
         Verb::Explain { word, suites } => told(match word {

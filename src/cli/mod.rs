@@ -29,6 +29,7 @@ pub mod manner;
 pub mod merge;
 pub mod output;
 pub mod plan;
+mod plan_secrets;
 pub mod programs;
 pub mod record;
 pub mod report;

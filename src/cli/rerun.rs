@@ -43,7 +43,7 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
         output::message(&format!("nothing failed or was inconclusive in {dir} ({all})"));
         return exit::OK;
     }
-    let plan = plan.only(&wanted);
+    let plan = super::plan_secrets::externalized(plan.only(&wanted));
     let mut manifests = match select::manifests(workers, "--workers") {
         Ok(manifests) => manifests,
         Err(problems) => return select::report(&problems),

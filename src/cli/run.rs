@@ -120,6 +120,10 @@ pub async fn run_selected(
         Ok(settings) => settings,
         Err(problems) => return select::refuse(&problems),
     };
+    if let Err(missing) = super::plan_secrets::require_variables(&selected.plan) {
+        output::message(&format!("{}\nnothing was run", missing.join("\n")));
+        return exit::USAGE;
+    }
     if let Err(missing) = programs::refuse_missing(&selected.plan) {
         output::message(&format!("{missing}; nothing was run"));
         return exit::USAGE;

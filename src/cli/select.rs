@@ -176,7 +176,7 @@ pub(super) fn plan_with(
         request.publisher = Some(found.0.clone());
         manifests.push(found);
     }
-    let plan = plan::build(loaded, &request)?;
+    let plan = super::plan_secrets::externalized(plan::build(loaded, &request)?);
     for pin in plan::idle_pins(&plan, &request) {
         output::message(&format!(
             "--pin {pin} has no effect: no selected cell uses that version (upgrade scenarios \

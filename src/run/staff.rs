@@ -10,6 +10,7 @@ use super::{outbox, program, workload};
 use crate::env::EnvError;
 use crate::env::ledger::{self, outbox::table};
 use crate::evidence::event::{Event, Process};
+use crate::evidence::secrets::resolve;
 use crate::faults::{EventRef, FaultSpec};
 use crate::names::{BrokerKind, Properties, Role};
 use crate::suite::handler::rules_of;
@@ -52,6 +53,10 @@ pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Resul
             (program, Some(claims_max(&stage.unit.limits)))
         }
     };
+    let mut start = spec.program.is_none().then(|| start_message(stage, name, spec, &process));
+    for value in start.iter_mut().flat_map(|start| start.options.values_mut()) {
+        *value = resolve(value).map_err(|why| EnvError::new(format!("worker {name}"), why))?;
+    }
     let hearing = Hearing { said: stage.said.clone(), claims_max, log: &log };
     let started_as = |pid| {
         stage.recorder.record(Event::WorkerStarted {
@@ -74,7 +79,6 @@ pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Resul
     )
     .await?;
     let worker = Arc::new(worker);
-    let start = spec.program.is_none().then(|| start_message(stage, name, spec, &process));
     // It is known before it learns what to do, so that whatever it says can be answered.
     stage.live.lock().unwrap_or_else(PoisonError::into_inner).insert(process, Arc::clone(&worker));
     match start {
