@@ -4,6 +4,7 @@
 
 pub(crate) mod encoding;
 pub mod event_id;
+pub(crate) mod id_scope;
 mod semantics;
 pub(crate) mod syntax;
 

@@ -38,6 +38,7 @@ mod outage;
 mod rate;
 pub mod shown;
 mod slowness;
+mod state;
 mod terminate;
 mod timers;
 mod validity;

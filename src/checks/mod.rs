@@ -56,6 +56,7 @@ pub mod reconciled;
 pub mod redelivery_counts;
 pub mod redrive_known;
 pub mod settled;
+pub mod state;
 pub mod statements;
 pub mod sums;
 pub mod survives;
@@ -302,6 +303,8 @@ checks! {
     survives: Survives(SurvivesSpec),
     /// A worker exits with a fatal error, because it is refused or decides that it cannot continue.
     gives_up: GivesUp(GivesUpSpec),
+    /// The final state of an unmodified service equals that of a fault-free run.
+    state: State(StateSpec),
 }
 
 /// Every name that a finding can have: those of the scenarios' checks, then of the rules that
@@ -439,7 +442,8 @@ mod tests {
             {"lookups": {}},
             {"takes_over": {}},
             {"survives": {"during": "f"}},
-            {"gives_up": {"worker": "w", "of": "all"}}
+            {"gives_up": {"worker": "w", "of": "all"}},
+            {"state": {}}
         ]"#;
         let specs: Vec<CheckSpec> = serde_json::from_str(specs).expect("specs");
         let names: Vec<_> = specs.iter().map(CheckSpec::name).collect();

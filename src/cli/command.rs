@@ -63,6 +63,8 @@ enum Verb {
         #[command(flatten)]
         arguments: attempt::Arguments,
         #[command(flatten)]
+        service: Box<attempt::ServiceOptions>,
+        #[command(flatten)]
         verbosity: Verbosity,
     },
     /// Rerun the failed and inconclusive cells of an earlier run with the same seeds.
@@ -407,7 +409,7 @@ async fn dispatch(verb: Verb) -> u8 {
         Verb::Rerun { dir, workers, out, manner, .. } => {
             rerun::rerun(&dir, &workers, manner.manner(out)).await
         }
-        Verb::Try { arguments, .. } => attempt::attempt(&arguments).await,
+        Verb::Try { arguments, service, .. } => attempt::attempt_with(&arguments, &service).await,
         Verb::Sweep { arguments, .. } => sweep::sweep(arguments, select::typed()).await,
         Verb::Judge { dir } => judge::judge(&dir),
         Verb::Verify { report, expect } => verify::verify(&report, expect.as_ref()),

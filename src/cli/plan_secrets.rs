@@ -14,6 +14,7 @@ fn each_process(
     for worker in plan.units.iter_mut().flat_map(|unit| unit.workers.values_mut()) {
         if let Some(program) = &mut worker.program {
             visit(&mut program.command, &mut program.env);
+            visit(&mut program.migrate, &mut BTreeMap::new());
         }
         for options in worker.options.values_mut() {
             visit(&mut [], options);

@@ -3,9 +3,9 @@
 //! It must never start a program to find out.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
+use crate::env::ledger::script;
 use crate::plan::Plan;
 use crate::suite::program::ProgramSpec;
 
@@ -21,11 +21,21 @@ pub fn refuse_missing(plan: &Plan) -> Result<(), String> {
         if there.contains(&program) {
             continue;
         }
-        look_for(&program.command, &program.schema, &program.effects)
-            .map_err(|why| format!("worker `{name}`: {why}"))?;
+        check(program, &program.effects).map_err(|why| format!("worker `{name}`: {why}"))?;
         there.push(program);
     }
     Ok(())
+}
+
+pub(super) fn check(
+    program: &ProgramSpec,
+    effects: &BTreeMap<String, String>,
+) -> Result<(), String> {
+    let none = BTreeMap::new();
+    // A migration can create tables that the schema file does not name.
+    look_for(&[], &program.schema, if program.migrate.is_empty() { effects } else { &none })?;
+    let commands = [&program.command, &program.migrate].into_iter();
+    commands.filter(|_| program.image.is_none()).try_for_each(|own| look_for(own, "", &none))
 }
 
 /// Looks for one program as it would be started from here.
@@ -43,9 +53,11 @@ pub fn look_for(
              directory"
         ));
     }
-    let script = fs::read_to_string(schema)
-        .map_err(|e| format!("cannot read schema file `{schema}`: {e}"))?;
-    let script = script.to_lowercase();
+    if schema.is_empty() {
+        return Ok(());
+    }
+    let statements = script::read(schema)?.into_iter().flat_map(|own| own.statements);
+    let script: String = statements.map(|own| own.sql.to_lowercase()).collect();
     let is_named = |name: &str| {
         let own = name.rsplit('.').next().unwrap_or(name).trim_matches('"');
         script.contains(&own.to_lowercase())

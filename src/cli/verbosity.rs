@@ -42,5 +42,5 @@ pub(super) fn progress(shown: Shown, plan: &Plan) -> Progress {
 
 fn units(cell: &Cell) -> Vec<String> {
     let controls = cell.controls.iter().map(|control| &control.unit);
-    cell.subjects().chain([&cell.baseline]).chain(controls).cloned().collect()
+    cell.subjects().cloned().chain(cell.baselines()).chain(controls.cloned()).collect()
 }

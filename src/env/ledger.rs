@@ -5,6 +5,8 @@
 pub mod moving;
 pub mod outbox;
 pub mod programs;
+pub(crate) mod script;
+mod state;
 mod tables;
 
 use std::collections::BTreeMap;
@@ -54,7 +56,7 @@ pub fn server_spec(
     // must be noticed by its backend, or the final reads would wait for a statement nobody reads.
     for text in [
         "fsync=off",
-        "max_connections=200",
+        "max_connections=400",
         "client_connection_check_interval=500",
         "shared_buffers=16MB",
     ] {
@@ -107,6 +109,8 @@ pub struct UnitLedger {
     schema: String,
     /// What every `application_name` of the unit's workers starts with.
     prefix: String,
+    /// The unit's own database, if it has one, and connections from which to drop it.
+    database: Option<(String, PgPool)>,
 }
 
 impl Ledger {
@@ -192,6 +196,7 @@ impl Ledger {
             pool: self.pool.clone(),
             schema: schema.to_owned(),
             prefix: prefix.to_owned(),
+            database: None,
         })
     }
 
@@ -218,6 +223,10 @@ pub fn worker_url(link: u16) -> String {
 }
 
 impl UnitLedger {
+    pub(crate) fn worker_url(&self, link: u16) -> String {
+        format!("postgres://{WORKER}:{WORKER_PASSWORD}@127.0.0.1:{link}/{}", self.database())
+    }
+
     /// Name of the schema that the unit's workers use.
     pub fn schema(&self) -> &str {
         &self.schema
@@ -341,8 +350,11 @@ impl UnitLedger {
     /// When the database does not answer.
     pub async fn backends(&self) -> Result<u32, EnvError> {
         let sql = "SELECT count(*) FROM pg_stat_activity \
-                   WHERE starts_with(application_name, $1) OR starts_with(usename::text, $1)";
-        let left = self.count(sqlx::query(sql).bind(&self.prefix), "count backends").await?;
+                   WHERE starts_with(application_name, $1) OR starts_with(usename::text, $1) \
+                   OR datname = $2 AND usename <> current_user";
+        let own = self.database.as_ref().map(|(name, _)| name);
+        let left =
+            self.count(sqlx::query(sql).bind(&self.prefix).bind(own), "count backends").await?;
         Ok(u32::try_from(left).unwrap_or(u32::MAX))
     }
 
@@ -351,6 +363,12 @@ impl UnitLedger {
     /// # Errors
     /// When the database refuses.
     pub async fn remove(&self) -> Result<(), EnvError> {
+        if let Some((name, server)) = &self.database {
+            self.pool.close().await;
+            let sql = format!("DROP DATABASE {} WITH (FORCE)", programs::identifier(name));
+            let dropped = sqlx::raw_sql(AssertSqlSafe(sql)).execute(server).await;
+            return dropped.map(drop).map_err(|e| self.error("drop the database", &e));
+        }
         let sql = format!("DROP SCHEMA IF EXISTS {}, {} CASCADE", self.schema, self.programs());
         sqlx::raw_sql(AssertSqlSafe(sql))
             .execute(&self.pool)

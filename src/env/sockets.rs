@@ -9,6 +9,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use super::mark::{mark_of, processes};
 use super::sock_diag::inode_of;
 
+const TABLES: [&str; 2] = ["/proc/self/net/tcp", "/proc/self/net/tcp6"];
+/// States in which no peer is at the other end.
+const LISTEN: &str = "0A";
+const CLOSED: &str = "07";
+
 /// A connected TCP socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Socket {
@@ -73,11 +78,23 @@ fn listed(wanted: Socket) -> Option<u64> {
 
 /// Connected sockets whose line has this part, with their inodes.
 fn connected(part: &str) -> impl Iterator<Item = (u64, Socket)> + use<'_> {
-    let tables = ["/proc/self/net/tcp", "/proc/self/net/tcp6"];
-    let texts = tables.into_iter().filter_map(|path| fs::read_to_string(path).ok());
+    let texts = TABLES.into_iter().filter_map(|path| fs::read_to_string(path).ok());
     texts.flat_map(move |text| {
         text.lines().filter(|line| line.contains(part)).filter_map(parse_line).collect::<Vec<_>>()
     })
+}
+
+/// The TCP ports on which a process listens.
+#[cfg(feature = "servers")]
+pub(crate) fn listening(pid: u32) -> BTreeSet<u16> {
+    let inodes = socket_inodes(pid);
+    let port = |line: &str| {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let is_own = inodes.contains(&fields.get(9)?.parse().ok()?) && fields[3] == LISTEN;
+        parse_address(fields[1]).filter(|_| is_own).map(|local| local.port())
+    };
+    let text: String = TABLES.iter().filter_map(|path| fs::read_to_string(path).ok()).collect();
+    text.lines().filter_map(port).collect()
 }
 
 fn holds(pid: u32, inode: u64) -> bool {
@@ -97,9 +114,6 @@ fn socket_inodes(pid: u32) -> BTreeSet<u64> {
 
 /// One line of `/proc/net/tcp`: its inode and both addresses, if it is connected somewhere.
 fn parse_line(line: &str) -> Option<(u64, Socket)> {
-    /// States in which no peer is at the other end.
-    const LISTEN: &str = "0A";
-    const CLOSED: &str = "07";
     let fields: Vec<&str> = line.split_whitespace().collect();
     let [local, remote, state] = fields.get(1..4)? else { return None };
     if *state == LISTEN || *state == CLOSED {

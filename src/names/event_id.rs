@@ -30,7 +30,7 @@ pub fn event_meant(value: &[u8]) -> Option<String> {
         [a, b, c, d] | [0, 0, 0, 0, a, b, c, d] => of_integer(u32::from_be_bytes([a, b, c, d])),
         _ if value.len() == 16 => {
             let digits: String = value.iter().map(|byte| format!("{byte:02x}")).collect();
-            digits.strip_prefix(&UUIDS.replace('-', ""))?.parse().ok()
+            digits.strip_prefix(&UUIDS[..8])?[12..].parse().ok()
         }
         _ => {
             let text = std::str::from_utf8(value).ok()?;
@@ -44,7 +44,8 @@ pub fn event_meant(value: &[u8]) -> Option<String> {
 }
 
 fn of_integer(value: u32) -> Option<u32> {
-    value.checked_sub(INTEGERS).filter(|ordinal| *ordinal < 10_000_000)
+    let plain = value.checked_sub(INTEGERS).filter(|ordinal| *ordinal < 10_000_000);
+    plain.or_else(|| super::id_scope::of_integer(value))
 }
 
 #[cfg(test)]

@@ -69,7 +69,11 @@ pub fn build(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
     for slot in taken {
         builder.slot(slot);
     }
-    if builder.problems.is_empty() { Ok(builder.plan) } else { Err(builder.problems) }
+    if builder.problems.is_empty() {
+        Ok(super::reference::attach(builder.plan))
+    } else {
+        Err(builder.problems)
+    }
 }
 
 /// Cells are named by library: two workers with the same one could not be told apart.

@@ -11,6 +11,7 @@ mod filter;
 pub(crate) mod fingerprint;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod official;
+mod reference;
 mod request;
 mod shard;
 mod slot;
@@ -36,6 +37,7 @@ use crate::suite::deviations::Occurs;
 use crate::suite::handler::{CRASH_CODE, FATAL_CODE};
 use crate::suite::manifest::Lack;
 use crate::suite::model::{Limits, Phase, Topology, WorkerSpec, Workload, is_one, one};
+use crate::suite::program::ProgramSpec;
 use crate::suite::versions::VersionRange;
 
 pub use crate::suite::waits::ComputedWait;
@@ -70,8 +72,8 @@ impl Plan {
         self.cells.retain(|cell| cells.contains(&cell.id));
         let mut needed = BTreeSet::new();
         for cell in &self.cells {
-            needed.extend(cell.subjects().chain([&cell.baseline]));
-            needed.extend(cell.controls.iter().map(|control| &control.unit));
+            needed.extend(cell.subjects().cloned().chain(cell.baselines()));
+            needed.extend(cell.controls.iter().map(|control| control.unit.clone()));
         }
         self.units.retain(|unit| needed.contains(&unit.id));
         self
@@ -300,7 +302,20 @@ impl Unit {
     /// The destination whose consumers put events off to their client's retry topic.
     pub fn puts_off(&self) -> Option<&str> {
         let mut workers = self.workers.values();
-        workers.find(|spec| spec.puts_off()).and_then(|spec| spec.destination.as_deref())
+        let has_topic =
+            |spec: &WorkerSpec| spec.program.as_ref().is_some_and(|own| own.retry_topic.is_some());
+        workers
+            .find(|spec| spec.puts_off() || has_topic(spec))
+            .and_then(|spec| spec.destination.as_deref())
+    }
+
+    pub(crate) fn programs(&self) -> impl Iterator<Item = &ProgramSpec> + Clone {
+        self.workers.values().filter_map(|spec| spec.program.as_ref())
+    }
+
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
+    pub(crate) fn has_fixed_names(&self) -> bool {
+        self.programs().any(ProgramSpec::has_fixed_names)
     }
 
     /// Whether one of its checks needs this observed.

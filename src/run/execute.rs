@@ -11,10 +11,11 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 
+use super::admission::Admission;
 use super::links::Lanes;
 use super::servers::{BootFailure, BootSetup, Lease, Servers};
 use super::stage::{Hired, Stage};
-use super::{Notices, nemesis, scenario, settle, workload};
+use super::{Notices, nemesis, provision, scenario, settle, state, workload};
 use crate::env::EnvError;
 use crate::env::health::{self, HealthTrack};
 use crate::env::process::{Program, Spawner};
@@ -27,7 +28,6 @@ use crate::names::{BrokerKind, Cause};
 use crate::plan::{LeaseKind, Plan, Unit};
 use crate::reports::progress::{ProgressEvent, UnitEnding};
 use crate::suite::handler::Selection;
-use crate::suite::outbox::applications;
 use crate::verdict::{ServerRun, UnitRun, WorkerRun};
 use crate::wait::{Deadline, millis};
 
@@ -101,6 +101,7 @@ pub async fn execute(
     let next = setup.next.take();
     let shared = Arc::new(Shared {
         servers: servers.clone(),
+        admission: Admission::default(),
         spawner: Spawner::start()?.labelled(setup.boot.labels.clone()),
         health: HealthTrack::start(),
         permits: Semaphore::new(setup.jobs.max(1)),
@@ -129,6 +130,7 @@ pub async fn execute(
 
 /// Runs these units from the given one on, until the last of them has ended.
 async fn side_by_side(shared: &Arc<Shared>, units: &[Unit], first: usize) {
+    shared.admission.announce(&units[first..]);
     let mut running = JoinSet::new();
     for (index, unit) in units.iter().enumerate().skip(first) {
         running.spawn(run_unit(Arc::clone(shared), unit.clone(), Turn { index, of: units.len() }));
@@ -157,6 +159,7 @@ fn workers(shared: &Shared, units: &[Unit], done: &BTreeMap<String, UnitRun>) ->
 
 struct Shared {
     servers: Servers,
+    admission: Admission,
     spawner: Spawner,
     health: HealthTrack,
     permits: Semaphore,
@@ -183,7 +186,9 @@ fn longest_first(units: &[Unit]) -> Vec<Unit> {
     units
 }
 
-async fn run_unit(shared: Arc<Shared>, unit: Unit, turn: Turn) {
+async fn run_unit(shared: Arc<Shared>, mut unit: Unit, turn: Turn) {
+    state::scope_ids(&mut unit, &shared.setup.boot.run, turn.index);
+    let _admitted = shared.admission.admit(&unit, &shared.setup.out).await;
     // Before the permit: whoever waits for a server of its own must not hold up the others.
     let _turn = shared.servers.turn(&unit).await;
     let Ok(_permit) = shared.permits.acquire().await else { return };
@@ -309,8 +314,7 @@ async fn run_on_servers(
     let short = format!("u{index:03}");
     let schema = format!("{short}_{}", shared.setup.boot.run.replace('-', "_"));
     let ledger = database.ledger().map_err(environment)?;
-    let (prefix, outboxes) = (format!("{short}."), applications(&unit.workers).collect::<Vec<_>>());
-    let made = ledger.unit(&schema, &prefix, &outboxes).await;
+    let made = provision::ledger(ledger, &unit, &schema, &format!("{short}.")).await;
     if made.is_err() {
         // It may explain the error; where the log says nothing, the error stands for itself.
         let _ = settle::full_disk(recorder, database.first()).await;
@@ -322,7 +326,7 @@ async fn run_on_servers(
     let (said, hearing) = mpsc::unbounded_channel();
     let prefix = format!("ap-{}-{short}", shared.setup.boot.run);
     let stage = Arc::new(Stage {
-        names: broker.names(&prefix, &unit.topology, unit.puts_off()),
+        names: provision::names(&unit, broker.names(&prefix, &unit.topology, unit.puts_off())),
         deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
         provider: provider(&unit, recorder).await.map_err(environment)?,
         unit,

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 
 use super::frames::Frames;
 use super::servers::Server;
-use super::stage::Stage;
+use super::stage::{LOOK_EVERY, Stage};
 use super::{nemesis, workload};
 use crate::checks::Need;
 use crate::env::Traffic;
@@ -21,8 +21,9 @@ use crate::faults::FaultSpec;
 use crate::faults::cut::{HowCut, Server as Behind};
 use crate::faults::frame::{FrameAction, Since, Which};
 use crate::faults::ground::Ground;
-use crate::names::{ACK, Cause, ServerKind, goes_by};
+use crate::names::{ACK, Cause, Role, ServerKind, goes_by};
 use crate::reports::progress::ProgressEvent;
+use crate::wait::{self, Seen};
 use crate::wire::{self, Frame, Glimpse, Resource, Way};
 
 /// The unit's lanes on the links to its two servers.
@@ -113,18 +114,44 @@ fn is_fetch(kind: &str) -> bool {
 
 /// What a frame that goes on tells of a program.
 fn tells(stage: &Stage, process: &Process, frame: &Frame) {
-    if is_fetch(&frame.kind) && !stage.board.is_ready(process) {
-        stage.recorder.record(Event::Subscribed { process: process.clone() });
-        stage.board.note_ready(process.clone());
-        stage.deadline.went_forward();
+    if is_fetch(&frame.kind) {
+        note_ready(stage, process);
     }
     if wire::is_delivery(&frame.kind) {
         for event in planned(stage, frame) {
+            if !stage.board.has_received(process, &event) {
+                stage.board.programs.note_progress();
+            }
             let seen = Event::Delivered { process: process.clone(), event: event.clone() };
             stage.recorder.record(seen);
             nemesis::delivered(stage, process.clone(), &event);
         }
     }
+}
+
+fn note_ready(stage: &Stage, process: &Process) {
+    if !stage.board.is_ready(process) {
+        stage.recorder.record(Event::Subscribed { process: process.clone() });
+        stage.board.note_ready(process.clone());
+        stage.deadline.went_forward();
+    }
+}
+
+/// A program can connect before its start has returned, so it is identified by its mark.
+fn marked_program(stage: &Stage, holder: &Holder) -> Option<Process> {
+    let own = holder.mark.as_ref()?.strip_prefix(&stage.mark)?.strip_prefix('/')?;
+    let (worker, incarnation) = own.rsplit_once('/')?;
+    let process = Process { worker: worker.to_owned(), incarnation: incarnation.parse().ok()? };
+    (!stage.speaks(&process) && process.is_of(stage.spec_name(&process))).then_some(process)
+}
+
+/// Waits until a process that has sent a frame can be signalled.
+async fn registered(stage: &Stage, process: &Process) {
+    // If it never can, the fault reports that.
+    let _ = wait::until("the start of a program", stage.deadline(), LOOK_EVERY, || async {
+        stage.worker(process).map_or(Seen::NotYet(String::new()), |_| Seen::Done(()))
+    })
+    .await;
 }
 
 fn whose(process: Option<&Process>) -> Whose {
@@ -137,8 +164,14 @@ struct Wire(Weak<Stage>);
 #[async_trait]
 impl Owner for Wire {
     fn process_of(&self, holder: &Holder) -> Option<Process> {
-        let alive = self.0.upgrade()?.alive();
-        Some(alive.iter().find(|worker| worker.has(holder))?.process.clone())
+        let stage = self.0.upgrade()?;
+        let live = stage.alive().into_iter().find(|worker| worker.has(holder));
+        let process =
+            live.map(|own| own.process.clone()).or_else(|| marked_program(&stage, holder))?;
+        if !stage.speaks(&process) && stage.role(&process) != Some(Role::Consumer) {
+            note_ready(&stage, &process);
+        }
+        Some(process)
     }
 
     fn wants(&self, server: ServerKind) -> BTreeSet<String> {
@@ -226,8 +259,15 @@ impl Owner for Wire {
     async fn hold(&self, strike: &Strike, process: &Process, frame: &Frame) {
         let Some(stage) = self.0.upgrade() else { return };
         let Some(fault) = fault_of(&stage, strike) else { return };
-        if let Err(error) = fault.action().frame_held(process, &frame.events, stage.as_ref()).await
-        {
+        registered(&stage, process).await;
+        let held = match fault {
+            FaultSpec::Frame(spec) if spec.action == FrameAction::HandOver => {
+                let event = workload::event_id(spec.which.event().unwrap_or(1));
+                super::handover::hand_over(&stage, &spec.id, process, &event).await
+            }
+            _ => fault.action().frame_held(process, &frame.events, stage.as_ref()).await,
+        };
+        if let Err(error) = held {
             nemesis::trouble(&stage, Cause::RunnerError, fault.id(), error.to_string());
         }
     }
@@ -248,6 +288,7 @@ impl Owner for Wire {
         let process = process.clone();
         stage.beside(|stage| async move {
             let Some(fault) = fault_of(&stage, &strike) else { return };
+            registered(&stage, &process).await;
             let follows = fault.action().frame_struck(&process, &events, stage.as_ref());
             if let Err(error) = follows.await {
                 nemesis::trouble(&stage, Cause::RunnerError, fault.id(), error.to_string());
@@ -280,7 +321,7 @@ fn does(fault: &FaultSpec, ack_timeout_ms: Option<u64>) -> Does {
         FrameAction::SeverAfter => Does::SeverAfter,
         FrameAction::Hold => Does::Hold,
         FrameAction::Swallow => Does::HoldAndSever,
-        FrameAction::Terminate => Does::Pause,
+        FrameAction::Terminate | FrameAction::HandOver => Does::Pause,
         FrameAction::Forget => Does::Forget,
         FrameAction::DieBefore => Does::PartBefore,
         FrameAction::DieAfter => Does::PartAfter,

@@ -2,10 +2,12 @@
 //! A plan and a setup come in; histories, logs and the run's own record come out.
 //! It must never decide what passes: nothing here reads a finding, and no unit is tried twice.
 
+pub(crate) mod admission;
 pub mod board;
 pub mod execute;
 mod frames;
 mod ground;
+mod handover;
 pub mod links;
 pub mod nemesis;
 pub mod node;
@@ -13,11 +15,13 @@ mod outage;
 mod outbox;
 mod program;
 mod programs;
+mod provision;
 pub mod scenario;
 pub mod servers;
 pub mod settle;
 pub mod staff;
 pub mod stage;
+mod state;
 mod supervisor;
 pub mod workload;
 

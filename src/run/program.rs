@@ -1,97 +1,141 @@
-//! Ordinary programs as workers: their tables, the addresses that they are told, their start.
-//! A worker of the scenario comes in; tables that are watched and a command with values come out.
-//! It must never hand a program an address that is not a link, nor a word of this project.
+//! Starts black-box programs, and infers their progress from outside.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+use super::provision;
 use super::staff::broker_url;
 use super::stage::Stage;
 use crate::env::EnvError;
-use crate::env::ledger::programs::ProgramTables;
+use crate::env::ports::Ports;
 use crate::env::process::Program;
-use crate::evidence::event::Process;
-use crate::names::Position;
+use crate::evidence::event::{Exit, Process};
+use crate::evidence::secrets::resolve;
+use crate::names::{Position, Role, TopicRole};
 use crate::suite::model::WorkerSpec;
-use crate::suite::program::{ProgramSpec, filled};
+use crate::suite::program::{PLACEHOLDERS, ProgramSpec, filled};
 use crate::wait::{self, Seen};
 
-/// It begins when it is told to: the runner has to know its process before it can connect.
-const WAITS: [&str; 4] = ["sh", "-c", "read -r go && exec \"$@\"", "sh"];
+const IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+const PUBLISH_TIMEOUT_S: u16 = 70;
+const VARIABLES: [(&str, &str); 10] = [
+    ("BROKER", "{broker}"),
+    ("TOPIC", "{topic}"),
+    ("GROUP", "{group}"),
+    ("DLQ", "{dlq}"),
+    ("DATABASE_URL", "{database}"),
+    ("PGHOST", "{database_host}"),
+    ("PGPORT", "{database_port}"),
+    ("PGDATABASE", "{database_name}"),
+    ("PGUSER", "{database_user}"),
+    ("PGPASSWORD", "{database_password}"),
+];
 
-/// Makes the tables of the unit's programs; what several of them write to is made once.
-///
-/// # Errors
-/// When a script cannot be read, or the database refuses it.
-pub(super) async fn make_tables(stage: &Stage) -> Result<(), EnvError> {
-    let mut programs = Vec::new();
-    for (worker, spec) in &stage.unit.workers {
-        let Some(program) = &spec.program else { continue };
-        let script = std::fs::read_to_string(&program.schema)
-            .map_err(|e| EnvError::new(format!("cannot read {}", program.schema), e))?;
-        let destination = spec.destination.as_deref().unwrap_or_default();
-        programs.push(ProgramTables { worker, script, effects: &program.effects, destination });
-    }
-    stage.ledger.watch_all(&programs).await
-}
-
-/// What starts one process of a program.
-///
-/// # Errors
-/// When the database gives it no login.
+/// The command and environment of one process, with a database login of its own.
 pub(super) async fn command(
     stage: &Stage,
     spec: &WorkerSpec,
     program: &ProgramSpec,
     process: &Process,
 ) -> Result<Program, EnvError> {
+    let unset = |e| EnvError::new("environment", e);
     let login = stage.ledger.login(process).await?;
-    let link = stage.database.first().link.port();
-    let destination = spec.destination.as_deref().unwrap_or_default();
-    let group = stage.names.destinations.get(destination).cloned().unwrap_or_default();
-    let (broker, database, port) = (broker_url(stage), login.url(link), link.to_string());
-    let worker = process.worker.clone();
-    let values = [
-        ("broker", broker.as_str()),
-        ("topic", &stage.names.source),
-        ("group", &group),
-        ("worker", &worker),
-        ("database", &database),
-        ("database_host", "127.0.0.1"),
-        ("database_port", &port),
-        ("database_name", login.database),
-        ("database_user", &login.user),
-        ("database_password", login.password),
+    if let Some(user) = &program.database_user {
+        let password = program.env.get("PGPASSWORD").map_or(login.password, String::as_str);
+        stage.ledger.admit(user, &resolve(password).map_err(unset)?).await?;
+    }
+    let (link, name) = (stage.database.first().link.port(), stage.ledger.database());
+    let address = format!("127.0.0.1:{link}/{}", utf8_percent_encode(name, IN_URL));
+    let (user, password) = (utf8_percent_encode(&login.user, IN_URL), login.password);
+    let group = match spec.role {
+        Role::Redriver => Some(&stage.names.redriver),
+        _ => spec.destination.as_ref().and_then(|own| stage.names.destinations.get(own)),
+    };
+    let output = stage.unit.programs().find_map(|own| own.outputs.first());
+    let values: [String; PLACEHOLDERS.len()] = [
+        broker_url(stage),
+        String::from("127.0.0.1"),
+        stage.server.first().link.port().to_string(),
+        stage.names.source.clone(),
+        group.or(stage.names.destinations.values().next()).cloned().unwrap_or_default(),
+        stage.names.dead_letter.clone(),
+        output.map(|own| provision::other_topic(stage, own).source).unwrap_or_default(),
+        process.worker.clone(),
+        Ports::new(None).free()?.to_string(),
+        format!("postgres://{user}:{password}@{address}"),
+        format!("jdbc:postgresql://{address}?user={user}&password={password}"),
+        String::from("127.0.0.1"),
+        link.to_string(),
+        name.to_owned(),
+        login.user.clone(),
+        password.to_owned(),
     ];
-    let usual = [
-        ("BROKER", "{broker}"),
-        ("TOPIC", "{topic}"),
-        ("GROUP", "{group}"),
-        ("DATABASE_URL", "{database}"),
-        ("PGHOST", "{database_host}"),
-        ("PGPORT", "{database_port}"),
-        ("PGDATABASE", "{database_name}"),
-        ("PGUSER", "{database_user}"),
-        ("PGPASSWORD", "{database_password}"),
-    ];
-    let usual = usual.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let mut env: BTreeMap<String, String> = usual.into();
+    let values: Vec<_> = PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
+    let fill = |text: &String| resolve(&filled(text, &values)).map_err(unset);
+    let mut env = BTreeMap::from(VARIABLES.map(|(name, value)| (name.into(), value.into())));
+    env.extend(program.database_user.clone().map(|user| (String::from("PGUSER"), user)));
     env.extend(program.env.clone());
     for value in env.values_mut() {
-        *value = filled(value, &values);
+        *value = fill(value)?;
     }
-    let own = program.command.iter().map(|word| filled(word, &values));
+    // The shell also runs a script that has no `#!` line.
+    let shell = ["sh", "-c", "exec \"$@\"", "sh"].into_iter().filter(|_| program.image.is_none());
+    let command = shell.map(|word| Ok(word.to_owned())).chain(program.command.iter().map(fill));
     Ok(Program {
-        command: WAITS.map(String::from).into_iter().chain(own).collect(),
+        command: command.collect::<Result<_, _>>()?,
         folder: std::env::current_dir()
             .map_err(|e| EnvError::new("cannot read the current directory", e))?,
         env,
-        image: None,
+        image: program.image.clone(),
     })
+}
+
+/// The workers that run a program in this role.
+pub(super) fn in_role(stage: &Stage, role: Role) -> impl Iterator<Item = &String> {
+    let workers = stage.unit.workers.iter();
+    workers.filter(move |(_, spec)| spec.role == role && spec.program.is_some()).map(|own| own.0)
+}
+
+/// A program that should be running and has not connected yet.
+pub(super) fn starting(stage: &Stage) -> Option<&String> {
+    let alive = stage.alive();
+    let programs = stage.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
+    programs.map(|(name, _)| name).find(|name| {
+        let mut own = alive.iter().filter(|own| own.process.is_of(name)).peekable();
+        // A standby instance never fetches.
+        stage.board.programs.is_restarting(name)
+            || own.peek().is_some() && !own.any(|own| stage.board.is_ready(&own.process))
+    })
+}
+
+/// Whether a worker has exited by itself with code 0.
+pub(super) fn has_finished(stage: &Stage, worker: &str) -> bool {
+    stage.all().iter().map(|own| &own.process).any(|process| {
+        process.is_of(worker)
+            && stage.board.ended(process) == Some(Exit::Code(0))
+            && stage.board.signalled(process).is_none()
+    })
+}
+
+/// Whether a consumer has exited on a poison message, or has held it beyond its publish timeout.
+pub(super) fn has_tried_dlq(stage: &Stage) -> bool {
+    let poison = || stage.unit.workload.poison.iter().map(|n| super::workload::event_id(*n));
+    let mut holders = stage.all();
+    holders.retain(|own| poison().any(|event| stage.board.has_received(&own.process, &event)));
+    let timeout = stage.unit.programs().find_map(|own| own.publish_timeout_s);
+    let timeout = Duration::from_secs(timeout.unwrap_or(PUBLISH_TIMEOUT_S).into());
+    let is_late = stage.board.programs.idle_for() > timeout;
+    holders.iter().any(|own| is_late || stage.board.ended(&own.process).is_some())
 }
 
 /// Where a delivered event stands. A program can receive it before the producer has reported that.
 pub(super) async fn position(stage: &Stage, event: &str) -> Option<Position> {
+    if in_role(stage, Role::Producer).next().is_some() {
+        let log = stage.broker.read_log(&stage.names, TopicRole::Source).await.ok()?;
+        return Some(log.into_iter().rfind(|own| own.event.as_deref() == Some(event))?.position);
+    }
     let (deadline, every) = (Instant::now() + Duration::from_secs(10), Duration::from_millis(5));
     let confirmed = wait::until("the producer's result", deadline, every, || async {
         match stage.board.confirmations(event) {

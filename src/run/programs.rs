@@ -26,6 +26,10 @@ struct State {
     /// Exits of each instance since the last progress.
     exits: BTreeMap<String, u32>,
     restarting: BTreeSet<Process>,
+    /// Instances that another one has replaced.
+    retired: BTreeSet<Process>,
+    progressed: Option<Instant>,
+    is_audited: bool,
     /// By worker: what it has asked the broker for, and when it last asked for something new.
     asked: BTreeMap<String, (BTreeSet<Resource>, Instant)>,
 }
@@ -54,6 +58,37 @@ impl Programs {
 
     pub(super) fn is_restarting(&self, worker: &str) -> bool {
         self.lock().restarting.iter().any(|process| process.is_of(worker))
+    }
+
+    pub(super) fn retire(&self, process: &Process) {
+        self.lock().retired.insert(process.clone());
+    }
+
+    pub(super) fn is_retired(&self, process: &Process) -> bool {
+        self.lock().retired.contains(process)
+    }
+
+    pub(super) fn note_progress(&self) {
+        self.lock().progressed = Some(Instant::now());
+    }
+
+    /// The time since the last start, first delivery, write or ACK.
+    pub(super) fn idle_for(&self) -> Duration {
+        self.lock().progressed.map(|at| at.elapsed()).unwrap_or_default()
+    }
+
+    /// Returns true the first time.
+    pub(super) fn begin_audit(&self) -> bool {
+        !std::mem::replace(&mut self.lock().is_audited, true)
+    }
+
+    /// The groups or subscriptions that a worker has used.
+    pub(super) fn groups(&self, worker: &str) -> Vec<String> {
+        let groups = self.asked(worker, Duration::ZERO).into_iter().filter_map(|own| match own {
+            Resource::Group(group) => Some(group),
+            Resource::Topic(_) => None,
+        });
+        groups.collect()
     }
 
     pub(super) fn note_asked(&self, worker: &str, resource: Resource) {

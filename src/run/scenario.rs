@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::stage::Stage;
-use super::{Notices, nemesis, outbox, program, settle, staff, supervisor, workload};
+use super::{
+    Notices, nemesis, outbox, program, provision, settle, staff, state, supervisor, workload,
+};
 use crate::checks::Need;
 use crate::env::EnvError;
 use crate::evidence::event::{Attested, AttestedSubject, Event, ReadWhy};
@@ -27,10 +29,19 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// Plays the whole story; what went wrong with the runner itself is recorded as trouble.
 pub async fn play(stage: &Arc<Stage>, notices: &Notices) {
     attest_servers(stage);
-    if let Err(error) = story(stage, notices).await {
+    let mut ports = Vec::new();
+    let played = async {
+        provision::open_ports(stage, &mut ports).await?;
+        story(stage, notices).await
+    };
+    if let Err(error) = played.await {
         nemesis::trouble(stage, Cause::Environment, &error.what.clone(), error.detail);
     }
     settle::settle(stage).await;
+    provision::release(stage).await;
+    for port in ports {
+        port.close().await;
+    }
 }
 
 fn attest_servers(stage: &Stage) {
@@ -51,7 +62,7 @@ async fn story(stage: &Arc<Stage>, notices: &Notices) -> Result<(), EnvError> {
     let mut created = stage.names.clone();
     created.destinations.retain(|destination, _| !is_left_to_client(&stage.unit, destination));
     stage.broker.provision(&created, &stage.unit.topology).await.map_err(port)?;
-    program::make_tables(stage).await?;
+    provision::create(stage).await?;
     stage.beside(supervisor::watch);
     for fault in &stage.unit.faults {
         fault.action().stand(stage.as_ref()).await?;
@@ -88,9 +99,7 @@ async fn play_phase(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
     for fault in &stage.unit.faults {
         fault.action().phase_begins(&phase.name, stage.as_ref()).await?;
     }
-    for worker in &phase.start {
-        staff::start_worker(stage, worker).await?;
-    }
+    start_workers(stage, phase).await?;
     let (during, ()) =
         tokio::join!(faults_during(stage, phase), until(stage, &phase.name, &phase.until));
     during?;
@@ -106,6 +115,41 @@ async fn play_phase(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
     if stage.unit.faults.iter().any(|fault| fault.awaited().is_none()) {
         // What an administrator's action left behind is seen before the next phase changes it.
         record_reads(stage).await?;
+    }
+    Ok(())
+}
+
+/// A service that may migrate its database at start-up is audited before the first publish.
+async fn start_workers(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
+    let role = |name: &String| stage.unit.workers.get(name).map(|spec| spec.role);
+    let mut workers: Vec<&String> = phase.start.iter().collect();
+    let is_there = |name: &String| phase.start.contains(name) || stage.was_started(name);
+    let publishes = |name: &String| is_there(name) && role(name).is_some_and(Role::has_workload);
+    let begins = program::in_role(stage, Role::Consumer).any(is_there)
+        && stage.unit.workers.keys().any(publishes);
+    if begins && provision::audits_late(&stage.unit) && stage.board.programs.begin_audit() {
+        if stage.board.confirmed() > 0
+            && !stage.unit.workers.values().any(|w| w.role == Role::Redriver)
+        {
+            // With a backlog there is no pause between start-up and the first event.
+            provision::audit(stage).await?;
+            return start_all(stage, workers).await;
+        }
+        for consumer in phase.start.iter().filter(|name| role(name) == Some(Role::Consumer)) {
+            staff::start_worker(stage, consumer).await?;
+        }
+        workers.retain(|name| role(name) != Some(Role::Consumer));
+        if let Some(starting) = program::starting(stage) {
+            until(stage, &phase.name, &Until::Assigned(starting.clone())).await;
+        }
+        provision::audit(stage).await?;
+    }
+    start_all(stage, workers).await
+}
+
+async fn start_all(stage: &Stage, workers: Vec<&String>) -> Result<(), EnvError> {
+    for worker in workers {
+        staff::start_worker(stage, worker).await?;
     }
     Ok(())
 }
@@ -194,7 +238,13 @@ async fn look(stage: &Stage, condition: &Until) -> Seen<()> {
         Until::Drained => all_of(faults_done(stage), drained(stage).await),
         Until::DeadLettered => dead_lettered(stage).await,
         Until::DeadLetterRefused => {
-            if stage.board.dead_letter_refused() {
+            // A program does not report its publishes. One that gave up has drained the source.
+            let is_program = program::in_role(stage, Role::Consumer).next().is_some();
+            if stage.board.dead_letter_refused()
+                || is_program
+                    && (program::has_tried_dlq(stage)
+                        || matches!(drained(stage).await, Seen::Done(())))
+            {
                 Seen::Done(())
             } else {
                 Seen::NotYet(String::from("no DLQ publish has been rejected"))
@@ -223,13 +273,17 @@ fn all_of(first: Seen<()>, second: Seen<()>) -> Seen<()> {
 
 /// Faults that points or frames of workers trigger, where the worker was started at all.
 fn faults_done(stage: &Stage) -> Seen<()> {
+    // An idle service sends no more frames; a fault that was not triggered is then unconfirmed.
+    let is_idle = stage.unit.state().is_some_and(|spec| {
+        stage.board.programs.idle_for() > state::pause(spec) && program::starting(stage).is_none()
+    });
     let open: Vec<&str> = stage
         .unit
         .faults
         .iter()
         .filter(|fault| fault.awaited().is_some_and(|worker| stage.was_started(worker)))
         .map(|fault| fault.id())
-        .filter(|fault| !stage.board.is_done(fault))
+        .filter(|fault| !stage.board.is_done(fault) && (!is_idle || stage.board.has_fired(fault)))
         .collect();
     if open.is_empty() {
         return Seen::Done(());
@@ -277,7 +331,15 @@ async fn published(stage: &Stage) -> Seen<()> {
     if applications(&stage.unit.workers).next().is_some() {
         return outbox::published(stage).await;
     }
-    let (confirmed, planned) = (stage.board.confirmed(), stage.unit.workload.events as usize);
+    let mut producers = program::in_role(stage, Role::Producer).peekable();
+    if producers.peek().is_some() {
+        let running = producers.find(|name| !program::has_finished(stage, name));
+        return running
+            .map_or(Seen::Done(()), |name| Seen::NotYet(format!("{name} has not exited")));
+    }
+    let withheld = usize::from(stage.unit.state().is_some_and(|state| state.withheld.is_some()));
+    let (confirmed, planned) =
+        (stage.board.confirmed(), stage.unit.workload.events as usize - withheld);
     if confirmed < planned {
         return Seen::NotYet(format!("{confirmed} of {planned} publishes are acknowledged"));
     }
@@ -304,7 +366,13 @@ async fn redriven(stage: &Stage) -> Seen<()> {
 /// Nobody who reads this topic has anything left of what it holds.
 async fn acknowledged(stage: &Stage, topic: TopicRole) -> Seen<()> {
     if topic == TopicRole::DeadLetter {
-        return empty(stage, topic, "redriver", &stage.names.redriver).await;
+        let own = program::in_role(stage, Role::Redriver).next();
+        if own.is_some_and(|name| program::has_finished(stage, name)) {
+            return Seen::Done(());
+        }
+        let group = own.and_then(|name| stage.board.programs.groups(name).pop());
+        return empty(stage, topic, "redriver", group.as_ref().unwrap_or(&stage.names.redriver))
+            .await;
     }
     for (destination, group) in &stage.names.destinations {
         if let Seen::NotYet(seen) = empty(stage, TopicRole::Source, destination, group).await {
@@ -360,6 +428,11 @@ fn triggered(stage: &Stage, fault: &str) -> Seen<()> {
 
 fn assigned(stage: &Stage, worker: &str) -> Seen<()> {
     let spec = stage.unit.workers.get(worker);
+    if provision::audits_late(&stage.unit) && spec.is_some_and(|spec| spec.program.is_some()) {
+        let late = program::starting(stage);
+        return late
+            .map_or(Seen::Done(()), |name| Seen::NotYet(format!("{name} has not subscribed")));
+    }
     if stage.board.programs.is_restarting(worker) {
         return Seen::NotYet(format!("{worker} is being restarted"));
     }

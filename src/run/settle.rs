@@ -29,7 +29,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// Settles a unit; a step that could not be done is recorded with its reason.
 pub async fn settle(stage: &Arc<Stage>) {
     step(stage, SettleStep::Heal, Ok(String::from("each fault records its own recovery")));
-    step(stage, SettleStep::Expected, expected(stage).await);
+    step(stage, SettleStep::Expected, quiet(stage).await);
     step(stage, SettleStep::StopWorkers, stop_workers(stage, None).await);
     if let Some(lanes) = stage.lanes.get() {
         lanes.record_frames(&stage.recorder);
@@ -48,6 +48,11 @@ fn step(stage: &Stage, step: SettleStep, outcome: Result<String, EnvError>) {
         Err(error) => (false, error.to_string()),
     };
     stage.recorder.record(Event::Settle { step, done, detail });
+}
+
+async fn quiet(stage: &Arc<Stage>) -> Result<String, EnvError> {
+    let detail = expected(stage).await?;
+    super::state::until_quiet(stage).await.map(|()| detail)
 }
 
 /// Waits for the end that the scenario promises, unless its story was stopped early.
@@ -148,6 +153,7 @@ async fn final_reads(stage: &Stage) -> Result<String, EnvError> {
     }
     let (tables, outboxes) = (stage.ledger.tables().await?, stage.ledger.outbox_trail().await?);
     tables.into_iter().chain(outboxes).for_each(|row| stage.recorder.record(row));
+    super::state::record(stage).await?;
     read_positions(stage, ReadWhy::Final).await?;
     for topic in stage.topics() {
         read_topic(stage, topic, ReadWhy::Final).await?;

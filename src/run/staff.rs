@@ -5,10 +5,13 @@
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
 use super::stage::Stage;
 use super::{outbox, program, workload};
 use crate::env::EnvError;
-use crate::env::ledger::{self, outbox::table};
+use crate::env::ledger::outbox::table;
 use crate::evidence::event::{Event, Process};
 use crate::evidence::secrets::resolve;
 use crate::faults::{EventRef, FaultSpec};
@@ -46,6 +49,11 @@ pub async fn start_worker(stage: &Stage, name: &str) -> Result<Vec<Process>, Env
 pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Result<(), EnvError> {
     let spec = spec(stage, name)?;
     let log = log_of(stage, &process);
+    let is_alone = stage.alive().iter().all(|live| stage.role(&live.process) != Some(spec.role));
+    if stage.unit.state().is_some() && is_alone {
+        super::handover::evict(stage, name).await;
+    }
+    stage.board.programs.note_progress();
     let (program, claims_max) = match &spec.program {
         Some(own) => (program::command(stage, spec, own, &process).await?, None),
         None => {
@@ -69,7 +77,7 @@ pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Resul
             stage.board.note_started(process.clone());
         }
     };
-    let worker = LiveWorker::start(
+    let mut worker = LiveWorker::start(
         &stage.spawner,
         program,
         process.clone(),
@@ -78,12 +86,18 @@ pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Resul
         started_as,
     )
     .await?;
+    if spec.program.is_some() && spec.role == Role::Producer {
+        for item in workload(stage, name, spec, &process) {
+            let value = STANDARD.decode(item.payload).unwrap_or_default();
+            worker.say(String::from_utf8_lossy(&value).replace('\n', " "));
+        }
+        worker.close_input();
+    }
     let worker = Arc::new(worker);
     // It is known before it learns what to do, so that whatever it says can be answered.
     stage.live.lock().unwrap_or_else(PoisonError::into_inner).insert(process, Arc::clone(&worker));
-    match start {
-        Some(start) => worker.send(&ToWorker::Start(Box::new(start))),
-        None => worker.say(String::from("go")),
+    if let Some(start) = start {
+        worker.send(&ToWorker::Start(Box::new(start)));
     }
     Ok(())
 }
@@ -113,7 +127,7 @@ fn start_message(stage: &Stage, name: &str, spec: &WorkerSpec, process: &Process
         pattern: spec.pattern.clone(),
         broker: BrokerAddress { kind: stage.unit.broker, url: broker_url(stage) },
         database: needs_database(spec).then(|| DatabaseAddress {
-            url: ledger::worker_url(stage.database.first().link.port()),
+            url: stage.ledger.worker_url(stage.database.first().link.port()),
             schema: stage.ledger.schema().to_owned(),
         }),
         provider: provider(stage, spec),

@@ -31,6 +31,9 @@ use crate::workers::live::{LiveWorker, Said};
 
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(5);
 
+/// The standard ports of PostgreSQL, Pulsar and Kafka.
+const SERVER_PORTS: [u16; 3] = [5432, 6650, 9092];
+
 /// A program to start, and what its manifest says that its client can do.
 #[derive(Debug, Clone)]
 pub struct Hired {
@@ -87,15 +90,26 @@ impl Stage {
     /// Writes down where these workers are connected to.
     pub fn sample_sockets_of(&self, workers: &[Arc<LiveWorker>], why: &str) {
         let nodes = self.server.nodes.iter().chain(&self.database.nodes);
-        let links: Vec<u16> = nodes.map(|node| node.link.port()).collect();
+        let mut links: Vec<u16> = nodes.clone().map(|node| node.link.port()).collect();
+        links.extend(self.unit.programs().flat_map(|p| [p.broker_port, p.database_port]).flatten());
+        let containers = nodes.flat_map(|node| node.containers());
+        let published: Vec<_> = containers.flat_map(|own| own.spec().ports.clone()).collect();
+        let is_server = |remote: &std::net::SocketAddr| {
+            SERVER_PORTS.contains(&remote.port())
+                || remote.ip().is_loopback() && published.iter().any(|own| own.0 == remote.port())
+        };
         let provider = self.provider.as_ref().map(Provider::port);
         let connected = Connected::now();
         for worker in workers {
             let pids = worker.pids().into_iter();
             let remotes = pids.flat_map(|pid| connected.of(pid)).map(|socket| socket.remote);
             let through = |port: u16| links.contains(&port) || provider == Some(port);
-            let (linked, direct): (Vec<_>, Vec<_>) =
+            let (linked, mut direct): (Vec<_>, Vec<_>) =
                 remotes.partition(|remote| remote.ip().is_loopback() && through(remote.port()));
+            // A program may use other services, such as a cache.
+            if self.spec(&worker.process).is_some_and(|spec| spec.program.is_some()) {
+                direct.retain(is_server);
+            }
             self.recorder.record(Event::Sockets {
                 why: why.to_owned(),
                 process: worker.process.clone(),

@@ -8,7 +8,7 @@ use super::stage::Stage;
 use super::{nemesis, staff};
 use crate::evidence::event::{Event, Exit, Process};
 use crate::faults::FaultSpec;
-use crate::names::{Cause, TopicRole};
+use crate::names::{Cause, Role, TopicRole};
 use crate::suite::model::{Until, WorkerSpec};
 use crate::wait;
 use crate::wire::Resource;
@@ -28,7 +28,8 @@ const SAMPLE_EVERY: Duration = Duration::from_millis(250);
 pub(super) fn exited(stage: &Arc<Stage>, process: Process, exit: Exit) {
     let name = stage.spec_name(&process).to_owned();
     let is_awaited = stage.unit.phases.iter().any(|own| own.until == Until::Exited(name.clone()));
-    if is_awaited && exit == Exit::Code(0) {
+    let is_job = matches!(stage.role(&process), Some(Role::Producer | Role::Redriver));
+    if (is_awaited || is_job) && exit == Exit::Code(0) {
         return;
     }
     let Some(worker) = stage.worker(&process) else { return };
@@ -36,6 +37,9 @@ pub(super) fn exited(stage: &Arc<Stage>, process: Process, exit: Exit) {
     let output = last_errors(stage, &process).unwrap_or_else(|| worker.log_tail());
     let exited = Event::ProgramExited { process: process.clone(), exit, output: output.clone() };
     stage.recorder.record(exited);
+    if stage.board.programs.is_retired(&process) {
+        return;
+    }
     // Exiting is a valid reaction to an outage, or to having nothing to do.
     let has_started = stage.board.is_ready(&process);
     let was_idle = has_started && stage.board.delivered_to(&process).is_empty();
@@ -110,6 +114,7 @@ pub(super) async fn watch(stage: Arc<Stage>) {
             stage.recorder.record(Event::Progressed { effects, acknowledged });
             stage.deadline.went_forward();
             stage.board.programs.forgive_exits();
+            stage.board.programs.note_progress();
         }
         let owed = u64::from(stage.board.events_received()) * stage.names.destinations.len() as u64;
         if now >= owed {
@@ -138,6 +143,7 @@ async fn acknowledged(stage: &Stage) -> u64 {
 
 /// Says which topic or group a program uses in place of the unit's.
 fn misdirected(stage: &Stage, name: &str, spec: &WorkerSpec) -> Option<String> {
+    (spec.role == Role::Consumer).then_some(())?;
     // A service may set up other consumers first.
     let patience = Duration::from_secs(stage.unit.limits.deadline_s.into()) / 4;
     let (mut topics, mut groups) = (Vec::new(), Vec::new());
@@ -163,8 +169,8 @@ fn misdirected(stage: &Stage, name: &str, spec: &WorkerSpec) -> Option<String> {
     let wrong = wrong.iter().filter(|(_, used, is_right, _)| !used.is_empty() && !is_right);
     let wrong = wrong.map(|(what, used, _, expected)| {
         format!(
-            "`{name}` uses {what} {} instead of {expected}: read the name from ${}, or pass \
-             `{{{what}}}` in an argument or variable",
+            "`{name}` uses {what} {} instead of {expected}: declare a fixed name with \
+             `try --{what}`, read it from ${}, or pass `{{{what}}}` in an argument or variable",
             used.join(", "),
             what.to_uppercase()
         )

@@ -12,7 +12,7 @@ pub use crate::names::event_id::event_id;
 use crate::names::event_id::{event_integer, event_uuid};
 use crate::plan::Unit;
 use crate::suite::model::{AgainPayload, Share};
-use crate::suite::program::{IDS, filled};
+use crate::suite::program::{MESSAGE_PLACEHOLDERS, Sample, filled};
 use crate::suite::share::{has_copies, has_first};
 use crate::workers::protocol::WorkItem;
 
@@ -44,6 +44,7 @@ pub fn events(unit: &Unit) -> Vec<(PlannedEvent, WorkItem)> {
 /// What a producer publishes, in this order: its events, then those that are published again.
 pub fn items(unit: &Unit, share: Option<&Share>) -> Vec<WorkItem> {
     let own = (1..=unit.workload.events).filter(|n| has_first(share, *n, &unit.workload));
+    let own = own.filter(|n| unit.state().is_none_or(|state| state.withheld != Some(*n)));
     let first = own.map(|ordinal| event(unit, ordinal).1);
     let copies = again(unit).filter(|_| has_copies(share)).map(|(_, item)| item);
     first.chain(copies).collect()
@@ -84,7 +85,7 @@ fn event(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
         Some(raw) => STANDARD.decode(&raw.base64).unwrap_or_default(),
         None => payload(unit, ordinal, &key, amount(unit, ordinal)),
     };
-    let properties: Properties = [
+    let mut properties: Properties = [
         ("ce_type", "order.placed"),
         ("ce_dataschema", "order/1"),
         ("trace", &format!("{:016x}-{ordinal}", unit.seed)),
@@ -94,6 +95,11 @@ fn event(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     .into_iter()
     .map(|(name, value)| (name.to_owned(), value.to_owned()))
     .collect();
+    let fill = |text| fill(unit, text, ordinal, &key, amount(unit, ordinal));
+    let sample = sample(unit, ordinal);
+    let headers = sample.into_iter().flat_map(|sample| &sample.headers);
+    properties.extend(headers.map(|(name, value)| (name.clone(), fill(value))));
+    let key = sample.and_then(|own| own.key.as_deref()).map_or_else(|| key.clone(), fill);
     let planned = PlannedEvent {
         event: id.clone(),
         key: key.clone(),
@@ -115,6 +121,11 @@ fn amount(unit: &Unit, ordinal: u32) -> i64 {
         let nth = (ordinal - 1) / unit.workload.keys.max(1);
         return amounts[nth as usize % amounts.len()];
     }
+    if unit.state().is_some() {
+        // Distinct, so that a loss and a duplicate cannot cancel out, and the same in every unit.
+        let n = i64::from(ordinal);
+        return 100 + 13 * n + n * n % 13;
+    }
     let chosen = (unit.seed.wrapping_mul(u64::from(ordinal) + 1) >> 32) % 100 + 1;
     i64::try_from(chosen).unwrap_or(1)
 }
@@ -122,14 +133,16 @@ fn amount(unit: &Unit, ordinal: u32) -> i64 {
 /// JSON with the fields that the workers' handlers read, padded to the size that was asked for, or
 /// what a program reads.
 fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
-    let id = event_id(ordinal);
-    let mut programs = unit.workers.values().filter_map(|spec| spec.program.as_ref());
-    if let Some(message) = programs.find_map(|program| program.message.as_ref()) {
-        let (amount, integer, uuid) =
-            (amount.to_string(), event_integer(ordinal), event_uuid(ordinal));
-        let ids = IDS.into_iter().zip([id.as_str(), &integer, &uuid]);
-        let values: Vec<_> = ids.chain([("key", key), ("amount", &amount)]).collect();
-        return filled(message, &values).into_bytes();
+    let id = fill(unit, "{event}", ordinal, key, amount);
+    let poison = unit.programs().find_map(|program| program.poison.as_ref());
+    let poison = poison.filter(|_| unit.workload.poison.contains(&ordinal));
+    let sample = sample(unit, ordinal).filter(|_| poison.is_none());
+    if let Some(base64) = sample.and_then(|own| own.base64.as_ref()) {
+        return STANDARD.decode(base64).unwrap_or_default();
+    }
+    let message = unit.programs().find_map(|program| program.message.as_ref());
+    if let Some(template) = poison.or(sample.and_then(|own| own.value.as_ref())).or(message) {
+        return fill(unit, template, ordinal, key, amount).into_bytes();
     }
     let text = |pad: &str| {
         format!(r#"{{"event_id":"{id}","entity":"{key}","amount":{amount},"pad":"{pad}"}}"#)
@@ -137,4 +150,18 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
     let bare = text("").len();
     let missing = (unit.workload.payload_bytes as usize).saturating_sub(bare);
     text(&"x".repeat(missing)).into_bytes()
+}
+
+fn sample(unit: &Unit, ordinal: u32) -> Option<&Sample> {
+    let samples = unit.programs().map(|own| &own.samples).find(|own| !own.is_empty())?;
+    samples.get((ordinal as usize - 1) % samples.len())
+}
+
+fn fill(unit: &Unit, template: &str, ordinal: u32, key: &str, amount: i64) -> String {
+    let [id, integer, uuid] = match unit.state().and_then(|state| state.ids) {
+        Some(scope) => scope.ids(ordinal),
+        None => [event_id, event_integer, event_uuid].map(|form| form(ordinal)),
+    };
+    let values = [id.as_str(), &integer, &uuid, key, &amount.to_string()];
+    filled(template, &MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect::<Vec<_>>())
 }

@@ -138,6 +138,9 @@ pub enum FrameAction {
     /// Send SIGTERM to the worker, then forward the frame. The worker is killed if it is still
     /// running after 30 s. `then` says whether it restarts.
     Terminate,
+    /// Simulate a handler that outlasts its ACK timeout: hold a black-box consumer's database
+    /// frame, force the broker to redeliver to a second instance, then forward the frame.
+    HandOver,
 }
 
 impl FrameAction {

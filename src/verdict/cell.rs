@@ -70,7 +70,11 @@ pub(super) fn report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> C
     let missing = uncovered(cell, units).or(missing);
     let mut decision = decide(cell, units, missing, &known, &marks);
     if decision.outcome != Outcome::Inconclusive {
+        if decision.outcome == Outcome::Fail && subject.is_some_and(|own| own.state.is_some()) {
+            decision.reason.push_str(&format!("; scenario: {}", cell.title));
+        }
         decision.reason.extend(history.map(unpublished));
+        decision.reason.extend(history.map(super::state::forced));
     }
     let rate = known.as_ref().ok().and_then(|known| runs.report(&known.excused()));
     let server = ServerKind::from(cell.broker);
@@ -154,10 +158,15 @@ struct Shown {
 fn shown(subject: &Judged<'_>) -> Shown {
     let Some(history) = subject.history else { return Shown::default() };
     let (scope, findings) = (&subject.unit.scope, &subject.findings);
-    let accounts = accounts(history, scope).ok();
-    let marks = marks(history, accounts.as_ref());
+    let mut accounts = accounts(history, scope).ok();
+    let mut marks = marks(history, accounts.as_ref());
+    let mut counts = counts(history, accounts.as_ref(), findings);
+    if let Some(found) = &subject.state {
+        super::state::recount(found, &mut marks, &mut counts);
+        accounts = None;
+    }
     Shown {
-        counts: counts(history, accounts.as_ref(), findings),
+        counts,
         ages: ages(history),
         course: course(history, &accounts.unwrap_or_default(), findings, &marks),
         marks,
@@ -201,7 +210,7 @@ fn decide(
     if let Some(problem) = subject.invalid() {
         return Decision::inconclusive(problem.clone());
     }
-    if let Some(problem) = baseline(cell, units) {
+    if let Some(problem) = cell.baselines().find_map(|id| baseline(&id, units)) {
         return Decision::inconclusive(problem);
     }
     let known = match known {
@@ -236,11 +245,11 @@ fn held(cell: &Cell, subject: &Judged<'_>, known: &Known, marks: &Marks) -> Deci
     }
 }
 
-fn baseline(cell: &Cell, units: &JudgedUnits<'_>) -> Option<Problem> {
+fn baseline(id: &str, units: &JudgedUnits<'_>) -> Option<Problem> {
     let failed = |why: String| {
         Some(Problem::new(Cause::BaselineFailed, format!("fault-free baseline: {why}")))
     };
-    match units.get(cell.baseline.as_str()).map(Judged::standing) {
+    match units.get(id).map(Judged::standing) {
         Some(Standing::Good) => None,
         Some(Standing::Invalid(problem)) if problem.cause == Cause::Cancelled => Some(problem),
         // Nothing is wrong with the story where its evidence cannot be used.
@@ -249,7 +258,7 @@ fn baseline(cell: &Cell, units: &JudgedUnits<'_>) -> Option<Problem> {
         }
         Some(Standing::Invalid(problem) | Standing::Open(problem)) => failed(problem.why),
         Some(Standing::Broken(why)) => failed(why),
-        None => failed(format!("the plan has no unit {}", cell.baseline)),
+        None => failed(format!("the plan has no unit {id}")),
     }
 }
 
@@ -352,9 +361,9 @@ fn histories(cell: &Cell, run: &RunRecord) -> Vec<HistoryRef> {
         return Vec::new();
     }
     let controls = cell.controls.iter().map(|control| &control.unit);
-    let units = cell.subjects().chain(controls).chain([&cell.baseline]);
-    let reference = |unit: &String| {
-        run.units.get(unit).map(|ran| HistoryRef {
+    let units = cell.subjects().chain(controls).cloned().chain(cell.baselines());
+    let reference = |unit: String| {
+        run.units.get(&unit).map(|ran| HistoryRef {
             unit: unit.clone(),
             path: ran.history.clone(),
             sha256: ran.sha256.clone(),

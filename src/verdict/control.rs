@@ -9,6 +9,7 @@ use super::judged::{Judged, said};
 use super::validity::Problem;
 use crate::checks::{AlwaysOn, Finding};
 use crate::names::Cause;
+use crate::names::event_id::event_id;
 use crate::plan::ControlRef;
 
 /// What a control comes to: the report, and the problem unless it was caught.
@@ -60,6 +61,16 @@ fn caught(reference: &ControlRef, judged: &Judged<'_>) -> Result<String, Problem
         return Err(problem);
     }
     let not = |why: String| Problem::new(Cause::ControlNotCaught, why);
+    if let Some(event) = judged.unit.state().and_then(|state| state.withheld).map(event_id) {
+        return match named(reference, judged).next() {
+            Some(finding) => Ok(format!("{} failed without {event}", finding.check)),
+            None => {
+                let state = judged.findings.iter().filter(|own| own.check == reference.caught_by);
+                let seen: String = state.map(said).collect();
+                Err(not(format!("a loss of {event} would go unnoticed ({seen})")))
+            }
+        };
+    }
     let strikes = judged.history.map(|history| history.ids(reference.strikes)).unwrap_or_default();
     if strikes.is_empty() {
         return Err(not(format!("its defect affects no events (set `{}`)", reference.strikes)));

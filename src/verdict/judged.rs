@@ -11,6 +11,7 @@ use super::validity::{Problem, problems};
 use super::{FaultReport, RunRecord};
 use crate::checks::disposition::{Fate, accounts};
 use crate::checks::observed::settle_step;
+use crate::checks::state::Attribution;
 use crate::checks::{AlwaysOn, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
@@ -29,6 +30,8 @@ pub(super) struct Judged<'a> {
     pub findings: Vec<Finding>,
     pub faults: Vec<FaultReport>,
     pub problems: Vec<Problem>,
+    /// Set if the unit is judged by its final state.
+    pub state: Option<Attribution>,
     /// Why the unit cannot pass although nothing may be wrong: it was too slow to finish.
     late: Option<Problem>,
     /// Work that a running worker demonstrably did not do.
@@ -51,7 +54,7 @@ pub(super) enum Standing {
 impl<'a> Judged<'a> {
     pub(super) fn of(unit: &'a Unit, run: &RunRecord, histories: &'a Histories) -> Self {
         match histories.get(&unit.id) {
-            Some(Ok(history)) => Self::examined(unit, run, history),
+            Some(Ok(history)) => Self::examined(unit, run, history, histories),
             Some(Err(why)) => Self::without(unit, torso(run, why)),
             None => Self::without(unit, absent(unit, run)),
         }
@@ -65,17 +68,19 @@ impl<'a> Judged<'a> {
             findings,
             faults,
             problems: vec![problem],
+            state: None,
             late: None,
             stuck: None,
         }
     }
 
-    pub(super) fn examined(unit: &'a Unit, run: &RunRecord, history: &'a History) -> Self {
+    fn examined(unit: &'a Unit, run: &RunRecord, history: &'a History, all: &Histories) -> Self {
         let faults = receipts(history, &unit.scope);
         let mut problems = problems(unit, &run.id, history, &faults);
         let asked = unit.checks.iter().map(|check| check.examine(history, &unit.scope));
         let always = AlwaysOn::ALL.iter().map(|rule| rule.examine(history, &unit.scope));
-        let findings: Vec<_> = asked.chain(always).collect();
+        let mut findings: Vec<_> = asked.chain(always).collect();
+        let state = super::state::compare(unit, history, all, &mut findings);
         // A worker that went past its link is no broken guarantee: nothing about links is proven.
         let past = findings.iter().find(|finding| {
             finding.check == AlwaysOn::LinksOnly.name() && finding.result == FindingResult::Violated
@@ -88,7 +93,7 @@ impl<'a> Judged<'a> {
         }
         let (late, stuck) = (None, None);
         let mut judged =
-            Self { unit, history: Some(history), findings, faults, problems, late, stuck };
+            Self { unit, history: Some(history), findings, faults, problems, state, late, stuck };
         judged.allow_for_slowness(history, run.host.cpus);
         judged
     }
@@ -153,7 +158,7 @@ impl<'a> Judged<'a> {
         let violated = self.violated().filter(|f| !excused.contains(f.check.as_str()));
         let mut violated: Vec<_> = violated.map(said).collect();
         match &self.stuck {
-            Some(stuck) if stuck.state == State::CrashLoop && self.violated().next().is_none() => {
+            Some(stuck) if stuck.state == State::CrashLoop && violated.is_empty() => {
                 violated.push(stuck.why.clone());
             }
             Some(stuck) if !violated.is_empty() => violated.insert(0, stuck.why.clone()),

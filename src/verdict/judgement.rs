@@ -55,8 +55,9 @@ pub fn fails(plan: &Plan, cell: &Cell, run: &RunRecord, histories: &Histories) -
     let units: JudgedUnits<'_> = plan
         .units
         .iter()
-        .filter(|unit| cell.subjects().chain([&cell.baseline]).any(|id| *id == unit.id))
-        .filter_map(|unit| Some((unit.id.as_str(), Judged::examined(unit, run, recorded(unit)?))))
+        .filter(|unit| cell.subjects().cloned().chain(cell.baselines()).any(|id| id == unit.id))
+        .filter(|unit| recorded(unit).is_some())
+        .map(|unit| (unit.id.as_str(), Judged::of(unit, run, histories)))
         .collect();
     units.contains_key(cell.subject.as_str()) && super::cell::fails(cell, &units, run)
 }

@@ -341,7 +341,9 @@ fn withheld(spec: &WithholdSpec, history: &History) -> Landing {
         FaultStage::Withheld { proof, absent, .. } => Some((proof, *absent)),
         _ => None,
     });
-    match (proofs.next(), proofs.find(|(_, absent)| !absent)) {
+    // A service that is judged by its final state may create the missing piece itself.
+    let may_appear = crate::checks::state::tables(history).next().is_some();
+    match (proofs.next(), proofs.find(|(_, absent)| !absent && !may_appear)) {
         (None, _) => Err(format!("the absence of the {piece} was not checked")),
         (Some((proof, false)), _) | (Some(_), Some((proof, _))) => {
             Err(format!("the {piece} exists: {proof}"))

@@ -33,7 +33,11 @@ pub(super) fn withdraw(
     late: &BTreeSet<String>,
     findings: &mut [Finding],
 ) {
-    let marks = marks(history, accounts(history, &unit.scope).ok().as_ref());
+    // Row counts prove nothing about a service that is judged by its final state.
+    let marks = match unit.state() {
+        Some(_) => super::Marks::default(),
+        None => marks(history, accounts(history, &unit.scope).ok().as_ref()),
+    };
     for finding in findings {
         let check = finding.check.as_str();
         if finding.result != FindingResult::Violated || SAFETY.contains(&check) {

@@ -36,6 +36,16 @@ pub(super) fn frame(spec: &FrameSpec, history: &History) -> Landing {
                 Err(why) => Err(format!("{sentence}, but {why}")),
             }
         }
+        _ if spec.action == FrameAction::HandOver => {
+            let held = steps(history, &spec.id).find_map(|(_, stage)| match stage {
+                FaultStage::Held { until, reached, .. } => Some((until.as_str(), *reached)),
+                _ => None,
+            });
+            match held.unwrap_or(("no second instance was started", false)) {
+                (until, true) => Ok(format!("{sentence} after a forced handover: {until}")),
+                (why, false) => Err(format!("{sentence}, but {why}")),
+            }
+        }
         (1, Some(_)) if !was_killed(history, &spec.id, u64::MAX) => {
             Err(format!("{sentence}, but the worker was not killed"))
         }
@@ -67,7 +77,7 @@ pub(super) fn struck(spec: &FrameSpec, history: &History) -> Result<(u32, String
         FrameAction::Delay(_) | FrameAction::SeverAfter | FrameAction::DieAfter => 1..=1,
         FrameAction::Duplicate => 2..=2,
         // What is for a dead worker arrives nowhere.
-        FrameAction::Hold | FrameAction::Terminate => 0..=1,
+        FrameAction::Hold | FrameAction::Terminate | FrameAction::HandOver => 0..=1,
     };
     let mut struck = 0;
     let mut sentence = String::new();

@@ -14,6 +14,7 @@ use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
 use crate::evidence::event::{LogEntry, ReadWhy};
 use crate::evidence::seal::sha256_of;
+use crate::names::id_scope::event_of;
 use crate::names::{Place, Position, Properties, TopicRole};
 use crate::wire::EVENT_ID;
 
@@ -243,7 +244,7 @@ fn log_entry(role: TopicRole, topic: &str, message: &BorrowedMessage<'_>) -> Log
             topic: topic.to_owned(),
             place: Place::Offset { partition: message.partition(), offset: message.offset() },
         },
-        event: properties.get(EVENT_ID).cloned(),
+        event: event_of(properties.get(EVENT_ID), message.key().unwrap_or_default(), payload),
         key: message.key().map(|key| String::from_utf8_lossy(key).into_owned()),
         event_time_ms: message.timestamp().to_millis(),
         payload_sha256: sha256_of(payload),

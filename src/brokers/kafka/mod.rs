@@ -6,6 +6,7 @@ mod attest;
 mod client;
 mod compaction;
 mod features;
+pub(crate) mod members;
 mod probe;
 mod server;
 mod share;

@@ -10,6 +10,7 @@ use reqwest::header::HeaderMap;
 use crate::evidence::cursor::EntryId;
 use crate::evidence::event::{LogEntry, ReadWhy};
 use crate::evidence::seal::sha256_of;
+use crate::names::id_scope::event_of;
 use crate::names::{Place, Position, Properties, TopicRole};
 use crate::wire::EVENT_ID;
 use crate::wire::batch::{self, InBatch};
@@ -196,7 +197,7 @@ fn log_entry(
             topic: topic.to_owned(),
             place: Place::Entry { ledger, entry, batch },
         },
-        event: properties.get(EVENT_ID).cloned(),
+        event: event_of(properties.get(EVENT_ID), key.as_deref().unwrap_or("").as_bytes(), payload),
         key,
         event_time_ms,
         payload_sha256: sha256_of(payload),

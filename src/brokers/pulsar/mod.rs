@@ -6,6 +6,7 @@ mod admin;
 mod compaction;
 mod entry;
 mod legacy_properties;
+mod namespace;
 mod server;
 mod stats;
 mod topic;
@@ -53,49 +54,6 @@ impl PulsarObserver {
 
     fn topic<'a>(&'a self, name: &'a str) -> Topic<'a> {
         Topic::new(&self.admin, name)
-    }
-
-    async fn create_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
-        let path = namespace_path(namespace);
-        made("create a namespace", self.admin.call(Method::PUT, &path, None).await?).map(drop)
-    }
-
-    /// A policy of a namespace by its name in the admin API, for example `deduplication` with
-    /// `true`. Setting it again is harmless.
-    async fn set_policy(
-        &self,
-        namespace: &str,
-        policy: &str,
-        json: &str,
-    ) -> Result<(), BrokerError> {
-        let what = format!("set the namespace policy {policy} to {json}");
-        let mut path = namespace_path(namespace);
-        path.push(policy);
-        let reply = self.admin.call(Method::POST, &path, Some(json)).await?;
-        if reply.is_success() { Ok(()) } else { Err(trouble(&what, &reply.shown())) }
-    }
-
-    async fn delete_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
-        let what = "delete a namespace";
-        let path = namespace_path(namespace);
-        let force = [("force", "true")];
-        let delete = async || {
-            let response = self.admin.response(Method::DELETE, &path, &force, None).await?;
-            admin::reply(response).await
-        };
-        wait::until(what, Instant::now() + SETTLE_LIMIT, LOOK_EVERY, || async {
-            match delete().await {
-                Ok(reply) if reply.is_success() || reply.status == 404 => Seen::Done(Ok(())),
-                // Something in it is just being closed or loaded.
-                Ok(reply) if reply.status == 409 || reply.status >= 500 => {
-                    Seen::NotYet(reply.shown())
-                }
-                Ok(reply) => Seen::Done(Err(trouble(what, &reply.shown()))),
-                Err(error) => Seen::Done(Err(error)),
-            }
-        })
-        .await
-        .map_err(|e| trouble(what, &e.to_string()))?
     }
 
     /// A standalone makes the coordinator's topic last of all, when it is healthy already.
@@ -243,6 +201,10 @@ impl Broker for PulsarObserver {
             self.create_subscription(&names.source, subscription).await?;
         }
         let Some(dead_letter) = &topology.dead_letter else { return Ok(()) };
+        let other = names.dead_letter.rsplit_once('/').filter(|own| own.0 != namespace_of(names));
+        if let Some((namespace, _)) = other {
+            self.create_namespace(namespace).await?;
+        }
         if dead_letter.topic == Presence::Created {
             self.create_topic(&names.dead_letter, topology.dead_letter_partitions()).await?;
             if dead_letter.subscription == Presence::Created {

@@ -91,6 +91,30 @@ impl Link {
         self.port
     }
 
+    /// Accepts the same connections on another port too.
+    #[cfg(feature = "servers")]
+    pub(crate) async fn alias(&self, port: u16) -> Result<Self, EnvError> {
+        // `localhost` can resolve to ::1 first, where another server would get the connections.
+        let ipv6 = TcpListener::bind((std::net::Ipv6Addr::LOCALHOST, port)).await.map(drop);
+        let bound = match ipv6 {
+            Err(e) if e.kind() == std::io::ErrorKind::AddrInUse => Err(e),
+            _ => TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await,
+        };
+        let listener = bound.map_err(|e| {
+            let fix = format!("{e}; stop the server that uses this port");
+            EnvError::new(format!("cannot listen on the fixed port {port}"), fix)
+        })?;
+        let task = tokio::spawn(accept(listener, Arc::clone(&self.shared)));
+        Ok(Self { port, shared: Arc::clone(&self.shared), task })
+    }
+
+    /// Returns once the port is free.
+    #[cfg(feature = "servers")]
+    pub(crate) async fn close(mut self) {
+        self.task.abort();
+        let _ = (&mut self.task).await;
+    }
+
     /// Connections accepted so far.
     pub fn connections(&self) -> u64 {
         self.shared.connections.load(Ordering::Relaxed)

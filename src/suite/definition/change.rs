@@ -101,6 +101,11 @@ pub struct Change {
     /// Checks that replace the scenario's checks of the same kind.
     #[serde(default)]
     pub checks: Vec<CheckSpec>,
+    /// Runs the service without faults and without this event (1-based). The `state` check must
+    /// notice that it is missing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100_000))]
+    pub withhold_event: Option<u32>,
 }
 
 /// Overrides for one worker.

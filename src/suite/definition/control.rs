@@ -90,7 +90,13 @@ impl Story {
             self.topology.dead_letter = Some(dead_letter.clone());
             self.drop_what_is_not_withheld();
         }
-        self.expecting(&change.checks)
+        self = self.expecting(&change.checks);
+        for check in &mut self.checks {
+            if let CheckSpec::State(spec) = check {
+                spec.withheld = change.withhold_event;
+            }
+        }
+        self
     }
 
     /// The story with other expectations: they replace the checks of the same kind.

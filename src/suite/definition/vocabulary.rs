@@ -144,7 +144,8 @@ pub fn check_events(spec: &CheckSpec) -> Option<EventSet> {
         CheckSpec::Charges(spec) => Some(spec.of),
         CheckSpec::Progress(spec) => Some(spec.of),
         CheckSpec::GivesUp(spec) => Some(spec.of),
-        CheckSpec::Drained(_)
+        CheckSpec::State(_)
+        | CheckSpec::Drained(_)
         | CheckSpec::Conserved(_)
         | CheckSpec::Order(_)
         | CheckSpec::Issued(_)

@@ -5,6 +5,7 @@
 use crate::checks::CheckSpec;
 use crate::checks::order::OrderBy;
 use crate::names::Role;
+use crate::spec::frame::FrameAction;
 use crate::spec::{FaultSpec, unbuilt};
 use crate::suite::manifest::Lack;
 use crate::suite::model::Scenario;
@@ -61,6 +62,19 @@ fn unseen(scenario: &Scenario) -> Option<Lack> {
     if let Some(fault) = at_a_point {
         let reason = "a black-box consumer has no failpoints: use a `frame` fault";
         return Some(lack(format!("fault {}", fault.id()), reason));
+    }
+    let needs_two = |name: &String| {
+        scenario.faults.iter().any(|fault| {
+            let FaultSpec::Frame(own) = &fault.value else { return false };
+            own.action == FrameAction::HandOver && own.worker == *name
+        })
+    };
+    let mut several =
+        scenario.workers.iter().filter(|(n, own)| own.value.count > 1 || needs_two(n));
+    if several.any(|(_, own)| own.value.program.as_ref().is_some_and(|own| own.single_instance)) {
+        let reason = "the service listens on a fixed port or is declared single-instance; give each \
+                      instance its own port with the `{port}` placeholder, such as `PORT={port}`";
+        return Some(lack(String::from("a second instance"), reason));
     }
     if !scenario.workers.keys().any(|name| is_program(name)) {
         return None;

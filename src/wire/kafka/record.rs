@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use super::super::EVENT_ID;
 use super::super::fields::{array, size, take, text, zigzag};
 use super::super::packed::{Method, unpack};
+use crate::names::id_scope::event_of;
 
 /// Records with an event id, by offset; markers of transactions have none.
 pub fn records(mut bytes: &[u8]) -> Vec<(i64, String)> {
@@ -69,8 +70,7 @@ fn record(mut record: &[u8]) -> Option<(i64, Option<String>)> {
     take(&mut record, 1)?;
     zigzag(&mut record)?;
     let offset = zigzag(&mut record)?;
-    piece(&mut record)?;
-    piece(&mut record)?;
+    let (key, payload) = (piece(&mut record)?, piece(&mut record)?);
     let mut event = None;
     for _ in 0..zigzag(&mut record)? {
         let name = piece(&mut record)?;
@@ -79,7 +79,7 @@ fn record(mut record: &[u8]) -> Option<(i64, Option<String>)> {
             event = Some(text(value));
         }
     }
-    Some((offset, event))
+    Some((offset, event_of(event.as_ref(), key, payload)))
 }
 
 /// Bytes behind their length; null is empty.

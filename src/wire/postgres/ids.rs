@@ -10,14 +10,14 @@ use crate::names::event_id::{event_id, event_meant};
 /// is the same in parameters, arrays, composites and binary COPY.
 static ENCODINGS: LazyLock<Regex> = LazyLock::new(|| {
     let pattern = r"(?sx-u)
-          (?i:e7e17000-?0000-?4000-?8000-?)(?<uuid>\d{12})
+          (?i:e7e17000-?[0-9a-f]{4}-?4[0-9a-f]{3}-?[89]000-?)(?<uuid>\d{12})
         | [eE]-(?<text>\d{4,})
         | 652[dD](?<bytea>(?:3\d){4,})
-        | (?<integer>177\d{7,})
-        | \x00\x00\x00(?:\x04|\x08\x00{4})(?<binary_integer>[\x69\x6a].{3})
-        | (?<binary_uuid>\xe7\xe1\x70\x00\x00\x00\x40\x00\x80\x00.{6})
-        | \x00\x03\x00\x02\x00\x00..\x00\x11(?<numeric>.{4})
-        | \x00\x00\x00\x08(?<float>\x41\xda.{6})";
+        | (?<integer>(?:177|21[34])\d{7,})
+        | \x00\x00\x00(?:\x04|\x08\x00{4})(?<binary_integer>[\x69\x6a\x7f].{3})
+        | (?<binary_uuid>\xe7\xe1\x70\x00.{4}[\x80\x90]\x00.{6})
+        | \x00\x03\x00\x02\x00\x00..\x00(?<numeric>[\x11\x15].{4})
+        | \x00\x00\x00\x08(?<float>\x41[\xda\xdf].{6})";
     Regex::new(pattern).expect("a constant pattern")
 });
 
@@ -43,10 +43,10 @@ fn decode(bytes: &[u8], found: &Captures<'_>) -> Option<String> {
         ordinal(&hex.iter().skip(1).step_by(2).copied().collect::<Vec<_>>())
     } else if let Some(digits) = group("integer") {
         event_meant(digits).filter(|_| !continues(u8::is_ascii_digit))
-    } else if let Some(&[a, b, c, d]) = group("numeric") {
-        // Base-10000 digits, after the leading 17.
+    } else if let Some(&[first, a, b, c, d]) = group("numeric") {
+        // Base-10000 digits.
         let (high, low) = (u16::from_be_bytes([a, b]), u16::from_be_bytes([c, d]));
-        event_meant(format!("17{high:04}{low:04}").as_bytes())
+        event_meant(format!("{first}{high:04}{low:04}").as_bytes())
     } else if let Some(float) = group("float") {
         event_meant(f64::from_be_bytes(float.try_into().ok()?).to_string().as_bytes())
     } else {
@@ -79,6 +79,11 @@ mod tests {
             value(&1_770_000_007_i64.to_be_bytes()),
             value(&1_770_000_007_f64.to_be_bytes()),
             value(&uuid.to_be_bytes()),
+            value(&0xe7e1_7000_12ab_4cde_9000_0000_0000_0007_u128.to_be_bytes()),
+            value(&2_146_999_007_i32.to_be_bytes()),
+            b"e7e17000-12ab-4cde-9000-000000000007".to_vec(),
+            b"(2131000007)".to_vec(),
+            b"e-0007-u12abcde".to_vec(),
             value(&[0, 3, 0, 2, 0, 0, 0, 0, 0, 17, 0x1b, 0x58, 0, 7]),
         ] {
             assert_eq!(find(&bytes).collect::<Vec<_>>(), ["e-0007"], "{}", bytes.escape_ascii());

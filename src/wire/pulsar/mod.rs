@@ -19,6 +19,7 @@ use super::fields::{array, size, take, text, varint};
 use super::known::{Entry, Known};
 use super::packed::{Method, unpack};
 use super::{Content, Dissector, EVENT_ID, Length, OTHER, Resource, Way, is_tls};
+use crate::names::id_scope::event_of;
 
 /// Questions whose answers are waited for; those of a client that never gets one are forgotten.
 const OPEN_MAX: usize = 1 << 16;
@@ -241,7 +242,7 @@ fn message(mut rest: &[u8]) -> Option<Vec<String>> {
     let Some(count) = number(&metadata, IN_BATCH) else {
         let properties = pieces(&metadata, PROPERTY).filter_map(key_value);
         let mut ids = properties.filter(|(name, _)| name == EVENT_ID).map(|(_, id)| id);
-        return Some(vec![ids.next().unwrap_or_default()]);
+        return Some(vec![event_of(ids.next().as_ref(), &[], rest).unwrap_or_default()]);
     };
     if pieces(&metadata, ENCRYPTION_KEY).next().is_some() {
         return None;
@@ -259,7 +260,9 @@ fn message(mut rest: &[u8]) -> Option<Vec<String>> {
         None => Cow::from(rest),
     };
     let messages = batch(&plain, usize::try_from(count).ok()?)?;
-    let id = |message: &batch::InBatch<'_>| message.properties.get(EVENT_ID).cloned();
+    let id = |message: &batch::InBatch<'_>| {
+        event_of(message.properties.get(EVENT_ID), &[], message.payload)
+    };
     Some(messages.iter().map(|message| id(message).unwrap_or_default()).collect())
 }
 

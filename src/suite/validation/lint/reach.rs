@@ -82,7 +82,7 @@ fn reads(scene: &Scene, check: &CheckSpec, fault: &FaultSpec) -> bool {
         matches!(fault, FaultSpec::Stall(_) | FaultSpec::Freeze(_) | FaultSpec::Barrier(_));
     in_set
         && match check {
-            CheckSpec::Conserved(_) | CheckSpec::Numbers(_) => true,
+            CheckSpec::Conserved(_) | CheckSpec::Numbers(_) | CheckSpec::State(_) => true,
             CheckSpec::Effects(_)
             | CheckSpec::Issued(_)
             | CheckSpec::Charges(_)

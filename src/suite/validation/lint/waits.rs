@@ -198,6 +198,9 @@ impl<'a> Moment<'_, 'a> {
         if !self.has_poison() {
             return Some("`workload.poison` is empty".to_owned());
         }
+        if self.consumers().any(|(_, spec)| spec.program.is_some()) {
+            return None;
+        }
         let writes = |spec: &WorkerSpec| spec.dead_letter.is_some();
         if !self.scene.consumers().any(|(_, spec)| writes(spec)) {
             return Some("no consumer publishes to the DLQ".to_owned());

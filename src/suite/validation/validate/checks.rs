@@ -68,6 +68,7 @@ pub(super) fn one(scene: &mut Scene, route: &Route, check: &CheckSpec) {
         scene.report(Rule::NothingToExamine, route, format!("nothing to examine: {why}"));
     }
     match check {
+        CheckSpec::State(spec) => super::program::state(scene, route, spec),
         CheckSpec::NotAdvanced(spec) => during(scene, &route.key("during"), &spec.during),
         CheckSpec::Progress(spec) => {
             during(scene, &route.key("during"), &spec.during);

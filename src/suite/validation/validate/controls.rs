@@ -49,7 +49,17 @@ fn one(scene: &mut Scene, route: &Route, control: &ControlSpec) {
         }
     }
     // The events of a lie are struck in the control, if not in the scenario.
-    if control.change.lies.is_empty() {
+    if let Some(event) = control.change.withhold_event {
+        let route = route.key("change").key("withhold_event");
+        faults::event(scene, &route, crate::spec::EventRef::Ordinal(event));
+        if control.caught_by != "state" {
+            scene.report(
+                Rule::ChangeDoesNotFit,
+                &route,
+                "`withhold_event` requires `caught_by: state`",
+            );
+        }
+    } else if control.change.lies.is_empty() {
         checks::event_set(scene, &route.key("strikes"), control.strikes);
     }
     let change = route.key("change");
@@ -77,6 +87,7 @@ fn one(scene: &mut Scene, route: &Route, control: &ControlSpec) {
         );
     }
     let expects_only = before.workers == after.workers
+        && control.change.withhold_event.is_none()
         && before.faults == after.faults
         && before.topology == after.topology;
     let is_expectation = control.defect == Defect::WrongExpectation;

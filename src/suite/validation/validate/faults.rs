@@ -244,7 +244,18 @@ pub(super) fn frame(scene: &mut Scene, route: &Route, spec: &FrameSpec, brokers:
             format!("worker `{}` is never started, so it has no connections", spec.worker);
         scene.report(Rule::NeverStarted, &route.key("worker"), message);
     }
+    let can_hand_over = worker.role == Role::Consumer
+        && worker.program.is_some()
+        && spec.frame.keys().eq([&ServerKind::Postgres])
+        && spec.which.event().is_some()
+        && spec.then.is_none();
+    if spec.action == FrameAction::HandOver && !can_hand_over {
+        let message = "`hand_over` requires a black-box consumer, a `postgres` frame of an event, \
+                       and no `then`";
+        scene.report(Rule::WrongForRole, &route.key("action"), message);
+    }
     if spec.then == Some(AfterFrame::Restart)
+        && worker.program.is_none()
         && !spec.action.parts()
         && spec.action != FrameAction::Terminate
     {

@@ -15,7 +15,7 @@ pub(super) fn validate(scene: &mut Scene, worker: &Route, spec: &WorkerSpec) {
         (Role::Application | Role::Relay, Some(named)) => {
             of_application(scene, &worker.key("outbox"), named);
         }
-        (Role::Relay, None) => {
+        (Role::Relay, None) if spec.program.is_none() => {
             let number = applications(scene.workers()).count();
             if number != 1 {
                 let message = format!("cannot infer the relay's outbox from {number} applications");

@@ -179,7 +179,7 @@ fn role(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
 
 fn redrive(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
     match (&spec.redrive, spec.role == Role::Redriver) {
-        (None, true) => scene.report(
+        (None, true) if spec.program.is_none() => scene.report(
             Rule::MissingForRole,
             &route.key("role"),
             "role `redriver` requires `redrive`",

@@ -1,0 +1,198 @@
+//! Compares one table with its fault-free versions, as multisets of rows.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Attribution;
+use crate::checks::counted;
+use crate::evidence::History;
+use crate::evidence::event::table::{Row, Table, TableKind, is_within};
+
+/// Stands for an ignored value that must still be present.
+const ANY: &str = "(any value)";
+
+type Values<'a> = BTreeMap<&'a str, &'a str>;
+
+#[derive(Debug)]
+pub(super) struct Difference {
+    pub text: String,
+    pub events: Attribution,
+}
+
+/// The columns whose values are not compared, and whether each must still be other than NULL.
+pub(super) struct Mask(BTreeMap<String, bool>);
+
+fn rows(table: &Table) -> &[Row] {
+    table.rows.as_deref().unwrap_or_default()
+}
+
+/// The values of each column, paired with the events of their rows.
+fn by_column(table: &Table) -> BTreeMap<&String, Vec<(&BTreeSet<String>, &String)>> {
+    let mut columns: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for row in rows(table) {
+        for (column, value) in &row.values {
+            columns.entry(column).or_default().push((&row.events, value));
+        }
+    }
+    columns.values_mut().for_each(|values| values.sort_unstable());
+    columns
+}
+
+impl Mask {
+    /// Sequences start at different values in the two fault-free runs, so generated keys and all
+    /// references to them are among the columns that differ.
+    pub fn of(first: &Table, second: &Table, ignore: &[String]) -> Self {
+        let mut mask = BTreeMap::new();
+        if first.kind != TableKind::Database {
+            return Self(mask);
+        }
+        let (a, b) = (by_column(first), by_column(second));
+        for column in a.keys().chain(b.keys()).copied().chain(&first.clocks) {
+            match (a.get(column), b.get(column)) {
+                (Some(a), Some(b)) if a == b && !first.clocks.contains(column) => {}
+                (Some(a), Some(b)) => {
+                    let is_set = a.len() == rows(first).len() && b.len() == a.len();
+                    mask.insert(column.clone(), is_set);
+                }
+                // A JSON document whose field names vary is ignored as a whole.
+                _ => {
+                    let whole = first.columns.iter().find(|own| is_within(column, own));
+                    mask.insert(whole.unwrap_or(column).clone(), false);
+                }
+            }
+        }
+        mask.extend(ignore.iter().filter_map(|name| Some((first.select(name)?, false))));
+        Self(mask)
+    }
+
+    pub fn columns(&self) -> impl Iterator<Item = &String> {
+        self.0.keys()
+    }
+
+    fn group<'a>(&self, table: &'a Table) -> BTreeMap<Values<'a>, Vec<&'a Row>> {
+        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for row in rows(table) {
+            let values = row.values.iter().filter_map(|(column, value)| {
+                let masks = self.0.iter().filter(|(own, _)| is_within(column, own));
+                match masks.map(|(_, is_set)| *is_set).min() {
+                    None => Some((column.as_str(), value.as_str())),
+                    Some(is_set) => is_set.then_some((column.as_str(), ANY)),
+                }
+            });
+            groups.entry(values.collect()).or_default().push(row);
+        }
+        groups
+    }
+
+    /// The differences from the fault-free state, or why there is no such state.
+    pub fn differences(
+        &self,
+        own: &Table,
+        [first, second]: [&Table; 2],
+        history: &History,
+    ) -> Result<Vec<Difference>, String> {
+        let label = first.label();
+        if [own, first, second].iter().any(|table| table.rows.is_none()) {
+            return Err(format!("{label} is too large to compare; seed fewer rows or ignore it"));
+        }
+        let (found, mut expected, again) = (self.group(own), self.group(first), self.group(second));
+        // Topics are at-least-once: further copies of a message are no difference.
+        let is_topic = first.kind != TableKind::Database;
+        let pairs = || expected.values().zip(again.values());
+        if !expected.keys().eq(again.keys())
+            || !is_topic && pairs().any(|(a, b)| a.len() != b.len())
+        {
+            return Err(format!("{label} differs between two fault-free runs; ignore it"));
+        }
+        expected.values_mut().zip(again.values()).for_each(|(a, b)| a.truncate(b.len()));
+        let mut extra: Vec<_> = found.iter().filter(|(v, _)| !expected.contains_key(v)).collect();
+        let mut differences = Vec::new();
+        for (values, wanted) in &expected {
+            let there = found.get(values).map_or(&[][..], Vec::as_slice);
+            if there.len() == wanted.len() || is_topic && there.len() > wanted.len() {
+                continue;
+            }
+            let key = identity(first, values, wanted[0]).filter(|_| there.is_empty() && !is_topic);
+            let is_same = |(v, rows): &(&Values<'_>, &Vec<&Row>)| {
+                key.is_some() && identity(first, v, rows[0]) == key && rows.len() == wanted.len()
+            };
+            match (extra.iter().position(is_same), &key) {
+                (Some(at), Some(key)) => {
+                    let (now, rows) = extra.remove(at);
+                    differences.extend(changed(&label, key, [now, values], rows, history));
+                }
+                _ => differences.push(miscounted(first, values, there, wanted)),
+            }
+        }
+        let extra = extra.into_iter().filter(|_| first.kind != TableKind::Dlq);
+        differences.extend(extra.map(|(values, rows)| miscounted(first, values, rows, &[])));
+        Ok(differences)
+    }
+}
+
+/// What identifies a row in every run: its primary key, or else its events.
+fn identity(table: &Table, values: &Values<'_>, row: &Row) -> Option<String> {
+    let key = table.primary_key.iter().map(|column| values.get(column.as_str()).copied());
+    let key: Option<Vec<&str>> = key.map(|value| value.filter(|value| *value != ANY)).collect();
+    let key = key.filter(|key| !key.is_empty());
+    let key = key.unwrap_or_else(|| row.events.iter().map(String::as_str).collect());
+    (!key.is_empty()).then(|| key.join(", "))
+}
+
+fn writers(rows: &[&Row]) -> String {
+    let writers: BTreeSet<&str> = rows.iter().filter_map(|row| row.writer.as_deref()).collect();
+    match writers.into_iter().take(3).collect::<Vec<_>>().as_slice() {
+        [] => String::new(),
+        writers => format!(" (written by {})", writers.join(" and ")),
+    }
+}
+
+fn miscounted(table: &Table, values: &Values<'_>, there: &[&Row], wanted: &[&Row]) -> Difference {
+    let shown = values.iter().filter(|(_, value)| **value != ANY);
+    let shown: Vec<String> = shown.map(|(column, value)| format!("{column}={value}")).collect();
+    let noun = if table.kind == TableKind::Database { "row" } else { "message" };
+    let text = format!(
+        "{} has {} with {{{}}}, expected {}{}",
+        table.label(),
+        counted(there.len() as u64, noun),
+        shown.join(", "),
+        wanted.len(),
+        writers(there)
+    );
+    let mut events = Attribution::default();
+    let side = if there.len() < wanted.len() { &mut events.lost } else { &mut events.doubled };
+    side.extend(wanted.iter().flat_map(|row| row.events.iter().cloned()));
+    Difference { text, events }
+}
+
+/// One difference per changed column. Amounts are distinct, so one identifies its event.
+fn changed(
+    label: &str,
+    key: &str,
+    [now, expected]: [&Values<'_>; 2],
+    rows: &[&Row],
+    history: &History,
+) -> Vec<Difference> {
+    let columns: BTreeSet<&str> = now.keys().chain(expected.keys()).copied().collect();
+    let columns = columns.into_iter().filter(|column| now.get(column) != expected.get(column));
+    let difference = |column| {
+        let [now, expected] = [now, expected].map(|row| row.get(column).copied().unwrap_or("NULL"));
+        let text = format!("{label}.{column} for {key} is {now}, expected {expected}");
+        let mut events = Attribution::default();
+        let amount = now.parse().ok().zip(expected.parse().ok()).map(|(a, b)| i64::abs_diff(a, b));
+        let mut planned = history.planned().filter(|_| amount.is_some());
+        let event = planned.find(|own| own.amount.map(i64::unsigned_abs) == amount);
+        events.changed.extend(event.map(|own| own.event.clone()));
+        let cause = event.map(|own| format!(", off by the amount of {}", own.event));
+        Difference { text: text + &cause.unwrap_or_default() + &writers(rows), events }
+    };
+    columns.map(difference).collect()
+}
+
+/// Whether another order alone explains the differences: the same number of rows, changed the same
+/// number of times.
+pub(super) fn is_reordering(own: &Table, reference: &Table, found: &[Difference]) -> bool {
+    !found.is_empty()
+        && own.kind == TableKind::Database
+        && (own.writes, rows(own).len()) == (reference.writes, rows(reference).len())
+        && found.iter().all(|difference| difference.events.doubled.is_empty())
+}

@@ -1,0 +1,226 @@
+//! Check `state`: faults do not change the final state of a service.
+
+mod diff;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use self::diff::{Difference, Mask};
+use super::finding::{Tally, counted, named};
+use super::observed::final_reads_done;
+use super::{Check, Finding, Scope};
+use crate::evidence::History;
+use crate::evidence::event::table::{Table, TableKind};
+use crate::evidence::event::{Event, SettleStep};
+use crate::names::Grade;
+use crate::names::id_scope::IdScope;
+
+/// Compares the tables, output topics and DLQ of black-box programs with two fault-free runs.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct StateSpec {
+    /// The tables that decide the verdict. Differences in others are warnings. Defaults to all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) tables: Vec<String>,
+    /// Tables, columns or JSON fields that may vary, such as `attempts` or `orders.version`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) ignore: Vec<String>,
+    /// Seconds without a write after which background work counts as finished. Defaults to 6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) settle_s: Option<u16>,
+    /// Set by the planner: the fault-free units that run before this one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub(crate) references: Vec<String>,
+    /// Set by a negative control: the event that is not published.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub(crate) withheld: Option<u32>,
+    /// Set when the unit starts.
+    #[serde(skip)]
+    pub(crate) ids: Option<IdScope>,
+}
+
+/// The events that a comparison found lost or duplicated.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Attribution {
+    pub(crate) lost: BTreeSet<String>,
+    pub(crate) doubled: BTreeSet<String>,
+    /// Whether these events explain every difference.
+    pub(crate) is_complete: bool,
+    /// Events by whose amount a sum is off, in either direction.
+    changed: BTreeSet<String>,
+}
+
+impl Check for StateSpec {
+    fn name(&self) -> &'static str {
+        "state"
+    }
+
+    fn examine(&self, _history: &History, _scope: &Scope) -> Finding {
+        self.tally().unknown("the fault-free runs are missing")
+    }
+}
+
+pub(crate) fn tables(history: &History) -> impl Iterator<Item = &Table> {
+    history.events().filter_map(|event| match event {
+        Event::Table(table) => Some(table),
+        _ => None,
+    })
+}
+
+/// Why the recorded state is not final.
+fn unfinished(history: &History) -> Option<String> {
+    let late = history.events().find_map(|event| match event {
+        Event::Settle { step: SettleStep::Expected, done: false, detail } => Some(detail.clone()),
+        Event::Waited { met: false, last_seen, .. } => Some(last_seen.clone()),
+        _ => None,
+    });
+    let unread = || String::from("the final reads did not complete");
+    let late = late.map(|why| format!("the service did not finish its work: {why}"));
+    late.or_else(|| (!final_reads_done(history)).then(unread))
+}
+
+fn dead_letters(history: &History) -> BTreeSet<&String> {
+    let dlq = tables(history).filter(|table| table.kind == TableKind::Dlq);
+    dlq.flat_map(|table| table.rows.iter().flatten()).flat_map(|row| &row.events).collect()
+}
+
+impl StateSpec {
+    fn tally(&self) -> Tally {
+        Tally::new(self.name(), String::from("the final state of a fault-free run"), Grade::Ledger)
+    }
+
+    pub(crate) fn ignores(&self, table: &Table) -> bool {
+        self.ignore.iter().any(|name| table.select(name).is_some_and(|column| column.is_empty()))
+    }
+
+    pub(crate) fn decides(&self, table: &Table) -> bool {
+        let is_named = self.tables.iter().any(|name| table.select(name).is_some());
+        !self.ignores(table)
+            && (self.tables.is_empty() || is_named || table.kind != TableKind::Database)
+    }
+
+    /// Why a fault-free run cannot serve as a reference.
+    fn unusable(&self, reference: &History) -> Option<String> {
+        let all: Vec<&Table> = tables(reference).collect();
+        let mut names = self.tables.iter().chain(&self.ignore);
+        if let Some(name) = names.find(|name| all.iter().all(|own| own.select(name).is_none())) {
+            let known: Vec<String> = all.iter().map(|table| table.label()).collect();
+            return Some(format!("unknown table or column `{name}`; tables: {}", named(&known)));
+        }
+        let deciding = || all.iter().filter(|own| self.decides(own) && own.kind != TableKind::Dlq);
+        if deciding().all(|table| table.writes == 0) {
+            return Some(String::from(
+                "the service wrote nothing to the judged tables without faults; check the message \
+                 template, its database settings and its log",
+            ));
+        }
+        let is_named = |own: &Table| own.kind == TableKind::Output || !self.tables.is_empty();
+        if let Some(idle) = deciding().find(|own| own.writes == 0 && is_named(own)) {
+            return Some(format!("the service wrote nothing to {} without faults", idle.label()));
+        }
+        let kept = dead_letters(reference);
+        let has_dlq = all.iter().any(|table| table.kind == TableKind::Dlq);
+        let mut poison = reference.planned().filter(|own| own.poison && has_dlq);
+        poison.find(|own| !kept.contains(&own.event)).map(|own| {
+            format!(
+                "poison message {} was not found in the DLQ without faults; check the DLQ name, \
+                 and that the dead letter keeps the event id",
+                own.event
+            )
+        })
+    }
+
+    /// Compares a unit with two fault-free ones. `is_ordered` says whether its broker promises to
+    /// deliver in publish order.
+    pub(crate) fn compare(
+        &self,
+        history: &History,
+        references: [&History; 2],
+        is_ordered: bool,
+    ) -> (Finding, Attribution) {
+        let mut tally = self.tally();
+        let unfinished = [history].into_iter().chain(references).find_map(unfinished);
+        if let Some(why) = unfinished.or_else(|| self.unusable(references[0])) {
+            return (tally.unknown(why), Attribution::default());
+        }
+        let (mut notes, mut ignored, mut differences) = (Vec::new(), Vec::new(), Vec::new());
+        for [own, first, second] in written([history, references[0], references[1]]) {
+            if self.ignores(&first) {
+                ignored.push(first.label());
+                continue;
+            }
+            let mask = Mask::of(&first, &second, &self.ignore);
+            let found = mask.differences(&own, [&first, &second], history);
+            if !self.decides(&first) {
+                let found = found.unwrap_or_default().into_iter().take(3);
+                notes.extend(found.map(|own| format!("; warning: {}", own.text)));
+                continue;
+            }
+            ignored.extend(mask.columns().map(|column| format!("{}.{column}", first.label())));
+            first.rows.iter().flatten().for_each(|_| tally.examined());
+            match found {
+                Err(why) => tally.doubt(why),
+                Ok(found) if !is_ordered && diff::is_reordering(&own, &first, &found) => {
+                    let why = "the state depends on the delivery order, which is not guaranteed";
+                    tally.doubt(format!("{why}: {}", found[0].text));
+                }
+                Ok(found) => differences.extend(found),
+            }
+        }
+        let diverted = &dead_letters(history) - &dead_letters(references[0]);
+        let summary = counted(differences.len() as u64, "difference");
+        let attribution = account(&mut tally, differences, &diverted);
+        let mut finding = tally.decide(summary);
+        if !ignored.is_empty() {
+            notes.push(format!("; ignored: {}", ignored.join(", ")));
+        }
+        finding.observed.extend(notes);
+        (finding, attribution)
+    }
+}
+
+/// Each table that any of the runs wrote to, as it is in each run.
+fn written(histories: [&History; 3]) -> Vec<[Table; 3]> {
+    let mut seen = BTreeSet::new();
+    let all = histories.into_iter().flat_map(tables);
+    let written = all.filter(|table| table.writes > 0 && seen.insert(table.label()));
+    let versions = |table: &Table| {
+        histories.map(|history| {
+            let own = tables(history).find(|own| own.label() == table.label()).cloned();
+            own.unwrap_or_else(|| Table { rows: Some(Vec::new()), writes: 0, ..table.clone() })
+        })
+    };
+    written.map(versions).collect()
+}
+
+/// An event that a fault `diverted` to the DLQ is not lost, but its effect cannot be checked.
+fn account(
+    tally: &mut Tally,
+    differences: Vec<Difference>,
+    diverted: &BTreeSet<&String>,
+) -> Attribution {
+    let mut all = Attribution { is_complete: true, ..Attribution::default() };
+    for Difference { text, events, .. } in differences {
+        let is_explained = !diverted.is_empty()
+            && events.doubled.is_empty()
+            && events.lost.union(&events.changed).all(|event| diverted.contains(event));
+        if is_explained {
+            let waiting = named(diverted.iter().copied());
+            tally.doubt(format!("{text}, but the DLQ holds {waiting} for a redrive"));
+            continue;
+        }
+        all.is_complete &= !(events.lost.is_empty() && events.doubled.is_empty());
+        tally.breach(text);
+        let affected = events.lost.iter().chain(&events.doubled).chain(&events.changed);
+        affected.for_each(|event| tally.broken(event));
+        all.lost.extend(events.lost);
+        all.doubled.extend(events.doubled);
+    }
+    all
+}

@@ -1,0 +1,105 @@
+//! Comparisons of small tables with known results.
+
+use serde_json::json;
+
+use super::*;
+use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
+use crate::evidence::event::table::Row;
+
+/// A table from rows such as `id=1 order=e-0001`, separated by commas. The first column is its key.
+fn table(name: &str, rows: &str) -> Table {
+    let pairs = |row: &str| -> Vec<(String, String)> {
+        let pairs = row.split_whitespace().filter_map(|pair| pair.split_once('='));
+        pairs.map(|(column, value)| (column.to_owned(), value.to_owned())).collect()
+    };
+    let columns: Vec<String> = pairs(rows).into_iter().map(|(column, _)| column).collect();
+    let row = |row| Row {
+        events: pairs(row).into_iter().map(|own| own.1).filter(|v| v.starts_with("e-")).collect(),
+        values: pairs(row).into_iter().collect(),
+        writer: None,
+    };
+    let rows: Vec<Row> = rows.split_terminator(',').map(row).collect();
+    let (name, writes) = (name.to_owned(), rows.len() as u64);
+    let primary_key = columns.iter().take(1).cloned().collect();
+    Table { name, columns, primary_key, writes, rows: Some(rows), ..Table::default() }
+}
+
+fn history(tables: &[Table]) -> History {
+    let done = |step| Event::Settle { step, done: true, detail: String::new() };
+    let (unit, run) = (String::new(), String::new());
+    let mut events = vec![Event::Unit { version: 1, unit, run, seed: 0, began_ms: None }];
+    events.extend(tables.iter().cloned().map(Event::Table));
+    events.extend([done(SettleStep::Expected), done(SettleStep::FinalReads)]);
+    events.push(Event::Sealed { records: events.len() as u64 });
+    let line = |(seq, event)| json!({"seq": seq, "at_us": seq, "event": event}).to_string() + "\n";
+    History::parse(&events.iter().enumerate().map(line).collect::<String>()).expect("a history")
+}
+
+fn compare(spec: &StateSpec, runs: [&[Table]; 3], is_ordered: bool) -> Finding {
+    let [own, first, second] = runs.map(history);
+    spec.compare(&own, [&first, &second], is_ordered).0
+}
+
+#[test]
+fn rows_are_compared_without_the_columns_that_vary() {
+    let (first, second) =
+        ("id=1 o=e-1 n=5 at=a,id=2 o=e-2 at=b", "id=8 o=e-1 n=5 at=c,id=9 o=e-2 at=d");
+    for (own, result, said) in [
+        ("id=4 o=e-2 at=x,id=6 o=e-1 n=5 at=y", Holds, "ignored: t.at, t.id"),
+        ("id=1 o=e-1 n=5 at=x", Violated, "t has 0 rows with {o=e-2}, expected 1"),
+        ("id=1 o=e-2 at=x,id=2 o=e-2 at=x", Violated, "t has 2 rows with {o=e-2}, expected 1"),
+        ("id=1 o=e-1 n=7 at=x,id=2 o=e-2 at=y", Violated, "t.n for e-1 is 7, expected 5"),
+        ("id=1 o=e-1 n=5,id=2 o=e-2 at=y", Violated, "t.at for e-1 is NULL"),
+    ] {
+        let [a, b, c] = [own, first, second].map(|rows| [table("t", rows)]);
+        let finding = compare(&StateSpec::default(), [&a, &b, &c], true);
+        assert!(finding.result == result && finding.observed.contains(said), "{finding:?}");
+    }
+}
+
+#[test]
+fn an_empty_or_unstable_reference_decides_nothing() {
+    let [none, one, two] = ["", "o=e-1", "o=e-1,o=e-1"].map(|rows| [table("t", rows)]);
+    let spec = StateSpec::default();
+    assert_eq!(compare(&spec, [&none, &none, &none], true).result, Indeterminate);
+    assert_eq!(compare(&spec, [&one, &one, &two], true).result, Indeterminate);
+    let misspelled = StateSpec { ignore: vec!["t.other".into()], ..spec };
+    assert_eq!(compare(&misspelled, [&one, &one, &one], true).result, Indeterminate);
+}
+
+#[test]
+fn only_named_tables_decide() {
+    let reference = [table("t", "o=e-1"), table("log", "o=e-1")];
+    let own = [table("t", "o=e-1"), table("log", "o=e-1,o=e-1")];
+    let with = |spec| compare(&spec, [&own, &reference, &reference], true);
+    assert_eq!(with(StateSpec::default()).result, Violated);
+    assert_eq!(with(StateSpec { ignore: vec!["LOG".into()], ..Default::default() }).result, Holds);
+    let named = with(StateSpec { tables: vec!["public.\"t\".o".into()], ..Default::default() });
+    assert!(named.result == Holds && named.observed.contains("warning: log"), "{named:?}");
+}
+
+#[test]
+fn another_order_is_no_failure_where_none_is_promised() {
+    let [own, reference] = ["k=1 last=e-1", "k=1 last=e-2"].map(|rows| [table("t", rows)]);
+    let result =
+        |ordered| compare(&StateSpec::default(), [&own, &reference, &reference], ordered).result;
+    assert_eq!((result(true), result(false)), (Violated, Indeterminate));
+}
+
+#[test]
+fn topics_are_at_least_once_and_a_dead_letter_is_not_lost() {
+    let run = |out, dlq| {
+        let out = Table { kind: TableKind::Output, ..table("out", out) };
+        [out, Table { kind: TableKind::Dlq, ..table("DLQ", dlq) }]
+    };
+    let reference = run("e=e-1,e=e-2", "");
+    for (own, result) in [
+        (run("e=e-1,e=e-2,e=e-2", ""), Holds),
+        (run("e=e-1,e=e-1", ""), Violated),
+        (run("e=e-1", "e=e-2"), Indeterminate),
+        (run("", "e=e-2"), Violated),
+    ] {
+        let finding = compare(&StateSpec::default(), [&own, &reference, &reference], true);
+        assert_eq!(finding.result, result, "{finding:?}");
+    }
+}

@@ -1,0 +1,88 @@
+//! Plans that `try` generates, and the options that it refuses.
+
+use clap::{Command, FromArgMatches};
+
+use super::*;
+
+fn parse(dir: &std::path::Path, line: &str) -> (Arguments, ServiceOptions) {
+    let parser = ServiceOptions::augment_args(Arguments::augment_args(Command::new("try")));
+    let line = format!("try --dir DIR/try {line}").replace("DIR", &dir.to_string_lossy());
+    let matches = parser.try_get_matches_from(shlex::split(&line).expect("words")).expect("valid");
+    let options = ServiceOptions::from_arg_matches(&matches).expect("valid");
+    (Arguments::from_arg_matches(&matches).expect("valid"), options)
+}
+
+fn planned(dir: &std::path::Path, line: &str) -> Result<Plan, String> {
+    let (arguments, options) = parse(dir, line);
+    Ok(Attempt::of(&arguments, &options)?.plan(&Traffic::ASSUMED)?.plan)
+}
+
+#[test]
+fn every_service_option_reaches_the_plan() {
+    let dir = tempfile::tempdir().expect("a folder");
+    std::fs::write(dir.path().join("s"), r#"{"value": {"a": 1}} {"base64": "AP8="}"#)
+        .expect("a file");
+    let line = "--migrate mig --ignore t.c --topic in,more --group g --broker-port 1234 \
+        --database-port 4321 --database-name shop --database-user app --key k{uuid} --header h=no \
+        --samples DIR/s --image i --dlq {topic}.dead --retry-topic later --poison bad \
+        --publish-timeout 9 --redrive 'red rive' --output out --relay rel --producer pro \
+        --single-instance --settle 11 --timeout 77 --pin postgres=15 --env 'V=${x}: y'";
+    let expected = r#"["mig"] ["t.c"] ["in","more"] "group":"g" :1234 :4321 "shop" "app" "k{uuid}"
+        {"h":"no"} "AP8=" "{\"a\":1}" "image":"i" {topic}.dead "later" "bad" timeout_s":9
+        ["red","rive"] ["out"] ["rel"] ["pro"] "settle_s":11 "deadline_s":77 "pin":"15" "${x}:"#;
+    for broker in BrokerKind::ALL {
+        let plan = planned(dir.path(), &format!("--broker {broker} {line}")).expect("a plan");
+        let json = serde_json::to_string(&plan).expect("JSON");
+        expected.split_whitespace().for_each(|part| assert!(json.contains(part), "{part}"));
+        let skipped = plan.cells.iter().filter(|cell| cell.unsupported.is_some());
+        assert_eq!(skipped.map(|cell| &cell.scenario).collect::<Vec<_>>(), ["try/ack-timeout"]);
+        // Two fault-free runs and a control, with and without the poison message.
+        assert_eq!((plan.cells.len(), plan.units.len()), (18, 17 + 6));
+    }
+}
+
+#[test]
+fn mistakes_are_refused_before_anything_is_written() {
+    let dir = tempfile::tempdir().expect("a folder");
+    for (line, said) in [
+        ("--env URL={jdbc} -- true", "unknown placeholder `{jdbc}`"),
+        ("--header id={id} -- true", "unknown placeholder `{id}`"),
+        ("--only nothing -- true", "unknown scenario `nothing`"),
+        ("--topic 'a b' -- true", "invalid topic name `a b`"),
+        ("--database-name ackproof -- true", "is reserved"),
+        ("--schema DIR -- true", "has no .sql files"),
+        ("--migrate no-such-program -- true", "not found"),
+        ("", "no service given"),
+    ] {
+        let line = format!("--broker kafka --message {{event}} {line}");
+        let why = planned(dir.path(), &line).expect_err("refused");
+        assert!(why.contains(said) && !dir.path().join("try").exists(), "{why}");
+    }
+}
+
+#[test]
+fn a_second_try_keeps_edits_and_foreign_files() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let texts = || -> Vec<String> {
+        let entries = std::fs::read_dir(dir.path()).expect("a folder").flatten();
+        entries.flat_map(|entry| std::fs::read_to_string(entry.path())).collect()
+    };
+    suite::write(dir.path(), "first").expect("written");
+    let [file, pins] = suite::write(dir.path(), "second").expect("written");
+    assert_eq!(texts().len(), 2);
+    let edited = std::fs::read_to_string(&file).expect("a suite") + " edited";
+    std::fs::write(&file, &edited).and_then(|()| std::fs::write(pins, "mine")).expect("edits");
+    suite::write(dir.path(), "third").expect("written");
+    assert!(texts().contains(&edited) && texts().contains(&String::from("mine")));
+    std::fs::write(&file, "foreign").expect("a file");
+    assert!(suite::write(dir.path(), "fourth").is_err());
+}
+
+#[test]
+fn the_rerun_command_names_the_worker_and_keeps_the_image_source() {
+    let rerun = |images| next_time(&parse("a".as_ref(), &format!("--images {images}")).0).join(" ");
+    assert_eq!(rerun("auto"), "ackproof run a/try --workers rust");
+    for images in ["local", "upstream"] {
+        assert_eq!(rerun(images), format!("{} --images {images}", rerun("auto")));
+    }
+}

@@ -1,0 +1,75 @@
+//! The final contents of a service's table or output topic.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+/// A table, or a topic with one row per message.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Table {
+    pub(crate) kind: TableKind,
+    /// Empty for the default schema.
+    pub(crate) schema: String,
+    pub(crate) name: String,
+    pub(crate) columns: Vec<String>,
+    pub(crate) primary_key: Vec<String>,
+    /// Date and time columns that are empty or hold the current time.
+    pub(crate) clocks: Vec<String>,
+    /// Row changes since the first event.
+    pub(crate) writes: u64,
+    /// Not read if the table is ignored or too large.
+    pub(crate) rows: Option<Vec<Row>>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum TableKind {
+    #[default]
+    Database,
+    Output,
+    Dlq,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Row {
+    /// Values other than NULL, by column. A field of a JSON document is `column.field`.
+    pub(crate) values: BTreeMap<String, String>,
+    /// The events whose ids it contains.
+    pub(crate) events: BTreeSet<String>,
+    /// The process and transaction that last wrote it.
+    pub(crate) writer: Option<String>,
+}
+
+impl Table {
+    pub(crate) fn label(&self) -> String {
+        match self.schema.as_str() {
+            "" => self.name.clone(),
+            schema => format!("{schema}.{}", self.name),
+        }
+    }
+
+    /// Resolves `[SCHEMA.]TABLE[.COLUMN]`, ignoring quotes and case. Returns the lower-case column,
+    /// which is empty for the whole table.
+    pub(crate) fn select(&self, written: &str) -> Option<String> {
+        let written = written.replace('"', "").to_lowercase();
+        let schema = if self.schema.is_empty() { "public" } else { &self.schema };
+        [format!("{schema}.{}", self.name), self.name.clone()].iter().find_map(|name| {
+            let rest = written.strip_prefix(&name.to_lowercase())?;
+            if rest.is_empty() {
+                return Some(String::new());
+            }
+            let column = rest.strip_prefix('.')?;
+            let exists = self.columns.iter().any(|own| is_within(column, own));
+            exists.then(|| column.to_owned())
+        })
+    }
+}
+
+/// Whether `path` is `column` or a JSON field inside it.
+pub(crate) fn is_within(path: &str, column: &str) -> bool {
+    let path = path.to_lowercase();
+    let rest = path.strip_prefix(&column.to_lowercase());
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}
