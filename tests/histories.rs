@@ -112,7 +112,8 @@ fn no_check_is_without_all_three_answers() {
             seen.entry(spec.name()).or_default().insert(result);
         }
     }
-    for check in check_names() {
+    // `state` compares three histories; `src/checks/state/tests.rs` covers its three results.
+    for check in check_names().into_iter().filter(|check| *check != "state") {
         let answers = seen.get(check).map_or(0, BTreeSet::len);
         assert_eq!(answers, RESULTS.len(), "{check} has golden histories for {answers} answers");
     }

@@ -63,11 +63,10 @@ fn a_command_is_tried_without_a_suite() {
     install();
     for id in [TEXT, ("uuid", r#""{uuid}""#), ("integer", "{integer}")] {
         let (code, said) = tried("fixtures/programs/payments/payments.js", id);
-        assert!(
-            code == 0 && said.contains("no event was lost") && !said.contains("FAILED"),
-            "{said}"
-        );
+        let passed = said.lines().filter(|line| line.ends_with(": passed")).count();
+        assert_eq!((code, passed), (0, 11), "{said}");
+        assert!(!said.contains("the SQL has no event id"), "{said}");
     }
     let (code, said) = tried("fixtures/programs/payments/payments-hasty.js", TEXT);
-    assert!(code == 1 && said.contains("e-0007 lost: acknowledged to the broker"), "{said}");
+    assert!(code == 1 && said.contains("a statement hangs: FAILED, e-0007 lost"), "{said}");
 }
