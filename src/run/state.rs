@@ -42,6 +42,8 @@ pub(super) async fn until_quiet(stage: &Stage) -> Result<(), EnvError> {
     let out = stage.logs.ancestors().nth(2).unwrap_or(&stage.logs);
     let references = admission::references(&stage.unit, out);
     let usual = references.first().map(|reference| writes(spec, tables(reference)));
+    // A duplicate that is processed in the background comes after all the usual writes.
+    let usual = usual.filter(|_| spec.settle_s.is_none() && stage.unit.workload.again.is_empty());
     let last = Mutex::new((BTreeMap::new(), Instant::now()));
     let deadline = stage.deadline.at().max(Instant::now() + pause(spec) * 3);
     let quiet = wait::until("the service to stop writing", deadline, LOOK_EVERY, || async {

@@ -18,19 +18,41 @@ pub(super) struct Difference {
     pub events: Attribution,
 }
 
-/// The columns whose values are not compared, and whether each must still be other than NULL.
+/// The columns whose values are not compared, and whether each must still be set in the same rows.
 pub(super) struct Mask(BTreeMap<String, bool>);
 
 fn rows(table: &Table) -> &[Row] {
     table.rows.as_deref().unwrap_or_default()
 }
 
-/// The values of each column, paired with the events of their rows.
-fn by_column(table: &Table) -> BTreeMap<&String, Vec<(&BTreeSet<String>, &String)>> {
+type RowName<'a> = Vec<&'a String>;
+
+/// Names each row of both tables by its primary key and events, as far as those are stable.
+fn row_names<'a>(tables: [&'a Table; 2]) -> [Vec<RowName<'a>>; 2] {
+    let named = |(by_key, by_events): (bool, bool)| {
+        tables.map(|table| {
+            let name = |row: &'a Row| {
+                let key = table.primary_key.iter().filter(|_| by_key);
+                let events = row.events.iter().filter(|_| by_events);
+                key.filter_map(|column| row.values.get(column)).chain(events).collect()
+            };
+            rows(table).iter().map(name).collect::<Vec<RowName<'a>>>()
+        })
+    };
+    let mut ways = [(true, true), (false, true), (true, false)].into_iter().map(named);
+    let stable = ways.find(|[a, b]| BTreeSet::from_iter(a) == BTreeSet::from_iter(b));
+    stable.unwrap_or_else(|| named((false, false)))
+}
+
+/// The values of each column, with the names of their rows.
+fn by_column<'a>(
+    table: &'a Table,
+    names: &'a [RowName<'a>],
+) -> BTreeMap<&'a String, Vec<(&'a RowName<'a>, &'a String)>> {
     let mut columns: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for row in rows(table) {
+    for (row, name) in rows(table).iter().zip(names) {
         for (column, value) in &row.values {
-            columns.entry(column).or_default().push((&row.events, value));
+            columns.entry(column).or_default().push((name, value));
         }
     }
     columns.values_mut().for_each(|values| values.sort_unstable());
@@ -45,12 +67,13 @@ impl Mask {
         if first.kind != TableKind::Database {
             return Self(mask);
         }
-        let (a, b) = (by_column(first), by_column(second));
+        let names = row_names([first, second]);
+        let (a, b) = (by_column(first, &names[0]), by_column(second, &names[1]));
         for column in a.keys().chain(b.keys()).copied().chain(&first.clocks) {
             match (a.get(column), b.get(column)) {
                 (Some(a), Some(b)) if a == b && !first.clocks.contains(column) => {}
                 (Some(a), Some(b)) => {
-                    let is_set = a.len() == rows(first).len() && b.len() == a.len();
+                    let is_set = a.iter().map(|own| own.0).eq(b.iter().map(|own| own.0));
                     mask.insert(column.clone(), is_set);
                 }
                 // A JSON document whose field names vary is ignored as a whole.

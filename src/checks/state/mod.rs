@@ -174,6 +174,9 @@ impl StateSpec {
             }
         }
         let diverted = &dead_letters(history) - &dead_letters(references[0]);
+        if !diverted.is_empty() && differences.is_empty() {
+            notes.push(format!("; warning: also in the DLQ: {}", named(diverted.iter().copied())));
+        }
         let summary = counted(differences.len() as u64, "difference");
         let attribution = account(&mut tally, differences, &diverted);
         let mut finding = tally.decide(summary);

@@ -103,3 +103,14 @@ fn topics_are_at_least_once_and_a_dead_letter_is_not_lost() {
         assert_eq!(finding.result, result, "{finding:?}");
     }
 }
+
+#[test]
+fn a_varying_column_hides_neither_another_column_nor_a_missing_value() {
+    for runs in [
+        ["k=1 last=e-1 sum=9", "k=1 last=e-1 sum=5", "k=1 last=e-2 sum=5"],
+        ["k=1,k=2", "k=1 at=a,k=2", "k=1 at=b,k=2"],
+    ] {
+        let [a, b, c] = runs.map(|rows| [table("t", rows)]);
+        assert_eq!(compare(&StateSpec::default(), [&a, &b, &c], true).result, Violated, "{runs:?}");
+    }
+}
