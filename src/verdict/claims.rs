@@ -61,7 +61,8 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
         _ => None,
     });
     let consumers: BTreeMap<String, &Process> = started.collect();
-    for row in history.audit(ReadWhy::Final) {
+    // A service also writes rows without an id, and finishes work that an earlier process stored.
+    for row in history.audit(ReadWhy::Final).filter(|_| unit.state().is_none()) {
         let is_heard = || heard.contains(&(row.application.clone(), row.event.as_str()));
         if let Some(process) = consumers.get(&row.application).filter(|_| !is_heard()) {
             let why = || format!("an effect for {} without a reported delivery", row.event);
@@ -98,7 +99,8 @@ fn silent<'a>(unit: &'a Unit, history: &'a History) -> impl Iterator<Item = (&'a
         let copies = || unit.workload.again.iter().filter(|_| has_copies(share));
         let owes = |ordinal| {
             let copies = copies().filter(|copy| copy.event == ordinal).count();
-            usize::from(has_first(share, ordinal, &unit.workload)) + copies
+            let is_withheld = unit.state().is_some_and(|state| state.withheld == Some(ordinal));
+            usize::from(!is_withheld && has_first(share, ordinal, &unit.workload)) + copies
         };
         let has_told = |event: &str| told.get(&(process, event)).copied().unwrap_or_default();
         let mut planned = (1_u32..).zip(history.planned());

@@ -166,6 +166,7 @@ fn input_reaches(scene: &Scene, check: &CheckSpec) -> bool {
     let phases = &scene.scenario.phases;
     let is_forgotten = phases.iter().any(|phase| matches!(phase.value.until, Until::Forgotten(_)));
     match check {
+        CheckSpec::State(_) => true,
         CheckSpec::Effects(_)
         | CheckSpec::Issued(_)
         | CheckSpec::Charges(_)
