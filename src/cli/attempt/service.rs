@@ -223,7 +223,8 @@ impl ServiceOptions {
             self.named(ProgramSpec { command, migrate, schema, message, samples, ..shared });
         let tables = arguments.effects.iter().flat_map(|list| list.split(','));
         let tables: Vec<String> = tables.map(|name| name.trim().to_owned()).collect();
-        let effects = tables.iter().map(|name| (name.clone(), String::new())).collect();
+        let names = tables.iter().flat_map(|name| name.split('.')).filter(|own| *own != "public");
+        let effects = names.map(|name| (name.to_owned(), String::new())).collect();
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
             program.problem(true).map_or(Ok(()), Err)?;
             programs::check(program, &effects)?;
