@@ -171,10 +171,10 @@ fn try_looks_for_everything_before_it_starts_anything() {
     let tables = "CREATE TABLE payments (order_id text PRIMARY KEY)";
     std::fs::write(folder.path().join("tables.sql"), tables).unwrap();
     for (schema, effects, message, command, words) in [
-        ("no.sql", "payments.order_id", "{event}", "sh", "cannot read schema file `no.sql`"),
+        ("no.sql", "payments.order_id", "{event}", "sh", "cannot read schema `no.sql`"),
         ("tables.sql", "payments.orderid", "{event}", "sh", "does not define `orderid`"),
         ("tables.sql", "payment_s.order_id", "{event}", "sh", "does not define `payment_s`"),
-        ("tables.sql", "payments.order_id", "x", "sh", "placeholder: add {event} or {integer}"),
+        ("tables.sql", "payments.order_id", "x", "sh", "placeholder: add {event}, {integer}"),
         ("tables.sql", "payments.order_id", "{event}", "shh", "program `shh` not found"),
         ("tables.sql", "payments.order_id", "{event}", "bin/sh", "program `bin/sh` not found"),
     ] {

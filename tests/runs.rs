@@ -20,6 +20,7 @@ mod runs {
     mod options;
     mod programs;
     mod secrets;
+    mod services;
     mod stories;
     mod sweep;
 }

@@ -155,6 +155,32 @@ const OTHERS: &[(&str, &[(&str, Effect)])] = &[
             ("workers", Seen(TRIED)),
             ("command", Seen(TRIED)),
             ("images", Seen("an_image_that_nobody_has_is_named_with_every_way_that_was_tried")),
+            ("migrate", Seen(PLANNED)),
+            ("ignore", Seen(PLANNED)),
+            ("topic", Seen(PLANNED)),
+            ("group", Seen(PLANNED)),
+            ("broker_port", Seen(PLANNED)),
+            ("database_port", Seen(PLANNED)),
+            ("database_name", Seen(PLANNED)),
+            ("database_user", Seen(PLANNED)),
+            ("key", Seen(PLANNED)),
+            ("header", Seen(PLANNED)),
+            ("samples", Seen(PLANNED)),
+            ("image", Seen(PLANNED)),
+            ("dlq", Seen(PLANNED)),
+            ("retry_topic", Seen(PLANNED)),
+            ("poison", Seen(PLANNED)),
+            ("publish_timeout", Seen(PLANNED)),
+            ("redrive", Seen(PLANNED)),
+            ("output", Seen(PLANNED)),
+            ("relay", Seen(PLANNED)),
+            ("producer", Seen(PLANNED)),
+            ("single_instance", Seen(PLANNED)),
+            ("settle", Seen(PLANNED)),
+            ("timeout", Seen(PLANNED)),
+            ("pins", Seen(PLANNED)),
+            ("only", Seen("mistakes_are_refused_before_anything_is_written")),
+            ("jobs", Seen("units_overlap_only_with_several_jobs")),
             ("quiet", Seen(TRIED)),
         ],
     ),
@@ -202,6 +228,7 @@ const OTHERS: &[(&str, &[(&str, Effect)])] = &[
     ("doctor", &[("workers", Pair(&[], &["--workers", "fixtures/suites/valid"]))]),
 ];
 const TRIED: &str = "a_command_is_tried_without_a_suite";
+const PLANNED: &str = "every_service_option_reaches_the_plan";
 const EXPLAINED: &[&str] = &["before_ack", "--suites", "suites"];
 const SAME: &[&str] = &["{passed}", "{passed}"];
 const OTHERS_RUN: &[&str] = &["{evidence}", "{passed}"];
@@ -329,7 +356,7 @@ fn every_pair_of_the_table_differs() {
 #[test]
 fn every_test_that_the_table_relies_on_is_there_and_names_the_option() {
     let mut files = Vec::new();
-    for folder in ["tests", "tests/runs", "tests/commands"] {
+    for folder in ["tests", "tests/runs", "tests/commands", "src/cli/attempt"] {
         for entry in std::fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
             if path.is_file() {
@@ -340,7 +367,10 @@ fn every_test_that_the_table_relies_on_is_there_and_names_the_option() {
     for ((verb, argument), effect) in table() {
         let Seen(test) = effect else { continue };
         let function = format!("fn {test}()");
-        let option = format!("--{}", argument.replace('_', "-"));
+        let definition = definition();
+        let mut all = definition.find_subcommand(verb).unwrap().get_arguments();
+        let long = all.find(|own| own.get_id().as_str() == argument).unwrap().get_long();
+        let option = format!("--{}", long.unwrap_or(argument));
         let found = files.iter().any(|text| text.contains(&function) && text.contains(&option));
         assert!(found, "{verb} {option}: no test {test} that names it");
     }

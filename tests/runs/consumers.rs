@@ -33,7 +33,7 @@ const VERDICTS: &[(&str, &str, &str)] = &[
     ("sweep", "pass", ""),
 ];
 
-fn run_python(arguments: &[&str], variables: &[(&str, &str)]) -> Ended {
+pub(super) fn run_python(arguments: &[&str], variables: &[(&str, &str)]) -> Ended {
     let python = std::env::var("ACKPROOF_TEST_PYTHON_BIN").expect("set by ci/test");
     let path = format!("{python}:{}", std::env::var("PATH").expect("PATH"));
     run_with(arguments, &[&[("PATH", path.as_str())], variables].concat())

@@ -12,19 +12,19 @@ use super::stories::expect_quick_evidence;
 /// Fault kinds that parse, but are planned as unsupported.
 const NOT_IMPLEMENTED: [&str; 1] = ["skew"];
 
-/// Scenarios for the fault kinds that `core` does not inject: `restart` and `swap`.
-const BEYOND_CORE: &str =
-    "broker(kafka) and (id(at-least-once/database-killed) or id(upgrade/database))";
+/// Scenarios for the fault kinds that `core` does not inject: `restart`, `swap` and `terminate`.
+const BEYOND_CORE: &str = "broker(kafka) and (id(at-least-once/database-killed) or id(upgrade/database) \
+     or id(example/terminate))";
 
-static CORE: LazyLock<Vec<Value>> = LazyLock::new(|| run_cells(["--profile", "core"]));
+static CORE: LazyLock<Vec<Value>> = LazyLock::new(|| run_cells(&["suites", "--profile", "core"]));
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().expect("a list")
 }
 
 /// Runs a selection of the shipped suites, which must succeed, and returns its cells.
-fn run_cells([flag, value]: [&str; 2]) -> Vec<Value> {
-    let ended = run(&["run", "suites", flag, value]);
+fn run_cells(selection: &[&str]) -> Vec<Value> {
+    let ended = run(&[&["run"], selection].concat());
     ended.expect_code(0).expect_strict_xml();
     let report = ended.report();
     assert!(report["summary"]["controls"].as_u64() > Some(0));
@@ -82,7 +82,8 @@ fn the_cells_of_the_quick_profile_pass_on_both_brokers() {
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn every_implemented_fault_kind_is_confirmed_in_a_passing_cell() {
-    let more = run_cells(["--filter", BEYOND_CORE]);
+    let more =
+        run_cells(&["suites", "fixtures/suites/valid/terminate.yaml", "--filter", BEYOND_CORE]);
     let confirmed: BTreeSet<String> = CORE
         .iter()
         .chain(&more)
