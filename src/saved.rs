@@ -1,11 +1,14 @@
 //! Loads a saved run from its output directory: the plan, the run record and the histories.
 
+pub(crate) mod limit;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
+use self::limit::Limit;
 use crate::evidence::History;
 use crate::evidence::seal::{root_hash, sha256_of_file};
 use crate::plan::{PLAN_VERSION, Plan};
@@ -133,7 +136,15 @@ pub(crate) fn record_and_revision(dir: &Path) -> Result<(RunRecord, u32), Eviden
 /// # Errors
 /// When it cannot be read, or has another version.
 pub fn versioned<T: DeserializeOwned>(path: &Path, known: u32) -> Result<T, EvidenceError> {
-    let value: Value = read(path)?;
+    parse_versioned(path, &Limit::EVIDENCE.file(path)?, known)
+}
+
+pub(crate) fn parse_versioned<T: DeserializeOwned>(
+    path: &Path,
+    text: &str,
+    known: u32,
+) -> Result<T, EvidenceError> {
+    let value: Value = serde_json::from_str(text).map_err(|e| error(path, e))?;
     match value["version"].as_u64() {
         Some(found) if found == u64::from(known) => {
             serde_json::from_value(value).map_err(|e| error(path, e))
@@ -153,10 +164,7 @@ fn altered(name: &str, found: &str) -> String {
     format!("{name} was changed after the run: its SHA-256 differs")
 }
 
+#[cfg(feature = "servers")]
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<T, EvidenceError> {
-    if path.exists() && !path.is_file() {
-        return Err(error(path, "not a regular file"));
-    }
-    let bytes = std::fs::read(path).map_err(|e| error(path, e))?;
-    serde_json::from_slice(&bytes).map_err(|e| error(path, e))
+    serde_json::from_str(&Limit::EVIDENCE.file(path)?).map_err(|e| error(path, e))
 }

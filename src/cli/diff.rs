@@ -16,6 +16,7 @@ use crate::reports::console::Style;
 use crate::reports::diff::{Aspect, Budget, Budgets, Diff, Report, Terms, Verdict};
 use crate::reports::{self, json};
 use crate::saved;
+use crate::saved::limit::Limit;
 use crate::verdict::RunReport;
 
 const NEEDS_PLAN: &str =
@@ -139,7 +140,7 @@ impl Compared {
 fn read(path: &Path) -> Result<Compared, String> {
     let path = if path.is_dir() { path.join(reports::JSON) } else { path.to_owned() };
     let named = |why: String| format!("{}: {why}", path.display());
-    let text = std::fs::read_to_string(&path).map_err(|error| named(error.to_string()))?;
+    let text = Limit::REPORT.text(&path).map_err(|error| error.to_string())?;
     let report = text.parse::<Report>().map_err(named)?;
     Ok(Compared::new(report, saved::plan(evidence::directory_of(&path)).ok().as_ref()))
 }

@@ -8,14 +8,18 @@ use super::verify::audit::Audit;
 use super::verify::{Stored, listed};
 use super::{exit, output};
 use crate::reports;
+use crate::saved::limit::Limit;
 
 /// Where a report goes that the evidence does not bear out; the next one is `….former.2`.
 const FORMER: &str = "report.json.former";
 
 /// Judges a run again and says whether `report.json` held the same.
 pub fn judge(dir: &Path) -> u8 {
-    let audit = match Audit::of(dir) {
-        Ok(audit) => audit,
+    let document = dir.join(reports::JSON);
+    // A pipe would never end.
+    let before = document.is_file().then(|| Limit::REPORT.bytes(&document)).transpose();
+    let (before, audit) = match before.and_then(|before| Ok((before, Audit::of(dir)?))) {
+        Ok(loaded) => loaded,
         Err(error) => {
             output::message(&format!("cannot judge: {error}"));
             return exit::USAGE;
@@ -23,9 +27,6 @@ pub fn judge(dir: &Path) -> u8 {
     };
     let report = &audit.report;
     let code = output::report(report, dir);
-    let document = dir.join(reports::JSON);
-    // A pipe would never end.
-    let before = document.is_file().then(|| std::fs::read(&document).ok()).flatten();
     let now = match reports::json::render(report) {
         Ok(text) => text.into_bytes(),
         Err(error) => {

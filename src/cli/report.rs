@@ -2,7 +2,6 @@
 //! Output directories or documents come in; a document, a table or one report of several comes out.
 //! It must never use a verdict that was not recomputed from the evidence.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
@@ -17,6 +16,7 @@ use crate::reports::conformance::{
 };
 use crate::reports::write_atomically;
 use crate::saved;
+use crate::saved::limit::Limit;
 use crate::suite::parse::document;
 use crate::verdict::RunReport;
 
@@ -67,7 +67,7 @@ pub fn report(wanted: &Wanted) -> u8 {
 
 fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
     let named = |why: String| format!("{}: {why}", implementation.display());
-    let text = fs::read_to_string(implementation).map_err(|e| named(e.to_string()))?;
+    let text = Limit::CONFORMANCE.text(implementation).map_err(|e| e.to_string())?;
     let own: Implementation = document(&text).map_err(named)?;
     own.check().map_err(named)?;
     let report = evidence::judge(dir).map_err(|e| format!("cannot judge: {e}"))?;
@@ -124,7 +124,7 @@ fn measured(
 fn compare(paths: &[PathBuf]) -> Result<String, String> {
     let read = |path: &PathBuf| {
         let named = |why: String| format!("{}: {why}", path.display());
-        let text = fs::read_to_string(path).map_err(|e| named(e.to_string()))?;
+        let text = Limit::CONFORMANCE.text(path).map_err(|e| e.to_string())?;
         ConformanceFile::parse(&text).map(|file| file.results).map_err(named)
     };
     let documents: Vec<Conformance> = paths.iter().map(read).collect::<Result<_, _>>()?;

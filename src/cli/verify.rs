@@ -14,6 +14,8 @@ use crate::names::Cause;
 use crate::reports::JSON;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::{self, Document};
+use crate::saved::limit::Limit;
+use crate::saved::parse_versioned;
 use crate::verdict::{REPORT_VERSION, REVISION};
 
 /// What judges here.
@@ -102,16 +104,18 @@ enum Claimed {
 
 impl Stored {
     pub(super) fn read(path: &Path) -> Result<Self, String> {
-        let read = || std::fs::read_to_string(path).map_err(|e| format!("{}: {e}", path.display()));
-        let (canonical, claimed) = if path.extension().is_some_and(|suffix| suffix == "yaml") {
-            let file = ConformanceFile::parse(&read()?)?;
+        let is_yaml = path.extension().is_some_and(|suffix| suffix == "yaml");
+        let limit = if is_yaml { Limit::CONFORMANCE } else { Limit::REPORT };
+        let text = limit.file(path).map_err(|e| e.to_string())?;
+        let (canonical, claimed) = if is_yaml {
+            let file = ConformanceFile::parse(&text)?;
             (file.text()?, Claimed::Conformance(Box::new(file)))
         } else {
             let report: Document =
-                evidence::versioned(path, REPORT_VERSION).map_err(|e| e.to_string())?;
+                parse_versioned(path, &text, REPORT_VERSION).map_err(|e| e.to_string())?;
             (json::text(&report).map_err(|e| e.to_string())?, Claimed::Report(Box::new(report)))
         };
-        Ok(Self { claimed, is_canonical: read()? == canonical })
+        Ok(Self { claimed, is_canonical: text == canonical })
     }
 
     pub(super) fn check(&self, audit: &Audit) -> Differences {

@@ -1,0 +1,65 @@
+//! Size limits for stored documents, checked before they are parsed.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use super::{EvidenceError, error};
+
+/// The maximum size of a document, in MiB.
+#[derive(Clone, Copy)]
+pub(crate) struct Limit(u64);
+
+impl Limit {
+    pub(crate) const EVIDENCE: Self = Self(1024);
+    #[cfg(feature = "servers")]
+    pub(crate) const REPORT: Self = Self(128);
+    #[cfg(feature = "servers")]
+    pub(crate) const CONFORMANCE: Self = Self(16);
+
+    /// Reads a file or a stream, such as the output of a process substitution.
+    pub(crate) fn bytes(self, path: &Path) -> Result<Vec<u8>, EvidenceError> {
+        let (Self(mib), failed) = (self, |e: std::io::Error| error(path, e));
+        let refused = |size: &str| {
+            let fix = "check that this is the right file, or run fewer cells";
+            error(path, format!("too large: {size} exceeds the limit of {mib} MiB; {fix}"))
+        };
+        let most = mib * 1024 * 1024;
+        let file = File::open(path).map_err(failed)?;
+        let size = file.metadata().map_err(failed)?.len();
+        if size > most {
+            return Err(refused(&format!("{size} bytes")));
+        }
+        let mut bytes = Vec::new();
+        file.take(most + 1).read_to_end(&mut bytes).map_err(failed)?;
+        if bytes.len() as u64 > most { Err(refused("the input")) } else { Ok(bytes) }
+    }
+
+    pub(crate) fn text(self, path: &Path) -> Result<String, EvidenceError> {
+        String::from_utf8(self.bytes(path)?).map_err(|e| error(path, e))
+    }
+
+    /// Like [`Self::text`], but rejects pipes and devices, which can block.
+    pub(crate) fn file(self, path: &Path) -> Result<String, EvidenceError> {
+        if path.exists() && !path.is_file() {
+            return Err(error(path, "not a regular file"));
+        }
+        self.text(path)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_is_inclusive_and_applies_to_streams() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        for (size, fits) in [(1_048_576, true), (1_048_577, false)] {
+            file.as_file().set_len(size).expect("resized");
+            assert_eq!(Limit(1).bytes(file.path()).is_ok(), fits);
+        }
+        let endless = Limit(1).bytes(Path::new("/dev/zero")).expect_err("refused");
+        assert!(endless.to_string().contains("limit of 1 MiB"), "{endless}");
+    }
+}
