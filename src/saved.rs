@@ -3,6 +3,7 @@
 pub(crate) mod limit;
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
@@ -10,9 +11,10 @@ use serde_json::{Map, Value};
 
 use self::limit::Limit;
 use crate::evidence::History;
+use crate::evidence::event::Event;
 use crate::evidence::seal::{root_hash, sha256_of_file};
 use crate::plan::{PLAN_VERSION, Plan};
-use crate::verdict::{self, REVISION, RunRecord, RunReport};
+use crate::verdict::{self, REVISION, RunRecord, RunReport, UnitRun};
 
 /// Name of the plan below the output directory.
 pub const PLAN: &str = "plan.json";
@@ -24,6 +26,8 @@ const NOT_HERE: &str = "not a regular file in the output directory";
 pub const RUN_VERSION: u32 = 3;
 /// The key of the report revision in `run.json`, where the root hash covers it.
 pub(crate) const REVISION_KEY: &str = "revision";
+/// Set in `run.json` until the run has ended.
+pub(crate) const UNFINISHED_KEY: &str = "unfinished";
 
 /// Evidence that cannot be judged at all.
 #[derive(Debug, thiserror::Error)]
@@ -122,13 +126,42 @@ pub(crate) fn record_and_revision(dir: &Path) -> Result<(RunRecord, u32), Eviden
         let why = format!("unsupported revision {found} (expected 1 to {REVISION})");
         return Err(error(&path, format!("{why}; use the ackproof version that wrote it")));
     };
-    let record: RunRecord =
+    let is_unfinished = fields.remove(UNFINISHED_KEY) == Some(Value::Bool(true));
+    let mut record: RunRecord =
         serde_json::from_value(Value::Object(fields.clone())).map_err(|e| error(&path, e))?;
     let known = serde_json::to_value(&record).map_err(|e| error(&path, e))?;
     if let Some(key) = fields.keys().find(|key| known.get(key.as_str()).is_none()) {
         return Err(error(&path, format!("unknown field `{key}`")));
     }
+    if is_unfinished {
+        for unit in plan(dir)?.units {
+            if let Entry::Vacant(entry) = record.units.entry(unit.id)
+                && let Some(ran) = sealed(dir, &record.id, entry.key())
+            {
+                entry.insert(ran);
+            }
+        }
+    }
     Ok((record, revision))
+}
+
+/// A unit whose history was sealed after the last checkpoint of a killed run.
+fn sealed(dir: &Path, run_id: &str, unit_id: &str) -> Option<UnitRun> {
+    let history = format!("histories/{unit_id}.ndjson");
+    let path = part(dir, &history).ok()?;
+    let found = History::read(&path).ok()?;
+    let (first, last) = (found.records().first()?, found.records().last()?);
+    let Event::Unit { run, unit, .. } = &first.event else { return None };
+    if run != run_id || unit != unit_id {
+        return None;
+    }
+    Some(UnitRun {
+        history,
+        sha256: sha256_of_file(&path).ok()?,
+        started_ms: first.at_us / 1000,
+        duration_ms: last.at_us.saturating_sub(first.at_us) / 1000,
+        waits: Vec::new(),
+    })
 }
 
 /// Reads a JSON document after checking its format version.

@@ -8,9 +8,11 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::hidden::HIDE;
+use super::{output, owned, previous};
 use crate::evidence::seal::sha256_of;
 use crate::evidence::secrets;
-use crate::saved::{REVISION_KEY, error, read};
+use crate::plan::Plan;
+use crate::saved::{REVISION_KEY, UNFINISHED_KEY, error};
 use crate::verdict::{REVISION, RunRecord};
 
 pub use crate::saved::{
@@ -34,12 +36,19 @@ pub fn write<T: Serialize + DeserializeOwned>(
 }
 
 /// Writes `run.json` with the current report revision.
-pub(crate) fn write_record(dir: &Path, run: &RunRecord) -> Result<String, EvidenceError> {
+pub(crate) fn write_record(
+    dir: &Path,
+    run: &RunRecord,
+    is_final: bool,
+) -> Result<String, EvidenceError> {
     let path = dir.join(RUN);
     let redacted = redacted(&path, run)?;
     let mut value =
         serde_json::to_value(redacted.as_ref().unwrap_or(run)).map_err(|e| error(&path, e))?;
     value[REVISION_KEY] = REVISION.into();
+    if !is_final {
+        value[UNFINISHED_KEY] = true.into();
+    }
     store(dir, RUN, &value)
 }
 
@@ -78,13 +87,22 @@ pub fn claim(dir: &Path) -> Result<OutputDirectory, EvidenceError> {
     }
     std::fs::create_dir_all(dir).map_err(|e| error(dir, e))?;
     let dir = dir.canonicalize().map_err(|e| error(dir, e))?;
-    if !holds_nothing_else(&dir, LOCK).map_err(|e| error(&dir, e))? && !is_output(&dir) {
+    if !holds_nothing_else(&dir, LOCK).map_err(|e| error(&dir, e))?
+        && !owned::has_run(&dir)
+        && !previous::is_pending(&dir)
+    {
         let why = "it contains files that are not ackproof output; use a new or empty directory";
         return Err(error(&dir, why));
     }
+    lock(dir)
+}
+
+/// Locks an existing directory, and restores the output that a killed run had set aside.
+pub(super) fn lock(dir: PathBuf) -> Result<OutputDirectory, EvidenceError> {
     let lock = File::create(dir.join(LOCK)).map_err(|e| error(&dir, e))?;
     let lock = Flock::lock(lock, FlockArg::LockExclusiveNonblock)
         .map_err(|_| error(&dir, "it is in use by another run; use a different directory"))?;
+    previous::restore(&dir).map_err(|e| error(&dir, e))?;
     Ok(OutputDirectory { path: dir, _lock: lock })
 }
 
@@ -94,24 +112,28 @@ impl OutputDirectory {
     /// # Errors
     /// When something cannot be removed.
     pub fn clear(&self) -> Result<(), EvidenceError> {
-        let files = [RUN, PLAN].into_iter().chain(crate::reports::files());
-        for path in files.map(|name| self.path.join(name)) {
-            if path.is_file() {
-                std::fs::remove_file(&path).map_err(|e| error(&path, e))?;
+        owned::remove(&self.path, &owned::all(&self.path)).map_err(|e| error(&self.path, e))
+    }
+
+    /// Fails if a run of this plan would overwrite a file that ackproof did not write.
+    pub(super) fn for_plan(self, plan: &Plan) -> Result<Self, EvidenceError> {
+        let plan = serde_json::to_value(plan).map_err(|e| error(&self.path, e))?;
+        for dir in [&self.path, &self.path.join(previous::FAILED)] {
+            if dir.is_file() {
+                return Err(error(dir, "it is not ackproof output; move it"));
             }
+            owned::may_run(dir, &plan).map_err(|e| error(dir, e))?;
         }
-        for path in ["histories", "logs"].map(|name| self.path.join(name)) {
-            if path.is_dir() {
-                std::fs::remove_dir_all(&path).map_err(|e| error(&path, e))?;
-            }
-        }
-        Ok(())
+        Ok(self)
     }
 }
 
 impl Drop for OutputDirectory {
     /// A run that was refused before it wrote anything leaves no folder of its own.
     fn drop(&mut self) {
+        if let Err(error) = previous::restore(&self.path) {
+            output::message(&format!("cannot restore the previous run: {error}"));
+        }
         if holds_nothing_else(&self.path, LOCK).unwrap_or(false) {
             let _ = std::fs::remove_file(self.path.join(LOCK));
             let _ = std::fs::remove_dir(&self.path);
@@ -121,12 +143,6 @@ impl Drop for OutputDirectory {
 
 fn holds_nothing_else(dir: &Path, name: &str) -> std::io::Result<bool> {
     Ok(std::fs::read_dir(dir)?.filter_map(Result::ok).all(|entry| entry.file_name() == name))
-}
-
-/// Whether an earlier run wrote here: its plan says so, in any version.
-fn is_output(dir: &Path) -> bool {
-    let plan = read::<serde_json::Value>(&dir.join(PLAN));
-    plan.is_ok_and(|plan| plan["suite_hash"].is_string() && plan["units"].is_array())
 }
 
 /// The output directory that contains a report.

@@ -69,12 +69,13 @@ fn keep(dir: &Path, base: &str, report: &[u8]) -> String {
     let later = (2_u32..).map(|number| format!("{base}.{number}"));
     let mut names = std::iter::once(base.to_owned()).chain(later);
     // One that was kept before is the same evidence.
-    let is_free = |name: &String| match std::fs::read(dir.join(name)) {
-        Ok(kept) => kept == report,
-        Err(_) => true,
+    let is_free = |name: &String| {
+        let path = dir.join(name);
+        path.symlink_metadata().is_err()
+            || Limit::REPORT.file(&path).is_ok_and(|kept| kept.as_bytes() == report)
     };
     let name = names.find(is_free).unwrap_or_else(|| base.to_owned());
-    match std::fs::write(dir.join(&name), report) {
+    match std::fs::rename(dir.join(reports::JSON), dir.join(&name)) {
         Ok(()) => format!("the previous report is now {name}"),
         Err(error) => format!("cannot save the previous report as {name}: {error}"),
     }

@@ -14,7 +14,7 @@ use crate::verdict::RunReport;
 /// Writes the report files, with the JUnit test names that the environment selects.
 pub(super) fn write_reports(dir: &Path, report: &RunReport) -> io::Result<()> {
     let names = junit_names(std::env::var(JUNIT_NAMES).ok()).map_err(io::Error::other)?;
-    crate::reports::write_named(dir, report, names)
+    crate::reports::write_named(dir, report, names, super::owned::may_write)
 }
 
 /// Prints a result and gives the exit code: `code`, or 3 in the place of 0 when the result could

@@ -1,15 +1,18 @@
-//! What is recorded of a run before its first unit: who, when, where, with which command.
-//! The run's lock, its command and the engine come in; a `RunRecord` without units comes out.
-//! It must never judge, nor be written before the run is over.
+//! Builds the run record, and saves it while the run is in progress.
 
 use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
 
-use super::evidence;
 use super::run::Known;
+use super::{evidence, previous};
 use crate::env::engine::Engine;
 use crate::env::run_lock::RunLock;
 use crate::evidence::secrets::hide;
+use crate::run::execute::checkpoint::Checkpoint;
 use crate::verdict::{Host, RunRecord};
+use crate::wait::millis;
 
 /// The record of a run that begins now.
 pub fn begun(lock: &RunLock, command: Vec<String>, known: Known) -> RunRecord {
@@ -54,4 +57,30 @@ pub fn host(engine: Option<&Engine>) -> Host {
 /// How many cores this program may use; 1 where nobody knows.
 pub fn cpus() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
+}
+
+/// Keeps `run.json` current, so that a killed run can be judged.
+pub(super) struct Journal<'a> {
+    pub(super) out: &'a Path,
+    pub(super) begun: RunRecord,
+    /// The hash of the plan, once it has grown.
+    pub(super) grown: Arc<OnceLock<String>>,
+    pub(super) epoch: Instant,
+}
+
+impl Journal<'_> {
+    pub(super) fn current(&self) -> RunRecord {
+        let plan_sha256 = self.grown.get().unwrap_or(&self.begun.plan_sha256).clone();
+        RunRecord { plan_sha256, duration_ms: millis(self.epoch.elapsed()), ..self.begun.clone() }
+    }
+
+    /// A failure is only a warning, because the final record can still succeed.
+    pub(super) fn save(&self, Checkpoint { servers, units, has_result }: Checkpoint) {
+        let record = RunRecord { cancelled: true, servers, units, ..self.current() };
+        if let Err(error) = evidence::write_record(self.out, &record, false) {
+            tracing::warn!(%error, "cannot save the progress of the run");
+        } else if has_result && let Err(error) = previous::discard(self.out) {
+            tracing::warn!(%error, "cannot remove the previous run");
+        }
+    }
 }

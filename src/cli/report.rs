@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 
-use super::{evidence, exit, merge, output};
+use super::{evidence, exit, merge, output, owned};
 use crate::checks::counted;
 use crate::names::wire_name;
 use crate::reports::conformance::coverage::Coverage;
@@ -73,7 +73,8 @@ fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
     let report = evidence::judge(dir).map_err(|e| format!("cannot judge: {e}"))?;
     let file = measured(dir, &report, own)?;
     let (shown, text) = (&file.results, file.text()?);
-    write_atomically(dir, CONFORMANCE, &text)
+    owned::may_write(dir, CONFORMANCE)
+        .and_then(|()| write_atomically(dir, CONFORMANCE, &text))
         .map_err(|e| format!("cannot write {CONFORMANCE}: {e}"))?;
     let levels = shown.levels.iter().map(|(level, own)| {
         let LevelCounts { passed, failed, skipped, unsupported } = own.counts;

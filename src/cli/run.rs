@@ -12,8 +12,11 @@ use tokio::sync::{mpsc, watch};
 use super::diff::Baseline;
 use super::evidence::OutputDirectory;
 use super::fail_fast::{self, FirstFailure};
+use super::record::Journal;
 use super::select::Selected;
-use super::{evidence, exit, interrupt, lock, output, programs, record, select, verbosity};
+use super::{
+    evidence, exit, interrupt, lock, output, previous, programs, record, select, verbosity,
+};
 use crate::checks::counted;
 use crate::env::EnvError;
 use crate::env::engine::Engine;
@@ -25,7 +28,8 @@ use crate::env::sweep::{SweepScope, sweep};
 use crate::plan::{Plan, Request};
 use crate::reports::progress::{Progress, ProgressEvent};
 use crate::run::Notices;
-use crate::run::execute::{Executed, Next, ReadyWorker, Setup, execute};
+use crate::run::execute::checkpoint::Checkpoint;
+use crate::run::execute::{Executed, Next, ReadyWorker, Setup, execute_saving};
 use crate::run::servers::BootSetup;
 use crate::suite::manifest::Manifest;
 use crate::verdict::RunRecord;
@@ -128,7 +132,7 @@ pub async fn run_selected(
         output::message(&format!("{missing}; nothing was run"));
         return exit::USAGE;
     }
-    let out = match evidence::claim(&manner.out) {
+    let out = match evidence::claim(&manner.out).and_then(|out| out.for_plan(&selected.plan)) {
         Ok(out) => out,
         Err(error) => {
             output::message(&format!("cannot use --out: {error}"));
@@ -173,12 +177,14 @@ async fn run_plan(
         let engine = engine.as_ref().map_err(ToString::to_string)?;
         lock::refuse_others(engine, selected, manner.images, &run_lock.labels(), path).await?;
     }
-    // Not before: a run that is refused leaves the evidence of an earlier one alone.
-    claimed.clear().map_err(|e| e.to_string())?;
+    previous::set_aside(out).map_err(|e| format!("cannot set the previous run aside: {e}"))?;
     record.plan_sha256 = evidence::write(out, evidence::PLAN, plan).map_err(|e| e.to_string())?;
     record.host = record::host(engine.as_ref().ok());
     let (next, whole) = growth.map(|g| (g.next, g.plan_sha256)).unzip();
     let first_failure = Arc::new(FirstFailure::of(plan, out, record.clone()));
+    let journal = Journal { out, begun: record, grown: whole.unwrap_or_default(), epoch };
+    let save = |progress| journal.save(progress);
+    save(Checkpoint::default());
     let setup = Setup {
         boot: boot(manner, settings, &run_lock, &engine, cancel.clone()),
         out: out.to_owned(),
@@ -194,15 +200,12 @@ async fn run_plan(
         epoch,
     };
     let Executed { servers, workers, units, cancelled } =
-        execute(plan, setup, notices).await.map_err(|e| e.to_string())?;
+        execute_saving(plan, setup, notices, &save).await.map_err(|e| e.to_string())?;
     showing.await.map_err(|e| e.to_string())?;
-    if let Some(hash) = whole.as_ref().and_then(|whole| whole.get()) {
-        record.plan_sha256.clone_from(hash);
-    }
-    let (duration_ms, stopped_after) = (millis(epoch.elapsed()), first_failure.cell());
+    let stopped_after = first_failure.cell();
     let ended =
-        RunRecord { duration_ms, cancelled, stopped_after, servers, workers, units, ..record };
-    evidence::write_record(out, &ended).map_err(|e| {
+        RunRecord { cancelled, stopped_after, servers, workers, units, ..journal.current() };
+    evidence::write_record(out, &ended, true).map_err(|e| {
         format!("cannot save the run record, so there is no verdict: {e}; fix this and run again")
     })?;
     drop(run_lock);
@@ -232,6 +235,13 @@ fn boot(
 
 /// Judges what is on disk and writes the reports.
 fn finish(out: &Path, baseline: Option<&Baseline>) -> Result<u8, String> {
+    let new =
+        previous::restore(out).map_err(|e| format!("cannot restore the previous run: {e}"))?;
+    if new != out {
+        let (out, new) = (out.display(), new.display());
+        output::message(&format!("no result: {out} keeps the previous run; this run is in {new}"));
+    }
+    let out = new.as_path();
     let report = evidence::judge(out).map_err(|e| format!("cannot judge: {e}"))?;
     output::write_reports(out, &report).map_err(|e| format!("cannot write reports: {e}"))?;
     let code = output::report(&report, out);

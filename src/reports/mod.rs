@@ -57,16 +57,22 @@ pub fn files() -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// The first one met, with the file's name in its message.
 pub fn write_all(dir: &Path, report: &RunReport) -> io::Result<()> {
-    write_named(dir, report, junit::Names::Versioned)
+    write_named(dir, report, junit::Names::Versioned, |_, _| Ok(()))
 }
 
-/// Like [`write_all`], with a choice of JUnit test names.
-pub(crate) fn write_named(dir: &Path, report: &RunReport, names: junit::Names) -> io::Result<()> {
+/// Like [`write_all`], with a choice of JUnit test names and a check before each file.
+pub(crate) fn write_named(
+    dir: &Path,
+    report: &RunReport,
+    names: junit::Names,
+    may_write: fn(&Path, &str) -> io::Result<()>,
+) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     let mut first_error = None;
     for (name, render) in FORMATS {
-        let written =
-            render(report, dir, names).and_then(|text| write_atomically(dir, name, &text));
+        let written = may_write(dir, name)
+            .and_then(|()| render(report, dir, names))
+            .and_then(|text| write_atomically(dir, name, &text));
         if let Err(error) = written {
             let named = io::Error::new(error.kind(), format!("cannot write {name}: {error}"));
             first_error.get_or_insert(named);

@@ -2,15 +2,18 @@
 //! A plan and a setup come in; the run's own record comes out, also when it was interrupted.
 //! It must never let one unit's trouble cost another one its result.
 
+pub(crate) mod checkpoint;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 
+use self::checkpoint::{Checkpoint, describe, waits};
 use super::admission::Admission;
 use super::links::Lanes;
 use super::servers::{BootFailure, BootSetup, Lease, Servers};
@@ -84,10 +87,16 @@ pub struct Executed {
 ///
 /// # Errors
 /// When not even a spawner or the output folders can be had.
-pub async fn execute(
+pub async fn execute(plan: &Plan, setup: Setup, notices: Notices) -> Result<Executed, EnvError> {
+    execute_saving(plan, setup, notices, &|_| {}).await
+}
+
+/// Like [`execute`], and calls `save` whenever units have ended or the plan has grown.
+pub(crate) async fn execute_saving(
     plan: &Plan,
     mut setup: Setup,
     notices: Notices,
+    save: &impl Fn(Checkpoint),
 ) -> Result<Executed, EnvError> {
     let out = setup.out.clone();
     for folder in ["histories", "logs"] {
@@ -107,21 +116,21 @@ pub async fn execute(
         permits: Semaphore::new(setup.jobs.max(1)),
         setup,
         notices,
-        done: Mutex::new(BTreeMap::new()),
+        done: Mutex::default(),
         peaks: Default::default(),
         closed: AtomicBool::new(false),
     });
     let mut units = longest_first(&plan.units);
-    side_by_side(&shared, &units, 0).await;
+    side_by_side(&shared, &units, 0, save).await;
     let next = next.filter(|_| !*shared.setup.cancel.borrow());
     let more = next.map_or_else(|| Ok(Vec::new()), |next| next());
     if let Ok(more) = &more {
         let first = units.len();
         units.extend(longest_first(more));
-        side_by_side(&shared, &units, first).await;
+        side_by_side(&shared, &units, first, save).await;
     }
     let runs = shut_down(&servers, &logs).await;
-    let done = std::mem::take(&mut *shared.done.lock().unwrap_or_else(PoisonError::into_inner));
+    let done = std::mem::take(&mut shared.done().units);
     let workers = workers(&shared, &units, &done);
     // Not before: the servers are gone by now.
     more?;
@@ -129,16 +138,25 @@ pub async fn execute(
 }
 
 /// Runs these units from the given one on, until the last of them has ended.
-async fn side_by_side(shared: &Arc<Shared>, units: &[Unit], first: usize) {
+async fn side_by_side(
+    shared: &Arc<Shared>,
+    units: &[Unit],
+    first: usize,
+    save: &impl Fn(Checkpoint),
+) {
+    let snapshot = || shared.done().clone();
+    save(snapshot());
     shared.admission.announce(&units[first..]);
     let mut running = JoinSet::new();
     for (index, unit) in units.iter().enumerate().skip(first) {
         running.spawn(run_unit(Arc::clone(shared), unit.clone(), Turn { index, of: units.len() }));
     }
     while let Some(ended) = running.join_next().await {
-        if let Err(error) = ended {
+        let others = std::iter::from_fn(|| running.try_join_next());
+        for error in others.chain([ended]).filter_map(Result::err) {
             tracing::error!(%error, "a unit's task failed; its history is not sealed");
         }
+        save(snapshot());
     }
 }
 
@@ -165,11 +183,17 @@ struct Shared {
     permits: Semaphore,
     setup: Setup,
     notices: Notices,
-    done: Mutex<BTreeMap<String, UnitRun>>,
+    done: Mutex<Checkpoint>,
     /// By manifest name: the most memory that one of its processes had, in KiB.
     peaks: Mutex<BTreeMap<String, u64>>,
     /// Set when no other unit is to be started.
     closed: AtomicBool,
+}
+
+impl Shared {
+    fn done(&self) -> MutexGuard<'_, Checkpoint> {
+        self.done.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// The place of a unit among all that are known.
@@ -239,7 +263,8 @@ async fn run_unit(shared: Arc<Shared>, mut unit: Unit, turn: Turn) {
         duration_ms,
         waits: waits(&path),
     };
-    shared.done.lock().unwrap_or_else(PoisonError::into_inner).insert(id.clone(), run);
+    shared.done().units.insert(id.clone(), run);
+    shared.done().has_result |= matches!(ending, UnitEnding::Recorded);
     if (shared.setup.after_unit)(&id) == Onward::StartNoMore {
         shared.closed.store(true, Ordering::SeqCst);
     }
@@ -299,6 +324,8 @@ async fn run_on_servers(
     let [broker, database] = unit.leases();
     let server = shared.servers.acquire(&broker).await.map_err(boot_failed)?;
     let database = shared.servers.acquire(&database).await.map_err(boot_failed)?;
+    shared.done().add_server(&server);
+    shared.done().add_server(&database);
     let named = |name: &String| match shared.setup.workers.get(name) {
         Some(Ok(worker)) => Ok(Hired::of(worker, unit.broker)),
         Some(Err(error)) => Err((Cause::Toolchain, error.clone())),
@@ -441,33 +468,12 @@ fn record_health(shared: &Shared, recorder: &Recorder, begun: Instant, steal_bef
     });
 }
 
-/// What a unit waited for, longest first, by its own history.
-fn waits(history: &Path) -> Vec<(String, u64)> {
-    let Ok(history) = crate::evidence::History::read(history) else { return Vec::new() };
-    let mut waits: Vec<(String, u64)> = history
-        .events()
-        .filter_map(|event| match event {
-            Event::Waited { what, waited_us, .. } => Some((what.clone(), waited_us / 1000)),
-            _ => None,
-        })
-        .collect();
-    waits.sort_by_key(|(_, ms)| std::cmp::Reverse(*ms));
-    waits
-}
-
 /// Saves the servers' logs, says what ran, and removes everything.
 async fn shut_down(servers: &Servers, logs: &ServerLogs) -> Vec<ServerRun> {
     let mut runs = Vec::new();
     let mut removals = JoinSet::new();
     for server in servers.all().await {
-        runs.push(ServerRun {
-            kind: server.key.kind,
-            pin: server.key.pin.clone(),
-            image: server.image.name.clone(),
-            digest: server.image.digest.clone(),
-            source: server.image.source.to_owned(),
-            boot_ms: server.boot_ms,
-        });
+        runs.push(describe(&server));
         for node in &server.nodes {
             logs.save(&node.containers()).await;
         }
