@@ -344,6 +344,9 @@ fn parsed() -> Result<Command, clap::Error> {
 
 /// Parses the arguments, does what they say, and gives the exit code.
 pub fn main() -> u8 {
+    if let Some(code) = super::reaper::intercept() {
+        return code;
+    }
     let command = match parsed() {
         Ok(command) => command,
         Err(error) => {

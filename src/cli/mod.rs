@@ -33,6 +33,7 @@ pub mod plan;
 mod plan_secrets;
 mod previous;
 pub mod programs;
+mod reaper;
 pub mod record;
 pub mod report;
 pub mod report_words;

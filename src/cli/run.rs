@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, watch};
 use super::diff::Baseline;
 use super::evidence::OutputDirectory;
 use super::fail_fast::{self, FirstFailure};
+use super::reaper::Reaper;
 use super::record::Journal;
 use super::select::Selected;
 use super::{
@@ -159,6 +160,7 @@ async fn run_plan(
     let Selected { plan, manifests } = selected;
     let run_lock = RunLock::take(manner.keep).map_err(|e| e.to_string())?;
     let out = &claimed.path;
+    let _reaper = Reaper::start(run_lock.id(), out);
     let mut record = record::begun(&run_lock, command, manner.known);
     let (notices, showing) = show_progress(verbosity::progress(manner.progress, plan));
     let _ =

@@ -130,12 +130,16 @@ pub fn remove_dead_locks() {
     let Ok(entries) = fs::read_dir(state_folder().join("runs")) else { return };
     let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
     for path in paths.filter(|path| path.extension().is_some_and(|kind| kind == "lock")) {
-        let Ok(file) = File::open(&path) else { continue };
-        // Held while it is removed, so that no run can take this very file meanwhile.
-        if let Ok(_held) = Flock::lock(file, FlockArg::LockExclusiveNonblock) {
-            let _ = fs::remove_dir_all(scratch_beside(&path));
-            let _ = fs::remove_file(&path);
-        }
+        remove_if_dead(&path);
+    }
+}
+
+pub(super) fn remove_if_dead(lock: &Path) {
+    let Ok(file) = File::open(lock) else { return };
+    // Held while it is removed, so that no run can take this very file meanwhile.
+    if let Ok(_held) = Flock::lock(file, FlockArg::LockExclusiveNonblock) {
+        let _ = fs::remove_dir_all(scratch_beside(lock));
+        let _ = fs::remove_file(lock);
     }
 }
 

@@ -56,7 +56,13 @@ fn children_of(pid: u32) -> Vec<u32> {
         .flat_map(|text| {
             text.split_whitespace().filter_map(|pid| pid.parse().ok()).collect::<Vec<u32>>()
         })
+        .filter(|pid| !is_reaper(*pid))
         .collect()
+}
+
+fn is_reaper(pid: u32) -> bool {
+    std::fs::read(format!("/proc/{pid}/cmdline"))
+        .is_ok_and(|line| line.starts_with(b"ackproof-reaper"))
 }
 
 fn alive(pid: u32) -> bool {
@@ -181,10 +187,9 @@ fn descendants_of(pid: u32) -> Vec<u32> {
 /// Three moments: servers are booting, servers are ready, workers are at work.
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn a_killed_runner_leaves_nothing_that_a_sweep_does_not_take() {
+fn a_killed_runner_leaves_nothing_behind() {
     for moment in ["starting", "ready after", "flow"] {
-        let before = runs();
-        let (mut child, _out) = start(&KAFKA_STORY);
+        let (mut child, out) = start(&KAFKA_STORY);
         wait_for_line(&mut stderr(&mut child), &[moment]);
         if moment == "flow" {
             eventually("the start of a worker", || !children_of(child.id()).is_empty());
@@ -193,10 +198,9 @@ fn a_killed_runner_leaves_nothing_that_a_sweep_does_not_take() {
         signal(&child, Signal::SIGKILL);
         child.wait().expect("reaped");
         eventually("the death of all workers", || !workers.iter().any(|pid| alive(*pid)));
-        run(&["clean"]).expect_code(0);
-        let left: Vec<String> = runs().into_iter().filter(|run| !before.contains(run)).collect();
-        let mine: Vec<String> = left.iter().flat_map(|run| left_of(run)).collect();
-        assert_eq!(mine, Vec::<String>::new(), "killed while {moment}");
+        let run = ackproof::judge(out.path()).expect("a killed run can be judged").run;
+        assert!(run.cancelled, "killed while {moment}");
+        eventually("the clean-up", || !runs().contains(&run.id) && left_of(&run.id).is_empty());
     }
 }
 
