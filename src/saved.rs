@@ -1,6 +1,9 @@
 //! Loads a saved run from its output directory: the plan, the run record and the histories.
 
+pub(crate) mod combine;
 pub(crate) mod limit;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod parts;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -14,7 +17,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::seal::{root_hash, sha256_of_file};
 use crate::plan::{PLAN_VERSION, Plan};
-use crate::verdict::{self, REVISION, RunRecord, RunReport, UnitRun};
+use crate::verdict::{REVISION, RunRecord, RunReport, UnitRun};
 
 /// Name of the plan below the output directory.
 pub const PLAN: &str = "plan.json";
@@ -56,11 +59,10 @@ pub struct Evidence {
 /// # Errors
 /// When plan or run record cannot be read; a damaged history affects only its own unit.
 pub fn judge(dir: &Path) -> Result<RunReport, EvidenceError> {
-    let Evidence { plan, run, histories, root_hash } = gather(dir)?;
-    Ok(verdict::judge(&plan, &run, &histories, &root_hash))
+    parts::SavedRun::load(dir).map(|run| run.report)
 }
 
-/// Reads the evidence below `dir`.
+/// Reads the evidence below `dir`. For a merged run, pass one of the folders in `parts/`.
 ///
 /// # Errors
 /// When plan or run record cannot be read; a damaged history affects only its own unit.

@@ -2,15 +2,15 @@
 //! Output directories of runs come in; a page of Markdown, or a document, comes out.
 //! It must never use anything but the evidence, and never call a difference a fault.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 
-use super::evidence::{self, Evidence};
 use super::{exit, output};
 use crate::reports::divergence::{Divergence, Row};
 use crate::reports::json;
-use crate::verdict;
+use crate::saved::combine;
+use crate::saved::parts::SavedRun;
 use crate::verdict::shown::Shown;
 
 /// How the comparison is written.
@@ -38,15 +38,15 @@ pub fn compare(dirs: &[PathBuf], form: Form) -> u8 {
             output::message(&format!("cannot compare: {} is specified twice", dir.display()));
             return exit::USAGE;
         }
-        match evidence::gather(dir) {
-            Ok(evidence) => {
-                for (unit, history) in &evidence.histories {
+        match SavedRun::load(dir) {
+            Ok(run) => {
+                for (unit, history) in run.parts.iter().flat_map(|part| &part.evidence.histories) {
                     if let Err(why) = history {
                         output::message(&format!("skipped {unit}: {why}"));
                         code = exit::INCONCLUSIVE;
                     }
                 }
-                rows.extend(rows_of(&evidence, &dir.display().to_string()));
+                rows.extend(rows_of(&run, &dir.display().to_string()));
             }
             Err(error) => {
                 output::message(&format!("cannot compare: {error}"));
@@ -74,22 +74,21 @@ pub fn compare(dirs: &[PathBuf], form: Form) -> u8 {
 }
 
 /// A row for each cell whose story was told and recorded.
-fn rows_of(evidence: &Evidence, dir: &str) -> Vec<(String, String, Row)> {
-    let Evidence { plan, run, histories, root_hash } = evidence;
-    let report = verdict::judge(plan, run, histories, root_hash);
-    let outcomes: BTreeMap<&str, _> =
-        report.cells.iter().map(|cell| (cell.id.as_str(), cell.outcome)).collect();
-    let row = |cell: &crate::plan::Cell| {
-        let history = histories.get(&cell.subject)?.as_ref().ok()?;
+fn rows_of(run: &SavedRun, dir: &str) -> Vec<(String, String, Row)> {
+    let chosen = combine::chosen(&run.parts);
+    let row = |result: &crate::verdict::CellReport| {
+        let evidence = &run.parts[chosen.get(result.id.as_str())?.0].evidence;
+        let cell = evidence.plan.cells.iter().find(|cell| cell.id == result.id)?;
+        let history = evidence.histories.get(&cell.subject)?.as_ref().ok()?;
         let row = Row {
             cell: cell.id.clone(),
             client: format!("{}@{}", cell.client.library, cell.client.version),
             server: format!("{}@{}", cell.broker, cell.server_pin),
             run: dir.to_owned(),
-            outcome: *outcomes.get(cell.id.as_str())?,
+            outcome: result.outcome,
             shown: Shown::of(history),
         };
         Some((cell.scenario.clone(), cell.broker.to_string(), row))
     };
-    plan.cells.iter().filter_map(row).collect()
+    run.report.cells.iter().filter_map(row).collect()
 }

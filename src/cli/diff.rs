@@ -15,8 +15,8 @@ use crate::plan::fingerprint::{Fingerprints, Key};
 use crate::reports::console::Style;
 use crate::reports::diff::{Aspect, Budget, Budgets, Diff, Report, Terms, Verdict};
 use crate::reports::{self, json};
-use crate::saved;
 use crate::saved::limit::Limit;
+use crate::saved::parts;
 use crate::verdict::RunReport;
 
 const NEEDS_PLAN: &str =
@@ -107,14 +107,14 @@ struct Compared {
 }
 
 impl Compared {
-    fn new(report: Report, plan: Option<&Plan>) -> Self {
+    fn new(report: Report, plans: &[Plan]) -> Self {
         let hash = &report.run.suite_hash;
         // A copied report can lie next to the plan of another run.
-        let plan = plan.filter(|plan| {
-            let planned: BTreeSet<&String> = plan.cells.iter().map(|cell| &cell.id).collect();
-            plan.suite_hash == *hash && report.cells.iter().all(|cell| planned.contains(&cell.id))
-        });
-        let fingerprints = plan.map(Fingerprints::of).or_else(|| Fingerprints::of_suites(hash));
+        let cells = plans.iter().filter(|plan| plan.suite_hash == *hash).flat_map(|p| &p.cells);
+        let planned: BTreeSet<&String> = cells.map(|cell| &cell.id).collect();
+        let fits = !planned.is_empty() && report.cells.iter().all(|c| planned.contains(&c.id));
+        let fingerprints =
+            if fits { Some(parts::fingerprints(plans)) } else { Fingerprints::of_suites(hash) };
         Self { report, fingerprints }
     }
 
@@ -142,7 +142,7 @@ fn read(path: &Path) -> Result<Compared, String> {
     let named = |why: String| format!("{}: {why}", path.display());
     let text = Limit::REPORT.text(&path).map_err(|error| error.to_string())?;
     let report = text.parse::<Report>().map_err(named)?;
-    Ok(Compared::new(report, saved::plan(evidence::directory_of(&path)).ok().as_ref()))
+    Ok(Compared::new(report, &parts::plans(evidence::directory_of(&path)).unwrap_or_default()))
 }
 
 /// A budget for a number that no report has would never be exceeded.
@@ -213,10 +213,11 @@ impl Baseline {
                 return worse(ended, exit::INCONCLUSIVE);
             }
         };
+        let plans = plan.map(std::slice::from_ref).unwrap_or_default();
         let accepted = BTreeSet::from([Aspect::Missing]);
         let diff = self
             .0
-            .diff(&Compared::new(new, plan), &Terms { budgets: Budgets::with(&[]), accepted });
+            .diff(&Compared::new(new, plans), &Terms { budgets: Budgets::with(&[]), accepted });
         let text = format!("\n{}", diff.text(Style::of(&io::stdout())));
         output::result(&text, worse(ended, code(diff.verdict)))
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::verify::audit::Audit;
 use super::verify::{Stored, listed};
-use super::{exit, output};
+use super::{exit, merge, output};
 use crate::reports;
 use crate::saved::limit::Limit;
 
@@ -25,8 +25,8 @@ pub fn judge(dir: &Path) -> u8 {
             return exit::USAGE;
         }
     };
-    let report = &audit.report;
-    let code = output::report(report, dir);
+    let report = &audit.run.report;
+    let code = merge::require_shards(dir, &audit.run, output::report(report, dir));
     let now = match reports::json::render(report) {
         Ok(text) => text.into_bytes(),
         Err(error) => {
@@ -56,7 +56,7 @@ fn superseded(dir: &Path, audit: &Audit, before: &[u8]) -> (String, u8) {
         let kept = keep(dir, FORMER, before);
         return (format!("judged again: the report DIFFERS; {kept}"), exit::INCONCLUSIVE);
     };
-    let kept = keep(dir, &format!("{}.revision-{}", reports::JSON, audit.revision), before);
+    let kept = keep(dir, &format!("{}.revision-{}", reports::JSON, audit.run.revision), before);
     if found.corrected.is_empty() {
         return (format!("judged again: same results in the current wording; {kept}"), exit::OK);
     }

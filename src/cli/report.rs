@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 
-use super::{evidence, exit, merge, output, owned};
+use super::{exit, merge, output, owned};
 use crate::checks::counted;
 use crate::names::wire_name;
 use crate::reports::conformance::coverage::Coverage;
@@ -15,8 +15,8 @@ use crate::reports::conformance::{
     CONFORMANCE, Conformance, Implementation, LevelCounts, side_by_side,
 };
 use crate::reports::write_atomically;
-use crate::saved;
 use crate::saved::limit::Limit;
+use crate::saved::parts::{SavedRun, fingerprints};
 use crate::suite::parse::document;
 use crate::verdict::RunReport;
 
@@ -38,12 +38,12 @@ pub enum Wanted {
         #[arg(required = true)]
         documents: Vec<PathBuf>,
     },
-    /// Merge the results of `--shard` runs into one report.
+    /// Merge shards, or a run and its reruns, into one verifiable run.
     Merge {
-        /// Output directories of the shards.
+        /// Output directories of the shards, reruns or earlier merges.
         #[arg(required = true)]
         dirs: Vec<PathBuf>,
-        /// Write the merged reports to this directory; the evidence is not copied.
+        /// Write the merged reports and a copy of the evidence to this directory.
         #[arg(long, default_value = "ackproof-merged")]
         out: PathBuf,
     },
@@ -70,8 +70,8 @@ fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
     let text = Limit::CONFORMANCE.text(implementation).map_err(|e| e.to_string())?;
     let own: Implementation = document(&text).map_err(named)?;
     own.check().map_err(named)?;
-    let report = evidence::judge(dir).map_err(|e| format!("cannot judge: {e}"))?;
-    let file = measured(dir, &report, own)?;
+    let run = SavedRun::load(dir).map_err(|e| format!("cannot judge: {e}"))?;
+    let file = measured(&run, &run.report, own);
     let (shown, text) = (&file.results, file.text()?);
     owned::may_write(dir, CONFORMANCE)
         .and_then(|()| write_atomically(dir, CONFORMANCE, &text))
@@ -109,17 +109,15 @@ fn gaps(coverage: &Coverage) -> Vec<String> {
 /// # Errors
 /// When the run's own record cannot be read.
 pub fn shown(dir: &Path, report: &RunReport, own: Implementation) -> Result<Conformance, String> {
-    measured(dir, report, own).map(|file| file.results)
+    let run = SavedRun::load(dir).map_err(|e| e.to_string())?;
+    Ok(measured(&run, report, own).results)
 }
 
-fn measured(
-    dir: &Path,
-    report: &RunReport,
-    own: Implementation,
-) -> Result<ConformanceFile, String> {
-    let (record, revision) = saved::record_and_revision(dir).map_err(|e| e.to_string())?;
-    let plan = saved::plan(dir).map_err(|e| e.to_string())?;
-    Ok(ConformanceFile::of(report, &plan, &record.plan_sha256, revision, own))
+pub(super) fn measured(run: &SavedRun, report: &RunReport, own: Implementation) -> ConformanceFile {
+    let ran = fingerprints(run.parts.iter().map(|part| &part.evidence.plan));
+    // A rerun keeps the scenarios of the run that it repeats.
+    let revision = run.parts.iter().map(|part| part.revision).min().unwrap_or(run.revision);
+    ConformanceFile::of(report, &ran, &run.plan_sha256(), revision, own)
 }
 
 fn compare(paths: &[PathBuf]) -> Result<String, String> {

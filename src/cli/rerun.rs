@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 
 use super::run::{Known, Manner, run_selected};
 use super::select::{self, Selected};
-use super::{evidence, exit, output};
+use super::{exit, merge, output};
 use crate::checks::counted;
 use crate::names::Outcome;
 use crate::plan::Unit;
+use crate::saved::parts::SavedRun;
 use crate::suite::Problem;
 use crate::suite::manifest::Manifest;
 use crate::suite::problem::Words;
@@ -23,14 +24,11 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
         output::message("--out would overwrite the earlier run; use a different directory");
         return exit::USAGE;
     }
-    let (report, plan, record) =
-        match (evidence::judge(dir), evidence::plan(dir), evidence::record(dir)) {
-            (Ok(report), Ok(plan), Ok(record)) => (report, plan, record),
-            (Err(error), ..) | (_, Err(error), _) | (.., Err(error)) => {
-                output::message(&format!("cannot rerun: {error}"));
-                return exit::USAGE;
-            }
-        };
+    let earlier = match SavedRun::load(dir) {
+        Ok(earlier) => earlier,
+        Err(error) => return refuse(&error.to_string()),
+    };
+    let report = &earlier.report;
     let wanted: BTreeSet<String> = report
         .cells
         .iter()
@@ -39,11 +37,14 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
         .collect();
     if wanted.is_empty() {
         let all = counted(report.cells.len() as u64, "cell");
-        let dir = dir.display();
-        output::message(&format!("nothing failed or was inconclusive in {dir} ({all})"));
-        return exit::OK;
+        let shown = dir.display();
+        output::message(&format!("nothing failed or was inconclusive in {shown} ({all})"));
+        return merge::require_shards(dir, &earlier, exit::OK);
     }
-    let plan = super::plan_secrets::externalized(plan.only(&wanted));
+    let plan = match earlier.plan_for(&wanted) {
+        Ok(plan) => super::plan_secrets::externalized(plan),
+        Err(why) => return refuse(&why),
+    };
     let mut manifests = match select::manifests(workers, "--workers") {
         Ok(manifests) => manifests,
         Err(problems) => return select::report(&problems),
@@ -68,7 +69,7 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
     if !problems.is_empty() {
         return select::report(&problems);
     }
-    let command = command(&record.command, &wanted, &manner);
+    let command = command(&report.run.command, &wanted, &manner);
     let words: Vec<String> = command.iter().map(|word| quoted(word)).collect();
     output::message(&format!(
         "rerunning {} of {}; equivalent command: {}",
@@ -76,7 +77,18 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
         counted(report.cells.len() as u64, "cell"),
         words.join(" ")
     ));
-    run_selected(&manner, command, &Selected { plan, manifests }, None).await
+    drop(earlier);
+    let code = run_selected(&manner, command, &Selected { plan, manifests }, None).await;
+    if matches!(code, exit::OK | exit::BROKEN) {
+        let dirs = [dir, manner.out.as_path()].map(|dir| quoted(&dir.to_string_lossy())).join(" ");
+        output::message(&format!("for one result of all cells: ackproof report merge {dirs}"));
+    }
+    code
+}
+
+fn refuse(why: &str) -> u8 {
+    output::message(&format!("cannot rerun: {why}"));
+    exit::USAGE
 }
 
 /// The command that plans exactly these cells: reports name it, so that each can be repeated.

@@ -41,7 +41,7 @@ pub fn verify(report: &Path, expect: Option<&RootHash>) -> u8 {
             return output::result(&text, exit::BROKEN);
         }
     };
-    let (run, cells) = (&audit.report.run, &audit.report.cells);
+    let (run, cells) = (&audit.run.report.run, &audit.run.report.cells);
     let hash = &run.root_hash;
     let mut differences = Vec::new();
     if let Some(RootHash(expected)) = expect
@@ -73,7 +73,7 @@ pub fn verify(report: &Path, expect: Option<&RootHash>) -> u8 {
         text.push_str(&format!(
             "\nexplanatory text was not compared: the run has report revision {}, and this \
              version writes revision {REVISION}",
-            audit.revision
+            audit.run.revision
         ));
     }
     output::result(&text, code)

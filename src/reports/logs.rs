@@ -40,10 +40,14 @@ pub fn tails(dir: &Path, report: &RunReport) -> BTreeMap<String, Vec<LogTail>> {
 }
 
 fn of_cell(dir: &Path, cell: &CellReport) -> Vec<LogTail> {
+    // In a merged run, the logs are in the cell's part.
+    let history = cell.histories.first().and_then(|own| own.path.split_once("histories/"));
+    let part = history.map(|(part, _)| part).filter(|part| part.starts_with("parts/"));
+    let part = part.unwrap_or_default();
     let told = cell.rate.as_ref().map(|rate| rate.shown.as_str());
     let unit = told.or_else(|| cell.histories.first().map(|history| history.unit.as_str()));
     let mut paths = unit.filter(|unit| is_name(unit)).map_or_else(Vec::new, |unit| {
-        let folder = format!("logs/{unit}");
+        let folder = format!("{part}logs/{unit}");
         let entries = fs::read_dir(dir.join(&folder)).into_iter().flatten().flatten();
         let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
         let mut paths: Vec<String> = names.map(|name| format!("{folder}/{name}")).collect();
@@ -57,8 +61,8 @@ fn of_cell(dir: &Path, cell: &CellReport) -> Vec<LogTail> {
     let server = format!("{}-{}", cell.broker, cell.server_pin);
     if by_server && is_name(&server) {
         // A version can have several servers, and a cell does not say which was its own.
-        let others = (2..).map(|nth| format!("logs/{server}-{nth}.log"));
-        let all = iter::once(format!("logs/{server}.log")).chain(others);
+        let others = (2..).map(|nth| format!("{part}logs/{server}-{nth}.log"));
+        let all = iter::once(format!("{part}logs/{server}.log")).chain(others);
         paths.extend(all.take_while(|path| dir.join(path).is_file()));
     }
     paths.into_iter().filter_map(|path| tail(dir, path)).take(LOGS).collect()

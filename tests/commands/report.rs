@@ -153,8 +153,8 @@ fn shards_become_one_report_and_a_missing_one_is_named() {
     ended.expect_code(0);
     assert!(ended.stdout.contains("no failures; cells: 3, 3 pass"), "{}", ended.stdout);
     let page = fs::read_to_string(out.path().join("index.html")).unwrap();
-    let link = page.split("href=\"./..").nth(1).unwrap().split('"').next().unwrap();
-    assert!(out.path().join(format!("..{link}")).is_file(), "{link} leads nowhere");
+    let link = page.split("href=\"./parts").nth(1).unwrap().split('"').next().unwrap();
+    assert!(out.path().join(format!("parts{link}")).is_file(), "{link} leads nowhere");
     let report = fs::read_to_string(out.path().join("report.json")).unwrap();
     let report: serde_json::Value = serde_json::from_str(&report).unwrap();
     for cell in report["cells"].as_array().unwrap() {

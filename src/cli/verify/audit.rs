@@ -7,12 +7,13 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::fields::{self, Prose};
+use crate::cli::report::measured;
 use crate::names::{Outcome, wire_name};
-use crate::plan::Plan;
 use crate::reports::conformance::Conformance;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::Document;
-use crate::saved::{self, Evidence, EvidenceError};
+use crate::saved::parts::SavedRun;
+use crate::saved::{Evidence, EvidenceError, combine};
 use crate::verdict::{self, CellReport, REVISION, RunReport};
 
 /// The fields of a cell that verdict rules decide. No correction explains a change in another one.
@@ -31,10 +32,7 @@ const JUDGED: [&str; 10] = [
 
 /// A saved run, judged with the current rules.
 pub(crate) struct Audit {
-    pub(crate) report: RunReport,
-    pub(crate) revision: u32,
-    plan: Plan,
-    plan_sha256: String,
+    pub(crate) run: SavedRun,
     /// By cell id, the rules that apply to it and were corrected after the run.
     corrections: BTreeMap<String, Vec<&'static str>>,
 }
@@ -48,23 +46,22 @@ pub(crate) struct Differences {
 
 impl Audit {
     pub(crate) fn of(dir: &Path) -> Result<Self, EvidenceError> {
-        let Evidence { plan, run, histories, root_hash } = saved::gather(dir)?;
-        let (_, revision) = saved::record_and_revision(dir)?;
+        let run = SavedRun::load(dir)?;
         let mut corrections = BTreeMap::new();
-        if revision < REVISION {
+        for part in run.parts.iter().filter(|_| run.revision < REVISION) {
+            let Evidence { plan, histories, .. } = &part.evidence;
             for cell in &plan.cells {
-                let rules = verdict::corrections::applied(&plan, cell, &histories);
+                let rules = verdict::corrections::applied(plan, cell, histories);
                 if !rules.is_empty() {
                     corrections.insert(cell.id.clone(), rules);
                 }
             }
         }
-        let report = verdict::judge(&plan, &run, &histories, &root_hash);
-        Ok(Self { report, revision, plan, plan_sha256: run.plan_sha256, corrections })
+        Ok(Self { run, corrections })
     }
 
     pub(crate) fn is_old(&self) -> bool {
-        self.revision < REVISION
+        self.run.revision < REVISION
     }
 
     fn comparable(&self, document: Value, prose: &Prose) -> Value {
@@ -76,9 +73,9 @@ impl Audit {
     pub(super) fn check_report(&self, stored: &Document) -> Differences {
         let mut found = Differences::default();
         let claimed = self.comparable(json!(stored), &fields::REPORT);
-        let current = crate::reports::json::document(&self.report);
+        let current = crate::reports::json::document(&self.run.report);
         let mut expected = self.comparable(json!(current), &fields::REPORT);
-        let mut assumed = self.report.clone();
+        let mut assumed = self.run.report.clone();
         for (index, (cell, old)) in assumed.cells.iter_mut().zip(&stored.cells).enumerate() {
             let Some(rules) = self.corrections.get(&cell.id) else { continue };
             let (before, now) = (&claimed["cells"][index], &mut expected["cells"][index]);
@@ -104,7 +101,7 @@ impl Audit {
                 map.windows.clone_from(&old_map.windows);
             }
         }
-        expected["summary"] = json!(verdict::summary(&self.plan, &assumed.cells));
+        expected["summary"] = json!(combine::summary(&self.run.parts, &assumed.cells));
         expected["crash_map"] = json!(assumed.crash_map);
         fields::compare("", &claimed, &expected, &mut found.unexplained);
         found
@@ -115,13 +112,12 @@ impl Audit {
         let mut found = Differences::default();
         // A document with a coverage section was written with the corrected rules.
         let is_original = self.is_old() && stored.coverage.is_none();
-        let mut report = self.report.clone();
+        let mut report = self.run.report.clone();
         if is_original {
             found.corrected = self.assume_results(&mut report, &stored.results);
         }
-        let (own, hash) = (&stored.results.implementation, &self.plan_sha256);
-        let mut expected =
-            ConformanceFile::of(&report, &self.plan, hash, self.revision, own.clone());
+        let (own, hash) = (&stored.results.implementation, &self.run.plan_sha256());
+        let mut expected = measured(&self.run, &report, own.clone());
         if is_original {
             let mut results = Conformance::unmeasured(&report, hash, own.clone());
             // Revision 1 did not quote the command.
@@ -202,11 +198,12 @@ mod tests {
         assert!(tar.status().unwrap().success());
         let dir = runs.path().join(run);
         let mut audit = Audit::of(&dir).unwrap();
-        audit.report.cells[0].outcome = Outcome::Inconclusive;
-        if let Some(map) = &mut audit.report.crash_map {
+        audit.run.report.cells[0].outcome = Outcome::Inconclusive;
+        if let Some(map) = &mut audit.run.report.crash_map {
             map.rows[0].outcome = Outcome::Inconclusive;
         }
-        audit.corrections = BTreeMap::from([(audit.report.cells[0].id.clone(), vec!["example"])]);
+        audit.corrections =
+            BTreeMap::from([(audit.run.report.cells[0].id.clone(), vec!["example"])]);
         (audit, std::fs::read_to_string(dir.join(file)).unwrap())
     }
 

@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 
 use super::coverage::Coverage;
 use super::{Conformance, Implementation};
-use crate::plan::Plan;
 use crate::plan::fingerprint::Fingerprints;
 use crate::suite::parse::{document, yaml};
 use crate::verdict::RunReport;
@@ -27,12 +26,12 @@ struct Section {
 impl ConformanceFile {
     pub(crate) fn of(
         report: &RunReport,
-        plan: &Plan,
+        ran: &Fingerprints,
         plan_sha256: &str,
         revision: u32,
         implementation: Implementation,
     ) -> Self {
-        let coverage = Coverage::of(report, Some(&Fingerprints::of(plan)), revision);
+        let coverage = Coverage::of(report, Some(ran), revision);
         let results =
             coverage.apply(report, Conformance::unmeasured(report, plan_sha256, implementation));
         Self { results, coverage: Some(coverage) }
