@@ -7,10 +7,10 @@ use std::path::Path;
 
 use tempfile::TempDir;
 
-use super::evidence::judged;
+use super::evidence::{edit_json, judged, read_json, without_engine, write};
 use crate::program::{Ended, run};
 use crate::world::outcome::doubled;
-use crate::world::{SUBJECT, World};
+use crate::world::{CONTROL, SUBJECT, World};
 
 pub const OWN: &str = "organization: Example\nproject: client\nurl: https://example.org\n\
                    version: 1.2.0\ncontact: team@example.org\n";
@@ -174,4 +174,172 @@ fn shards_become_one_report_and_a_missing_one_is_named() {
     assert!(ended.stderr.contains("differ in seed: 7, 8"), "{}", ended.stderr);
     let inside = run(&["report", "merge", text(one.path()), "--out", text(two.path())]);
     inside.expect_code(2);
+}
+
+fn merge_into(out: &Path, dirs: &[&TempDir]) -> Ended {
+    let mut words = vec!["report", "merge", "--out", text(out)];
+    words.extend(dirs.iter().map(|dir| text(dir.path())));
+    run(&words)
+}
+
+fn merged(dirs: &[&TempDir], code: i32) -> TempDir {
+    let out = tempfile::tempdir().unwrap();
+    merge_into(out.path(), dirs).expect_code(code);
+    out
+}
+
+fn shards() -> [TempDir; 3] {
+    [(1, "one"), (2, "two"), (3, "three")].map(|(n, id)| judged(shard(n, id), 0))
+}
+
+#[test]
+fn a_merged_run_is_complete_wherever_and_however_it_was_made() {
+    let [one, two, three] = shards();
+    let whole = merged(&[&one, &two, &three], 0);
+    let stepwise = merged(&[&three, &two], 3);
+    for verb in ["judge", "rerun"] {
+        without_engine(&[verb, text(stepwise.path())]).expect_code(3);
+    }
+    assert!(conformance(&stepwise, OWN).stdout.contains("--shard selected a subset"));
+    merge_into(stepwise.path(), &[&stepwise, &one]).expect_code(0);
+    assert!(!stepwise.path().join("conformance.yaml").exists());
+    let report = read_json(&whole.path().join("report.json"));
+    assert_eq!(read_json(&stepwise.path().join("report.json")), report);
+
+    drop((one, two, three));
+    let moved = tempfile::tempdir().unwrap();
+    fs::rename(whole.path(), moved.path()).unwrap();
+    for verb in ["verify", "judge", "rerun", "compare"] {
+        without_engine(&[verb, text(moved.path())]).expect_code(0);
+    }
+    assert!(!conformance(&moved, OWN).expect_code(0).stdout.contains("selected a subset"));
+    let document = moved.path().join("conformance.yaml");
+    let hash = report["run"]["root_hash"].as_str().unwrap();
+    run(&["verify", text(&document), "--expect", hash]).expect_code(0);
+}
+
+#[test]
+fn damage_to_one_part_affects_only_its_cells() {
+    let whole = merged(&shards().each_ref(), 0);
+    let report = ackproof::judge(whole.path()).unwrap();
+    let part =
+        whole.path().join(report.cells[0].histories[0].path.split("histories").next().unwrap());
+    fs::write(part.join("histories/baseline.ndjson"), "").unwrap();
+    run(&["verify", text(whole.path())]).expect_code(1);
+    let summary = ackproof::judge(whole.path()).unwrap().summary;
+    assert_eq!((summary.pass, summary.inconclusive), (2, 1));
+    edit_json(&part.join("run.json"), |record| record["duration_ms"] = 1.into());
+    run(&["judge", text(whole.path())]).expect_code(2);
+}
+
+#[test]
+fn shards_of_different_selections_stay_partial() {
+    let [one, two, _] = shards();
+    for option in ["--filter=all()", "--set=previous"] {
+        let mut other = shard(3, "three");
+        other.run.command.push(option.into());
+        let whole = merged(&[&one, &two, &judged(other, 0)], 0);
+        assert!(conformance(&whole, OWN).stdout.contains("selected a subset"), "{option}");
+    }
+}
+
+#[test]
+fn the_rerun_of_merged_shards_plans_what_an_unsharded_run_does() {
+    let part = |shard: &str| without_engine(&["run", "suites", "--shard", shard]).out;
+    let whole = merged(&[&part("1/2"), &part("2/2")], 3);
+    let (again, unsharded) = (tempfile::tempdir().unwrap(), part("1/1"));
+    without_engine(&["rerun", text(whole.path()), "--out", text(again.path())]).expect_code(3);
+    let [actual, expected] = [&again, &unsharded].map(|dir| {
+        let mut plan = ackproof::saved::plan(dir.path()).unwrap();
+        plan.cells.sort_by_key(|cell| cell.id.clone());
+        plan.units.sort_by_key(|unit| unit.id.clone());
+        plan
+    });
+    assert_eq!(actual, expected);
+    run(&["verify", text(merged(&[&whole, &again], 3).path())]).expect_code(0);
+}
+
+#[test]
+fn a_rerun_completes_a_killed_run_but_does_not_hide_a_failure() {
+    let killed = tempfile::tempdir().unwrap();
+    write(world(|world| world.run.cancelled = true), killed.path());
+    edit_json(&killed.path().join("run.json"), |record| {
+        record["unfinished"] = true.into();
+        record["units"].as_object_mut().unwrap().remove(CONTROL);
+    });
+    let passed = || ackproof::judge(killed.path()).unwrap().summary.pass;
+    assert_eq!(passed(), 1, "a history sealed after the last checkpoint counts");
+    let control = killed.path().join("histories/control.ndjson");
+    let history = fs::read_to_string(&control).unwrap();
+    fs::write(&control, history.trim_end().rsplit_once('\n').unwrap().0).unwrap();
+    assert_eq!(passed(), 0, "an unsealed history does not");
+
+    let later = world(|world| {
+        world.run.started = "2031-01-01T00:00:00Z".into();
+        world.run.command.push("--filter=all()".into());
+    });
+    let rerun = judged(later, 0);
+    let whole = merged(&[&rerun, &killed], 0);
+    assert!(!conformance(&whole, OWN).expect_code(0).stdout.contains("partial: "));
+    merged(&[&judged(world(|world| world.tell(SUBJECT, doubled)), 1), &rerun], 1);
+    merged(&[&judged(world(|_| {}), 0), &rerun], 2);
+}
+
+#[test]
+fn no_command_overwrites_a_foreign_file() {
+    let part = judged(world(|_| {}), 0);
+    for name in ["index.html", "summary.md", "junit.xml", "report.json", "merged.json"] {
+        let out = tempfile::tempdir().unwrap();
+        fs::write(out.path().join(name), "mine").unwrap();
+        assert!(merge_into(out.path(), &[&part]).expect_code(2).stderr.contains(name));
+        assert_eq!(fs::read_to_string(out.path().join(name)).unwrap(), "mine");
+        assert_eq!(fs::read_dir(out.path()).unwrap().count(), 1);
+    }
+    let files = ["index.html", "conformance.yaml"].map(|name| part.path().join(name));
+    for file in &files {
+        fs::write(file, "mine").unwrap();
+    }
+    run(&["judge", text(part.path())]).expect_code(3);
+    conformance(&part, OWN).expect_code(2);
+    assert!(run_into(&part).expect_code(2).stderr.contains("index.html"));
+    assert_eq!(files.map(|file| fs::read_to_string(file).unwrap()), ["mine", "mine"]);
+}
+
+/// Starts a run without an engine in an existing output directory.
+fn run_into(out: &TempDir) -> Ended {
+    let source = without_engine(&["run", "suites"]).out;
+    without_engine(&["rerun", text(source.path()), "--out", text(out.path())])
+}
+
+#[test]
+fn a_run_without_a_result_keeps_the_previous_one() {
+    let out = judged(world(|_| {}), 0);
+    conformance(&out, OWN).expect_code(0);
+    let before = ackproof::judge(out.path()).unwrap();
+    for _ in 0..2 {
+        assert!(run_into(&out).expect_code(3).stderr.contains("keeps the previous run"));
+        assert_eq!(ackproof::judge(out.path()).unwrap(), before);
+        for name in ["report.json", "conformance.yaml", "failed-attempt"] {
+            run(&["verify", text(&out.path().join(name))]).expect_code(0);
+        }
+    }
+}
+
+#[test]
+fn oversized_documents_are_refused() {
+    let dir = judged(world(|_| {}), 0);
+    let [report, document] = [("report.json", 128), ("conformance.yaml", 16)].map(|(name, mib)| {
+        let path = dir.path().join(name);
+        fs::File::create(&path).unwrap().set_len(mib * 1024 * 1024 + 1).unwrap();
+        path
+    });
+    for words in [
+        &["verify", text(&report)][..],
+        &["diff", text(&report), text(&report)],
+        &["judge", text(dir.path())],
+        &["verify", text(&document)],
+        &["report", "compare", text(&document)],
+    ] {
+        assert!(run(words).expect_code(2).stderr.contains("exceeds the limit"), "{words:?}");
+    }
 }

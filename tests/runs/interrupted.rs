@@ -220,3 +220,25 @@ fn a_run_beside_a_killed_one_is_not_touched() {
     ended.expect_code(0);
     assert_eq!(ended.cell("at-least-once/sigkill-before-ack@kafka")["outcome"], "pass");
 }
+
+/// The engine is a socket that never answers, so the runner is killed before it starts anything.
+#[test]
+fn the_reaper_removes_the_lock_and_scratch_folder_of_its_own_run_only() {
+    let state = tempfile::tempdir().expect("a folder");
+    let (socket, locks) = (state.path().join("engine"), state.path().join("ackproof/runs"));
+    let engine = std::os::unix::net::UnixListener::bind(&socket).expect("bound");
+    engine.set_nonblocking(true).expect("set");
+    let (mut runner, _out) = command(&KAFKA_STORY);
+    runner.env("DOCKER_HOST", format!("unix://{}", socket.display()));
+    let mut child = runner.env("XDG_STATE_HOME", state.path()).spawn().expect("it starts");
+    let held = std::cell::OnceCell::new();
+    eventually("a connection", || engine.accept().is_ok_and(|own| held.set(own).is_ok()));
+    std::fs::write(locks.join("other.lock"), "").expect("written");
+    let count = || std::fs::read_dir(&locks).expect("listed").count();
+    let before = count();
+    child.kill().expect("killed");
+    child.wait().expect("reaped");
+    assert_eq!(before, 3);
+    eventually("the clean-up", || count() == 1);
+    assert!(locks.join("other.lock").exists());
+}
