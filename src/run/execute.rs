@@ -324,8 +324,7 @@ async fn run_on_servers(
     let [broker, database] = unit.leases();
     let server = shared.servers.acquire(&broker).await.map_err(boot_failed)?;
     let database = shared.servers.acquire(&database).await.map_err(boot_failed)?;
-    shared.done().add_server(&server);
-    shared.done().add_server(&database);
+    shared.done().add_servers([&*server, &*database]);
     let named = |name: &String| match shared.setup.workers.get(name) {
         Some(Ok(worker)) => Ok(Hired::of(worker, unit.broker)),
         Some(Err(error)) => Err((Cause::Toolchain, error.clone())),

@@ -17,10 +17,11 @@ pub(crate) struct Checkpoint {
 }
 
 impl Checkpoint {
-    pub(super) fn add_server(&mut self, server: &Server) {
-        let server = describe(server);
-        if !self.servers.contains(&server) {
-            self.servers.push(server);
+    pub(super) fn add_servers(&mut self, servers: [&Server; 2]) {
+        for server in servers.map(describe) {
+            if !self.servers.contains(&server) {
+                self.servers.push(server);
+            }
         }
     }
 }
