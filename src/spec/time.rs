@@ -58,7 +58,10 @@ impl schemars::JsonSchema for Time {
         schemars::json_schema!({
             "title": "duration, such as `500 ms`, `2 s`, `3 min` or `1.5 × ack_timeout`",
             "type": "string",
-            "pattern": r"^\s*[0-9]+(\.[0-9]{1,3})?\s*(ms|s|min|[×x*]\s*ack_timeout)\s*$",
+            "pattern": concat!(
+                r"^\s*(PT)?([0-9]+(\.[0-9]{1,3})?\s*",
+                r"([HMShms][A-Za-z]*|[×x*]\s*ack_timeout)\s*)+$",
+            ),
         })
     }
 }
@@ -73,26 +76,35 @@ impl FromStr for Time {
 
     fn from_str(text: &str) -> Result<Self, BadTime> {
         let bad = || BadTime(text.chars().take(60).collect());
-        let text = text.trim();
-        let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
-        let thousandths = thousandths(&text[..end]).ok_or_else(bad)?;
-        let unit = text[end..].trim_start();
-        let ms = |each: u64| thousandths.checked_mul(each).map(|total| total / 1000);
-        let absolute = match unit {
-            "ms" => ms(1),
-            "s" => ms(1000),
-            "min" => ms(60_000),
-            _ => {
-                let value = unit.strip_prefix(['×', 'x', '*']).map(str::trim_start);
-                return match value {
-                    Some("ack_timeout") if thousandths <= 1_000_000 => {
-                        Ok(Self::Of { thousandths, value: Configured::AckTimeout })
-                    }
-                    _ => Err(bad()),
-                };
-            }
+        let text = text.trim().to_ascii_lowercase();
+        let Some(factor) = text.strip_suffix("ack_timeout") else {
+            return milliseconds(&text).filter(|ms| *ms <= MOST_MS).map(Self::Ms).ok_or_else(bad);
         };
-        absolute.filter(|ms| *ms <= MOST_MS).map(Self::Ms).ok_or_else(bad)
+        let factor = factor.trim_end().strip_suffix(['×', 'x', '*']).map(str::trim_end);
+        let factor = factor.and_then(thousandths).filter(|factor| *factor <= 1_000_000);
+        Ok(Self::Of { thousandths: factor.ok_or_else(bad)?, value: Configured::AckTimeout })
+    }
+}
+
+/// The sum of the parts of `90 seconds`, `1m30s` or the ISO 8601 form `pt1m30s`.
+fn milliseconds(text: &str) -> Option<u64> {
+    let is_number = |c: char| c.is_ascii_digit() || c == '.';
+    let (mut rest, mut total) = (text.strip_prefix("pt").unwrap_or(text), 0_u64);
+    loop {
+        let (number, tail) = rest.split_at(rest.find(|c| !is_number(c))?);
+        let (unit, tail) = tail.split_at(tail.find(is_number).unwrap_or(tail.len()));
+        let each = match unit.trim() {
+            "ms" | "msec" | "msecs" | "millis" | "millisecond" | "milliseconds" => 1,
+            "s" | "sec" | "secs" | "second" | "seconds" => 1000,
+            "m" | "min" | "mins" | "minute" | "minutes" => 60_000,
+            "h" | "hr" | "hrs" | "hour" | "hours" => 3_600_000,
+            _ => return None,
+        };
+        total = total.checked_add(thousandths(number)?.checked_mul(each)? / 1000)?;
+        if tail.is_empty() {
+            return Some(total);
+        }
+        rest = tail;
     }
 }
 
@@ -158,6 +170,13 @@ mod tests {
     }
 
     #[test]
+    fn usual_spellings_are_equal() {
+        for text in ["1.5m", "1m30s", "1 min 30 sec", "90 Seconds", "PT1M30S", "0.025h"] {
+            assert_eq!(text.parse::<Time>().unwrap(), Time::Ms(90_000), "{text}");
+        }
+    }
+
+    #[test]
     fn what_is_no_time_is_refused() {
         for text in [
             "",
@@ -172,7 +191,10 @@ mod tests {
             "1001 × ack_timeout",
             "99999999999999999999 s",
             "18446744073709551615 min",
-            "1 h",
+            "2 h",
+            "1m30",
+            "1,5 s",
+            "1 month",
         ] {
             let error = text.parse::<Time>().unwrap_err().to_string();
             assert!(error.contains("1.5 × ack_timeout"), "{error}");
