@@ -108,7 +108,7 @@ fn every_valid_file_fits_its_schema() {
     let folders =
         ["suites", "fixtures/init", "fixtures/suites/valid", "fixtures/suites/violations"];
     let manifest = "fixtures/workers/rust/worker.yaml";
-    for path in folders.into_iter().chain([manifest]) {
+    for path in folders.into_iter().chain([manifest, "fixtures/suites/short"]) {
         let loaded = suite::load(&[path]);
         assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
         let suites = loaded.suites.iter().map(|read| &read.source);
@@ -174,7 +174,9 @@ fn what_cannot_be_read_is_refused_by_the_schema_too() {
         }
         // What is no YAML has no structure that could be wrong.
         let Some(file) = parsed(&path) else { continue };
-        if kind_of(&file).is_some_and(|kind| is_readable(kind, &text)) {
+        // A scenario that omits keys is readable only with the loader's defaults.
+        let is_suite = !suite::load(&[&path]).suites.is_empty();
+        if is_suite || kind_of(&file).is_some_and(|kind| is_readable(kind, &text)) {
             continue;
         }
         assert!(!complaints(&file).is_empty(), "{}", path.display());

@@ -6,6 +6,12 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[path = "suites/defaults.rs"]
+mod defaults;
+#[path = "suites/forms.rs"]
+mod forms;
+#[path = "suites/project.rs"]
+mod project;
 #[path = "suites/rules.rs"]
 mod rules;
 
@@ -138,7 +144,10 @@ fn files_that_cannot_be_read_are_problems_like_others() {
     std::fs::write(path("ignored.txt"), "kind: [").unwrap();
     let found = validate(&[folder.path()]);
     let messages: Vec<&str> = found.problems.iter().map(|p| p.message.as_str()).collect();
-    let expected = ["invalid UTF-8 at byte 0", "file is too large: 2097152 bytes"];
+    let expected = [
+        "invalid UTF-16LE on line 1: save the file as UTF-8 text",
+        "file is too large: 2097152 bytes",
+    ];
     assert_eq!(messages, expected);
 }
 
@@ -223,19 +232,6 @@ fn the_suites_stand_in_the_folder_of_their_property() {
     }
 }
 
-/// A folder is what is run, and a run needs versions; a file alone is what an editor looks at.
-#[test]
-fn a_folder_of_suites_without_pins_is_told_what_a_run_would_lack() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::copy(format!("{VALID}/smallest.yaml"), folder.path().join("a.yaml")).unwrap();
-    let text = validate(&[folder.path()]).text();
-    assert!(text.contains("no version pins found for these suites"), "{text}");
-    assert!(text.contains("`kind: pins`") && text.ends_with("1 error\n"), "{text}");
-    let pins = PathBuf::from(format!("{VALID}/pins.yaml"));
-    assert_eq!(validate(&[folder.path(), &pins]).problems, []);
-    assert_eq!(validate(&[folder.path().join("a.yaml")]).problems, []);
-}
-
 /// Every scenario of the project without its controls, or without its checks, is refused.
 #[test]
 fn a_scenario_cannot_go_without_controls_or_checks() {
@@ -266,6 +262,7 @@ fn damaged() -> impl Strategy<Value = String> {
     let texts: Vec<String> = [
         "suites/redrive/interrupted.yaml",
         "suites/ack-timeout/long-handling.yaml",
+        "fixtures/suites/short/faults.yaml",
         "fixtures/suites/valid/every-word.yaml",
         "fixtures/suites/valid/matrix.yaml",
         "fixtures/suites/valid/pins.yaml",

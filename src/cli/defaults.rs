@@ -1,10 +1,11 @@
-//! Chooses the built-in suites and workers when the user provides none.
+//! Chooses the built-in suites, pins and workers when the user provides none.
 
 use std::path::{Path, PathBuf};
 
 use super::select::{self, Selected, WORKERS};
 use super::{lock, output};
 use crate::env::{checkout, settings};
+use crate::names::{BrokerKind, ServerKind};
 use crate::plan::Request;
 use crate::suite::problem::{Words, refuse_errors};
 use crate::suite::rule::Rule;
@@ -12,6 +13,7 @@ use crate::suite::{self, Loaded, Problem};
 
 pub(super) const SUITES: &str = "suites";
 const PINS: &str = "pins.yaml";
+const DEFAULT_SET: &str = "current";
 
 /// The suites that a command works on.
 pub(super) struct Suites {
@@ -121,7 +123,75 @@ impl Suites {
 /// `suites` or else `pins.yaml`, if the working directory has one.
 pub(super) fn local_path() -> Option<PathBuf> {
     // A dangling symlink is an error to report, not a reason to run other suites.
-    [SUITES, PINS].into_iter().map(PathBuf::from).find(|path| path.symlink_metadata().is_ok())
+    [SUITES, PINS, "pins.yml"]
+        .into_iter()
+        .map(PathBuf::from)
+        .find(|path| path.symlink_metadata().is_ok())
+}
+
+fn has_sets(loaded: &Loaded) -> bool {
+    loaded.pins.iter().any(|read| !read.file.sets.is_empty())
+}
+
+/// Gives suites without a pin set the nearest pins file, or else the built-in pins.
+pub(super) fn add_pins<P: AsRef<Path>>(loaded: &mut Loaded, paths: &[P]) {
+    // A file that could not be read may be the pins file.
+    if loaded.suites.is_empty() || has_sets(loaded) || !loaded.problems.is_empty() {
+        return;
+    }
+    let nearest = paths.iter().find_map(|path| suite::nearest_pins(path.as_ref()));
+    let real = |path: &Path| path.canonicalize().ok();
+    if let Some(path) = nearest
+        && !loaded.pins.iter().any(|read| real(Path::new(&read.source.display)) == real(&path))
+    {
+        let here = std::env::current_dir().unwrap_or_default();
+        let path = path.strip_prefix(here).unwrap_or(&path);
+        output::message(&format!("using the pins in {}", path.display()));
+        let found = suite::load(&[path]);
+        loaded.pins.extend(found.pins);
+        loaded.problems.extend(found.problems);
+    }
+    if has_sets(loaded) || !loaded.problems.is_empty() {
+        return;
+    }
+    let Some(root) = checkout::root() else { return };
+    output::message("using the built-in pins; run `ackproof export pins` to choose versions");
+    for mut read in suite::load(&[root.join(SUITES).join(PINS)]).pins {
+        read.source.is_built_in = true;
+        if loaded.pins.iter().any(|own| !own.file.clients.is_empty()) {
+            read.file.clients.clear();
+        }
+        loaded.pins.push(read);
+    }
+}
+
+/// Selects the set `current`, or else every set, and leaves out the brokers that have no version.
+pub(super) fn complete_versions(loaded: &Loaded, request: &mut Request) {
+    let sets = || loaded.pins.iter().flat_map(|read| &read.file.sets);
+    if request.sets.is_empty() {
+        request.sets = match sets().any(|(name, _)| name == DEFAULT_SET) {
+            true => vec![DEFAULT_SET.to_owned()],
+            false => sets().map(|(name, _)| name.clone()).collect(),
+        };
+    }
+    for pin in &mut request.overrides {
+        let Some((name, version)) = pin.split_once('=') else { continue };
+        *pin = format!("{name}={}", suite::notation::version(version).unwrap_or(version));
+    }
+    // Only the built-in suites pass validation with a broker that is not pinned.
+    for broker in BrokerKind::ALL {
+        let (server, word) = (ServerKind::from(broker), broker.to_string());
+        let selected: Vec<_> = sets().filter(|(name, _)| request.sets.contains(name)).collect();
+        if !selected.is_empty()
+            && !selected.iter().any(|(_, pins)| pins.contains_key(&server))
+            && !request.overrides.iter().any(|pin| pin.starts_with(&format!("{word}=")))
+            && !request.without.contains(&word)
+            && loaded.scenarios().any(|(.., scenario)| scenario.brokers.contains(&broker))
+        {
+            output::message(&format!("leaving out {word}: the pins have no version for it"));
+            request.without.push(word);
+        }
+    }
 }
 
 /// Every worker of a checkout, or else the Rust worker, which needs no toolchain.

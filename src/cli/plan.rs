@@ -8,7 +8,7 @@ use std::path::Path;
 
 use super::select::{load, usual_workers};
 use crate::plan::{self, Plan, Request, Unit, UnitKind};
-use crate::suite::Problem;
+use crate::suite::{Loaded, Problem, scenario_id};
 
 /// Plans everything under the paths that the request takes. Manifests among the files are added to
 /// those of the request.
@@ -48,6 +48,24 @@ pub fn table(plan: &Plan) -> String {
     cells(plan, &mut text);
     units(plan, &mut text);
     waits(plan, &mut text);
+    text
+}
+
+/// The table, followed by the default values that each planned scenario uses.
+pub(super) fn with_defaults(plan: &Plan, loaded: &Loaded) -> String {
+    let mut text = table(plan);
+    for (read, index, scenario) in loaded.scenarios() {
+        let id = scenario_id(&read.file, scenario);
+        let mut defaults = read.source.defaults(index);
+        // These repeat the author's text, which is not redacted here.
+        defaults.retain(|(key, _)| key != "title" && key != "about");
+        if !defaults.is_empty() && plan.cells.iter().any(|cell| cell.scenario == id) {
+            let _ = writeln!(text, "\ndefaults of {id}");
+            for (key, value) in defaults {
+                let _ = writeln!(text, "  {key}: {value}");
+            }
+        }
+    }
     text
 }
 

@@ -9,7 +9,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::{exit, output};
+use super::{defaults, exit, output};
 use crate::checks::counted;
 use crate::env::checkout::{self, embedded};
 use crate::plan::{self, Plan, Request};
@@ -25,8 +25,6 @@ pub const WORKERS: &str = "fixtures/workers";
 pub const WORKERS_VARIABLE: &str = "ACKPROOF_WORKERS";
 /// Scenarios that run when nobody names any.
 const DEFAULT_PROFILE: &str = "quick";
-/// Versions that run when nobody names any.
-const DEFAULT_SET: &str = "current";
 
 /// Parses a path, the name of a built-in worker, or a built-in path like `fixtures/workers/rust`.
 pub fn in_checkout() -> impl TypedValueParser<Value = PathBuf> {
@@ -76,8 +74,13 @@ pub struct Selected {
 /// Reads suites and looks at the days in them, and at the workers around them: the language itself
 /// knows neither a today nor a client library.
 pub fn load<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Loaded {
-    let mut loaded = suite::load(paths);
+    let (mut loaded, notes) = suite::load_with_notes(paths);
+    for note in notes {
+        output::message(&note);
+    }
+    defaults::add_pins(&mut loaded, paths);
     learn(&mut loaded.libraries, paths, workers);
+    suite::respell_options(&mut loaded);
     let today = TimeZone::UTC.to_datetime(Timestamp::now()).date();
     loaded.problems.extend(suite::endless(&loaded, today));
     loaded
@@ -159,9 +162,7 @@ pub(super) fn plan_with(
     mut manifests: Vec<(Manifest, PathBuf)>,
     mut request: Request,
 ) -> Result<Selected, Vec<Problem>> {
-    if request.sets.is_empty() {
-        request.sets.push(DEFAULT_SET.to_owned());
-    }
+    defaults::complete_versions(loaded, &mut request);
     let has_default = loaded.profiles.iter().any(|read| read.file.name.value == DEFAULT_PROFILE);
     if request.profile.is_none() && request.filters.is_empty() && has_default {
         request.profile = Some(DEFAULT_PROFILE.to_owned());

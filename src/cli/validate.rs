@@ -9,10 +9,12 @@ use clap::{Args, ValueEnum};
 use super::conform::Candidate;
 use super::select::{WORKERS, WORKERS_VARIABLE, in_checkout, load, manifest_paths, usual_workers};
 use super::{defaults, exit, output};
+use crate::names::ServerKind;
 use crate::plan;
 use crate::suite::problem::Words;
 use crate::suite::rule::Rule;
-use crate::suite::{self, Problem, manifest};
+use crate::suite::source::Route;
+use crate::suite::{self, Loaded, Problem, manifest};
 
 /// What `ackproof validate` is asked.
 #[derive(Debug, Args)]
@@ -151,23 +153,16 @@ fn with_workers<P: AsRef<Path>>(paths: &[P], named: Option<&Path>) -> Validation
 fn examine<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Validation {
     let loaded = load(paths, workers);
     let mut problems = suite::validate(&loaded);
-    // A file alone is what an editor looks at; a folder is what is run.
-    let folder = paths.iter().map(AsRef::as_ref).find(|path| path.is_dir());
-    if folder.is_some() && !loaded.suites.is_empty() {
+    if !loaded.suites.is_empty() {
         let names = loaded.profiles.iter().map(|read| read.file.name.value.as_str());
         let wrong = names.filter_map(|name| plan::scenarios(&loaded, Some(name)).err());
         problems.extend(wrong.flatten());
         problems.sort();
     }
-    if let Some(folder) = folder
-        && !loaded.suites.is_empty()
-        && loaded.pins.is_empty()
-    {
-        let help = "a run needs server versions: add a `kind: pins` file to the directory, or \
-             pass one as another path";
-        let message = "no version pins found for these suites";
-        let words = Words::new(message).help(help.to_owned());
-        problems.push(Problem::of_file(Rule::NoPins, &folder.display().to_string(), words));
+    if !problems.iter().any(Problem::is_error) {
+        problems.extend(missing_paths(&loaded));
+        problems.sort();
+        problems.dedup();
     }
     Validation {
         files: loaded.files,
@@ -175,6 +170,26 @@ fn examine<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Validation {
         scenarios: loaded.scenarios().count(),
         problems,
     }
+}
+
+/// The `swap` faults that `plan` would reject because no upgrade path is defined.
+fn missing_paths(loaded: &Loaded) -> Vec<Problem> {
+    let paths = || loaded.pins.iter().flat_map(|read| &read.file.paths);
+    let mut problems = Vec::new();
+    for (read, index, scenario) in loaded.scenarios() {
+        let brokers = scenario.brokers.iter().copied().map(ServerKind::from);
+        for server in brokers.chain([ServerKind::Postgres]) {
+            if scenario.faults.iter().any(|fault| fault.value.exchanges(server))
+                && !paths().any(|path| path.value.server == server)
+            {
+                let route = Route::default().key("scenarios").item(index).key("faults");
+                let words = Words::new(format!("no upgrade path is defined for {server}"))
+                    .help("add or pass a `kind: pins` file that defines `paths`".to_owned());
+                problems.push(read.source.said(Rule::NoPins, &route, words));
+            }
+        }
+    }
+    problems
 }
 
 /// Every rule that a file can break: name, severity, one line.

@@ -236,6 +236,9 @@ struct Builder {
 
 impl Builder {
     fn slot(&mut self, mut slot: Slot<'_>) {
+        if slot.spot.place.server_pin.is_empty() {
+            return self.problem(request::unpinned(slot.spot.place.broker));
+        }
         match self.lack(&slot) {
             Some(lack) => slot.cell.unsupported = Some(lack),
             None => self.units(&mut slot),

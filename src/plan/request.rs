@@ -9,7 +9,7 @@ use super::shard::Shard;
 use super::{Plan, clients};
 use crate::names::{BrokerKind, Level, ServerKind};
 use crate::suite::manifest::Manifest;
-use crate::suite::pins::{Globs, glob, is_pin};
+use crate::suite::pins::{Globs, glob, is_pin, unmatchable};
 use crate::suite::problem::{Problem, Words, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::source::Route;
@@ -123,6 +123,13 @@ pub(super) fn sets(
     found
 }
 
+/// A selected cell needs a broker that its pin set omits.
+pub(super) fn unpinned(broker: BrokerKind) -> Problem {
+    let help = format!("pass `--pin {broker}=VERSION` or `--without {broker}`");
+    let words = Words::new(format!("a selected pin set has no version for {broker}")).help(help);
+    Problem::of_request(Rule::NoPins, words)
+}
+
 /// Versions that were asked for, and that no cell of the plan has.
 pub fn idle_pins<'r>(plan: &Plan, request: &'r Request) -> Vec<&'r str> {
     let pins = || plan.units.iter().flat_map(|unit| &unit.scope.pins);
@@ -174,6 +181,9 @@ impl Overrides {
             }
             let server = SERVERS.into_iter().find(|server| server.to_string() == name);
             if let Some(server) = server {
+                if let Some(help) = unmatchable(server, pin) {
+                    wrong(Rule::BadVersion, behind, format!("invalid version `{pin}`"), Some(help));
+                }
                 overrides.servers.insert(server, pin.to_owned());
             } else if clients::libraries(request).any(|library| library == name) {
                 if let Some((message, help)) = clients::unknown(name, pin, request) {

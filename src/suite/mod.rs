@@ -1,6 +1,5 @@
 //! Suite files: YAML text in, typed and spanned files out, all problems of all files at once.
 //! `load` reads files; `validate` checks references and the contract lint; both give `Problem`s.
-//! It must never fill in a value that matters, and never touch a network or a server.
 
 mod definition;
 mod loading;
@@ -20,6 +19,10 @@ pub use definition::{
 pub use load::load;
 pub(crate) use load::open;
 pub(crate) use loading::{compose, parse};
+#[cfg(feature = "servers")]
+pub(crate) use loading::{
+    discover::nearest_pins, load::load_with_notes, notation, option_values::respell_options,
+};
 use loading::{load, mend};
 pub use loading::{problem, source};
 use model::{Scenario, SuiteFile};

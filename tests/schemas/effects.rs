@@ -24,6 +24,17 @@ const EXPLAINED: [(&str, &str); 2] = [
     ("/scenarios/0/needs", "what this client can do it need not be asked for"),
 ];
 
+/// Keys under `workers` whose value in the example is their default.
+const AT_DEFAULT: [&str; 7] = [
+    "billing/pattern",
+    "billing/role",
+    "fixed/pattern",
+    "fixed/role",
+    "producer/role",
+    "redriver/role",
+    "search/role",
+];
+
 /// A worker that can do all that clients of its brokers are ever asked for.
 fn able() -> Manifest {
     let mut manifest = manifest::load(Path::new("fixtures/suites/valid/worker.yaml")).unwrap();
@@ -163,5 +174,6 @@ fn no_key_and_no_value_of_a_suite_is_without_effect() {
         }
     }
     assert!(all.len() > 200 && taken > 100, "{} places, {taken} changes taken", all.len());
-    assert_eq!(idle, [""; 0]);
+    idle.sort();
+    assert_eq!(idle, AT_DEFAULT.map(|key| format!("/scenarios/0/workers/{key} can be left out")));
 }

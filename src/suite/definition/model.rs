@@ -1,5 +1,5 @@
 //! The vocabulary of suite files: what a person writes, before anything is resolved.
-//! YAML comes in through `suite::load`; spanned, typed files come out, nothing filled in silently.
+//! YAML comes in through `suite::load`; spanned, typed files come out.
 //! It must never resolve a reference or know a version: that is for `validate` and `plan`.
 
 use std::collections::BTreeMap;
@@ -470,7 +470,7 @@ impl Until {
     }
 }
 
-/// Limits of a unit. They have no defaults, because they affect the verdict.
+/// Limits of a unit.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Limits {

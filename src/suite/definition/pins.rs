@@ -24,7 +24,7 @@ use crate::suite::vocabulary::is_word;
 pub struct PinsFile {
     /// Identifies a pins file.
     pub kind: PinsKind,
-    /// Named pin sets, each with one version per server.
+    /// Named pin sets, each with a version for PostgreSQL and for the brokers in use.
     #[serde(default)]
     #[schemars(with = "BTreeMap<Id, Keyed<ServerKind, Version>>")]
     pub sets: BTreeMap<String, BTreeMap<ServerKind, Spanned<String>>>,
@@ -114,6 +114,34 @@ pub fn is_pin(text: &str) -> bool {
         && suffix.is_none_or(word)
 }
 
+/// The fix for a pin that cannot match the version that the server reports.
+pub(crate) fn unmatchable(server: ServerKind, pin: &str) -> Option<String> {
+    let numbers = pin.split('-').next().unwrap_or_default();
+    match server {
+        _ if !is_pin(pin) => Some(Rule::BadVersion.help().to_owned()),
+        ServerKind::Postgres => (numbers != pin).then(|| {
+            format!("write `{numbers}`: a pin is a version, not an image tag (see docs/images.md)")
+        }),
+        ServerKind::Kafka | ServerKind::Pulsar => (numbers.split('.').count() == 2)
+            .then(|| format!("include the patch version, such as `{numbers}.0`")),
+    }
+}
+
+fn server_version(
+    source: &Source,
+    route: &Route,
+    server: ServerKind,
+    pin: &str,
+) -> Option<Problem> {
+    let help = Some(unmatchable(server, pin)?);
+    Some(source.problem_with_help(
+        Rule::BadVersion,
+        route,
+        format!("invalid version `{pin}`"),
+        help,
+    ))
+}
+
 /// Globs of which one at least has to match.
 #[derive(Debug, Clone)]
 pub struct Globs(Vec<GlobMatcher>);
@@ -147,6 +175,7 @@ pub fn glob(pattern: &str) -> Result<GlobMatcher, String> {
 pub(in crate::suite) fn validate_pins(
     source: &Source,
     file: &PinsFile,
+    brokers: &BTreeSet<ServerKind>,
     problems: &mut Vec<Problem>,
 ) {
     let sets = Route::default().key("sets");
@@ -156,22 +185,26 @@ pub(in crate::suite) fn validate_pins(
         problems.push(source.problem(Rule::IncompletePins, &sets, "the file has no pin sets"));
     }
     for (name, pins) in &file.sets {
-        for server in [ServerKind::Kafka, ServerKind::Pulsar, ServerKind::Postgres] {
-            match pins.get(&server) {
-                Some(pin) if is_pin(&pin.value) => {}
-                Some(pin) => problems.push(source.problem_with_help(
-                    Rule::BadVersion,
-                    &sets.key(name).key(&server.to_string()),
-                    format!("invalid version `{}`", pin.value),
-                    Some("use a version such as `4.3.1`, or a major version such as `17`".into()),
-                )),
-                None => problems.push(source.problem_with_help(
-                    Rule::IncompletePins,
-                    &sets.name(name),
-                    format!("pin set `{name}` has no version for {server}"),
-                    Some("give one version each for kafka, pulsar and postgres".into()),
-                )),
-            }
+        for (server, pin) in pins {
+            let route = sets.key(name).key(&server.to_string());
+            problems.extend(server_version(source, &route, *server, &pin.value));
+        }
+        let needed = brokers.iter().copied().chain([ServerKind::Postgres]);
+        let missing = needed.filter(|server| !pins.contains_key(server));
+        let mut missing: Vec<String> = missing.map(|server| server.to_string()).collect();
+        if brokers.is_empty() && pins.keys().all(|server| *server == ServerKind::Postgres) {
+            missing.push("any broker".to_owned());
+        }
+        for server in missing {
+            let message = format!("pin set `{name}` has no version for {server}");
+            problems.push(source.problem(Rule::IncompletePins, &sets.name(name), message));
+        }
+    }
+    for (index, path) in file.paths.iter().enumerate() {
+        let (path, route) = (&path.value, Route::default().key("paths").item(index));
+        let ends = [("from", &path.from), ("to", &path.to)];
+        for (key, pin) in ends.into_iter().filter(|(_, pin)| is_pin(pin)) {
+            problems.extend(server_version(source, &route.key(key), path.server, pin));
         }
     }
     let paths = file.paths.iter().map(|path| {

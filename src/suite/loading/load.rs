@@ -8,6 +8,10 @@ use std::path::{Path, PathBuf};
 use rayon::prelude::*;
 use serde::de::DeserializeOwned;
 
+use super::discover::{self, Found, Search, nearest_pins, real};
+use super::documents::{self, MAX_PADDING};
+use super::option_values::respell_options;
+use crate::names::encoding::decode;
 use crate::suite::compose::{self, Draft, Library, Place};
 use crate::suite::model::SuiteFile;
 use crate::suite::parse;
@@ -18,26 +22,16 @@ use crate::suite::{Fragments, Loaded, Read};
 
 /// A suite is written by people; what is larger was given by mistake.
 const MAX_BYTES: u64 = 1024 * 1024;
-/// Folders below a folder that was given; deeper ones are not suites.
-const MAX_DEPTH: usize = 16;
 
-const KINDS: &[&str] = &["suite", "fragments", "pins", "profile", "deviations", "worker"];
+pub(super) const KINDS: &[&str] =
+    &["suite", "fragments", "pins", "profile", "deviations", "worker"];
 
-/// The file by which a folder of suites is known from inside.
-const PINS: &str = "pins.yaml";
-
-/// A file to read.
-struct Found {
-    path: PathBuf,
-    relative: String,
-    /// The folder that was given, if it was found in one.
-    folder: Option<PathBuf>,
-}
-
-/// A file that was read, and what it is at first sight.
+/// A YAML document of a file.
 struct Opened {
     name: String,
+    /// What the suite hash covers: the whole file, unless it has several documents.
     text: String,
+    document: String,
     draft: Option<Draft>,
 }
 
@@ -60,34 +54,31 @@ struct Reading {
 
 /// Reads every `*.yaml` and `*.yml` among the paths and in the folders among them.
 pub fn load<P: AsRef<Path>>(paths: &[P]) -> Loaded {
-    let mut loaded = Loaded::default();
-    let mut found = Vec::new();
-    for path in paths {
-        let path = path.as_ref();
-        let before = (found.len(), loaded.problems.len());
-        find(path, String::new(), 0, &mut found, &mut loaded.problems);
-        let is_folder = path.is_dir();
-        for file in found.iter_mut().skip(before.0) {
-            file.folder = is_folder.then(|| path.to_owned());
-        }
-        if (found.len(), loaded.problems.len()) == before {
-            let words = Words::new("no YAML files found in this directory");
-            let problem = Problem::of_file(Rule::NoSuiteFile, &display(path), words);
-            loaded.problems.push(problem);
-        }
-    }
-    // The same file may be reached twice: by name and through its folder.
-    found.sort_by(|a, b| a.path.cmp(&b.path));
-    found.dedup_by(|a, b| a.path == b.path);
-    loaded.files = found.len();
+    load_with_notes(paths).0
+}
+
+/// Also returns a note for each path that was skipped.
+pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (Loaded, Vec<String>) {
+    let Search { files, problems, mut notes, .. } = discover::search(paths);
+    let mut loaded = Loaded { problems, files: files.len(), ..Loaded::default() };
     let mut reading = Reading::default();
     // To read a suite is to parse it three times, and only what it includes is shared.
-    let drafts: Vec<_> = found.par_iter().map(opened).collect();
-    for (file, opened) in found.iter().zip(drafts) {
-        let read = opened.and_then(|opened| read(file, opened, &mut reading, &mut loaded));
-        if let Err(problems) = read {
-            tell(problems, &mut loaded);
+    let drafts: Vec<_> = files.par_iter().map(opened).collect();
+    for (file, documents) in files.iter().zip(drafts) {
+        let Ok(mut documents) = documents.map_err(|problem| loaded.problems.push(problem)) else {
+            continue;
+        };
+        notes.extend(skip_foreign(file, &mut documents));
+        loaded.files -= usize::from(documents.is_empty());
+        for document in documents {
+            if let Err(problems) = read(file, document, &mut reading, &mut loaded) {
+                tell(problems, &mut loaded);
+            }
         }
+    }
+    if let Some(path) = paths.first().filter(|_| loaded.files == 0 && loaded.problems.is_empty()) {
+        let words = Words::new("none of the YAML files in this directory is an ackproof file");
+        loaded.problems.push(Problem::of_file(Rule::NoSuiteFile, &display(path.as_ref()), words));
     }
     let Reading { library, suites, fragments } = reading;
     for read in suites.into_par_iter().map(suite).collect::<Vec<_>>() {
@@ -103,7 +94,8 @@ pub fn load<P: AsRef<Path>>(paths: &[P]) -> Loaded {
         .map(|(relative, text)| Fragments { relative: relative.to_owned(), text: text.to_owned() });
     loaded.fragments = fragments.collect();
     loaded.manifests.iter().for_each(|read| loaded.libraries.learn(&read.file));
-    loaded
+    respell_options(&mut loaded);
+    (loaded, notes)
 }
 
 /// What people read otherwise is often of another type as well.
@@ -118,44 +110,36 @@ fn explains(told: &Problem, problem: &Problem) -> bool {
     is_misread && (&told.file, told.line) == (&problem.file, problem.line)
 }
 
-fn find(
-    path: &Path,
-    relative: String,
-    depth: usize,
-    found: &mut Vec<Found>,
-    problems: &mut Vec<Problem>,
-) {
-    let is_folder = std::fs::metadata(path).is_ok_and(|metadata| metadata.is_dir());
-    if !is_folder {
-        let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
-        let relative = if depth == 0 { name.unwrap_or_default() } else { relative };
-        found.push(Found { path: path.to_owned(), relative, folder: None });
-        return;
-    }
-    let entries = match std::fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
-        Ok(entries) => entries,
-        Err(error) => return problems.push(unreadable(path, &error)),
+fn opened(found: &Found) -> Result<Vec<Opened>, Problem> {
+    let name = display(&found.path);
+    let whole = read_text(&found.path, &name)?;
+    let Some(documents) = documents::split(&whole) else {
+        let help = format!("split the file: their first line numbers may add up to {MAX_PADDING}");
+        let words = Words::new("too many YAML documents").help(help);
+        return Err(Problem::of_file(Rule::TooLarge, &name, words));
     };
-    for entry in entries {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let below = entry.path();
-        let is_folder = entry.file_type().is_ok_and(|kind| kind.is_dir());
-        let is_yaml = below.extension().is_some_and(|e| e == "yaml" || e == "yml");
-        // Links to folders are not followed: they may lead in a circle.
-        if name.starts_with('.') || !(is_folder && depth < MAX_DEPTH || is_yaml && !below.is_dir())
-        {
-            continue;
-        }
-        let relative = if relative.is_empty() { name } else { format!("{relative}/{name}") };
-        find(&below, relative, depth + 1, found, problems);
-    }
+    let is_single = documents.len() == 1;
+    let open = |document: String| Opened {
+        name: name.clone(),
+        text: if is_single { whole.clone() } else { document.clone() },
+        draft: Draft::new(&name, &document),
+        document,
+    };
+    Ok(documents.into_iter().map(open).collect())
 }
 
-fn opened(found: &Found) -> Result<Opened, Vec<Problem>> {
-    let name = display(&found.path);
-    let text = read_text(&found.path, &name).map_err(|problem| vec![problem])?;
-    let draft = Draft::new(&name, &text);
-    Ok(Opened { name, text, draft })
+/// Removes the documents of other tools and returns a note. A stray `---` must not hide a part of a
+/// suite, so a file is skipped as a whole or not at all, and never if it was passed by name.
+fn skip_foreign(found: &Found, all: &mut Vec<Opened>) -> Option<String> {
+    let is_foreign = |opened: &Opened| {
+        let kinds = |draft: &Draft| KINDS.iter().any(|kind| draft.is_kind(kind));
+        !opened.draft.as_ref().is_some_and(kinds) && documents::is_foreign(&opened.document)
+    };
+    if found.folder.is_none() || !all.iter().all(is_foreign) {
+        return None;
+    }
+    all.clear();
+    Some(format!("skipped {}: not an ackproof file", display(&found.path).escape_debug()))
 }
 
 fn read(
@@ -165,10 +149,10 @@ fn read(
     loaded: &mut Loaded,
 ) -> Result<(), Vec<Problem>> {
     let one = |problem| vec![problem];
-    let Opened { name, text, draft } = opened;
-    let source = match draft {
+    let Opened { name, text, document, draft } = opened;
+    let parsed = match draft {
         // They are looked at where they are included.
-        Some(draft) if draft.kind() == Some("fragments") => {
+        Some(draft) if draft.is_kind("fragments") => {
             if found.folder.is_some() {
                 reading.fragments.push((draft, found.path.clone()));
             }
@@ -176,17 +160,15 @@ fn read(
         }
         Some(draft) => {
             loaded.problems.extend(draft.misread());
-            if draft.kind() == Some("suite") {
+            if draft.is_kind("suite") {
                 composed(&draft, found, text, reading, loaded);
                 return Ok(());
             }
-            Source::new(name, found.relative.clone(), text).map_err(one)?
+            compose::Composed::plain(&name, &document)
         }
-        None => {
-            let composed = compose::unfilled(&name, &text);
-            Source::of(composed, name, found.relative.clone(), text).map_err(one)?
-        }
+        None => compose::unfilled(&name, &document),
     };
+    let source = Source::of(parsed, name, found.relative.clone(), text).map_err(one)?.normalized();
     let kind = Route::default().key("kind");
     match source.scalar(&kind) {
         Some("suite") => loaded.suites.push(typed(source)?),
@@ -228,7 +210,7 @@ fn suite(composed: Composed) -> Result<Read<SuiteFile>, Vec<Problem>> {
     let Composed { suite, name, relative, text } = composed;
     let source =
         Source::of(suite.composed, name, relative, text).map_err(|problem| vec![problem])?;
-    let mut read: Read<SuiteFile> = typed(source)?;
+    let mut read: Read<SuiteFile> = typed(source.normalized())?;
     for (scenario, combination) in read.file.scenarios.iter_mut().zip(suite.combinations) {
         let Some(combination) = combination else { continue };
         scenario.value.id.value.push_str(&combination.suffix);
@@ -242,9 +224,8 @@ fn suite(composed: Composed) -> Result<Read<SuiteFile>, Vec<Problem>> {
 fn root(found: &Found) -> PathBuf {
     let own = found.path.parent().unwrap_or(Path::new(""));
     let own = if own.as_os_str().is_empty() { Path::new(".") } else { own };
-    let real = |path: &Path| std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-    let above = real(own);
-    let pinned = above.ancestors().find(|folder| folder.join(PINS).is_file());
+    let pins = nearest_pins(own);
+    let pinned = pins.as_deref().and_then(Path::parent);
     let given = found.folder.as_deref().unwrap_or(own);
     pinned.map_or_else(|| real(given), Path::to_owned)
 }
@@ -257,21 +238,23 @@ fn typed<T: DeserializeOwned>(source: Source) -> Result<Read<T>, Vec<Problem>> {
 /// The text of a file as a source; `relative` is its name in the suite hash.
 ///
 /// # Errors
-/// When it cannot be read, is too large, no UTF-8, no YAML, or read otherwise by people.
+/// When it cannot be read, is too large, not text, no YAML, or read otherwise by people.
 pub(crate) fn open(path: &Path, relative: &str) -> Result<Source, Vec<Problem>> {
     let name = display(path);
-    let text = read_text(path, &name).map_err(|problem| vec![problem])?;
+    let text = documents::single(read_text(path, &name).map_err(|problem| vec![problem])?);
     let misread = Draft::new(&name, &text).map(|draft| draft.misread()).unwrap_or_default();
     if !misread.is_empty() {
         return Err(misread);
     }
-    Source::new(name, relative.to_owned(), text).map_err(|problem| vec![problem])
+    Source::new(name, relative.to_owned(), text)
+        .map(Source::normalized)
+        .map_err(|problem| vec![problem])
 }
 
 /// The text of a file that problems call `name`.
 ///
 /// # Errors
-/// When it cannot be read, is too large, or no UTF-8.
+/// When it cannot be read, is too large, or cannot be decoded.
 pub(in crate::suite) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
     let metadata = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
     if metadata.len() > MAX_BYTES {
@@ -292,14 +275,10 @@ pub(in crate::suite) fn read_text(path: &Path, name: &str) -> Result<String, Pro
     if bytes.len() as u64 > MAX_BYTES {
         return Err(too_large(name, "file is too large".to_owned()));
     }
-    let text = String::from_utf8(bytes).map_err(|error| {
-        let at = error.utf8_error().valid_up_to();
-        Problem::of_file(Rule::NotUtf8, name, Words::new(format!("invalid UTF-8 at byte {at}")))
-    })?;
-    Ok(text.strip_prefix('\u{FEFF}').map_or(text.clone(), str::to_owned))
+    decode(&bytes).map_err(|why| Problem::of_file(Rule::NotUtf8, name, Words::new(why)))
 }
 
-fn unreadable(path: &Path, error: &std::io::Error) -> Problem {
+pub(super) fn unreadable(path: &Path, error: &std::io::Error) -> Problem {
     let words = match error.kind() {
         ErrorKind::NotFound => {
             let help = "check the path, or create a suite with `ackproof init FOLDER`";
@@ -316,6 +295,6 @@ fn too_large(name: &str, message: String) -> Problem {
     Problem::of_file(Rule::TooLarge, name, Words::new(message).help(help))
 }
 
-fn display(path: &Path) -> String {
+pub(super) fn display(path: &Path) -> String {
     path.strip_prefix("./").unwrap_or(path).display().to_string()
 }

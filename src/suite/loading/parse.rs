@@ -8,6 +8,8 @@ use serde::de::DeserializeOwned;
 use serde_saphyr::budget::BudgetBreach;
 use serde_saphyr::{Error, Location, Options};
 
+use super::lookalikes;
+use crate::spec::time::Time;
 use crate::suite::compose::Composed;
 use crate::suite::mend::{Mending, Mistake};
 use crate::suite::problem::{Problem, Words, near, suggest};
@@ -17,7 +19,7 @@ use crate::suite::words::{self, Presence};
 
 /// Nodes that aliases may stand for in one file: pieces of fragments, in every combination.
 const MAX_REPLAYED: usize = 30_000;
-const MAX_NODES: usize = 50_000;
+pub(super) const MAX_NODES: usize = 50_000;
 const MAX_DEPTH: usize = 32;
 const MAX_ALIASES: usize = 10_000;
 
@@ -69,6 +71,8 @@ pub(crate) fn yaml<T: serde::Serialize>(value: &T) -> Result<String, String> {
 /// # Errors
 /// Every located problem: behind each the rest of the file is read as if it was not there.
 pub(crate) fn typed<T: DeserializeOwned>(source: &Source) -> Result<T, Vec<Problem>> {
+    let rendered = source.rendered().map_err(|problem| vec![problem])?;
+    let source = rendered.as_ref().unwrap_or(source);
     let mut problems = Vec::new();
     let mut mending = Mending::of(source);
     loop {
@@ -198,7 +202,26 @@ pub(in crate::suite) fn problem(composed: &Composed, error: &Error) -> Problem {
     let used = user(error).map(|location| place(text, location).start);
     let error = innermost(error);
     let range = error.location().map_or(0..0, |location| word(text, place(text, location)));
-    let (rule, words) = explain(error);
+    let (rule, mut words) = explain(error);
+    let rest = text.get(range.start..).unwrap_or_default();
+    let token = rest.split([' ', ',', '}', ']', '\n']).next().unwrap_or_default();
+    let lookalike = match rule {
+        Rule::BadSyntax => lookalikes::before_value(text, range.start),
+        _ if rule.is_of_one_entry() => {
+            lookalikes::within(text, range.start..range.start + token.len())
+        }
+        _ => None,
+    };
+    if let Some((at, name, fix)) = lookalike {
+        let words = Words::new(format!("unexpected {name}")).help(fix.to_owned());
+        let words = if rule == Rule::BadSyntax { words.note(plain_message(error)) } else { words };
+        return composed.problem(rule, at..at, used, words);
+    }
+    let value = token.trim_matches('"');
+    if matches!(error, Error::InvalidScalar { .. }) && value.parse::<Time>().is_ok() {
+        let help = "durations fit only keys that end in `_ms`, or in `_s` for whole seconds";
+        words = words.help(help.to_owned());
+    }
     composed.problem(rule, range, used, words)
 }
 
@@ -297,8 +320,14 @@ fn explain(error: &Error) -> (Rule, Words) {
                 format!("use fewer aliases: they may expand to at most {MAX_REPLAYED} nodes");
             (Rule::TooLarge, Words::new(message).help(help))
         }
-        other => (Rule::BadSyntax, Words::new(plain_message(other))),
+        other => unclassified(other),
     }
+}
+
+fn unclassified(error: &Error) -> (Rule, Words) {
+    // A type's own parser rejected the value, so the YAML itself is well formed.
+    let is_value = matches!(error, Error::Message { .. } | Error::InvalidBooleanStrict { .. });
+    (if is_value { Rule::WrongType } else { Rule::BadSyntax }, Words::new(plain_message(error)))
 }
 
 fn suggest_implemented(word: &str, known: &[&str]) -> Option<String> {

@@ -1,8 +1,10 @@
 //! One YAML text with the place of every key and value in it, found by route.
 //! Text comes in; a tree of spans comes out, in which `Route`s lead to byte ranges.
-//! It must never give values to anybody: the typed model does that, this knows only where they are.
 
 mod around;
+mod normalize;
+mod render;
+mod spelling;
 
 use std::fmt;
 use std::ops::Range;
@@ -28,6 +30,8 @@ pub struct Source {
     /// What was parsed: the text itself, or what it stands for.
     composed: Composed,
     tree: Node,
+    /// Whether the tree has spellings or defaults that the composed text lacks.
+    is_rewritten: bool,
     /// A built-in file that is used with the user's pins, and that the user cannot edit.
     pub(crate) is_built_in: bool,
 }
@@ -39,6 +43,10 @@ struct Node {
     /// Where an alias or a merge key brings it in.
     used: Option<usize>,
     shape: Shape,
+    /// The scalar differs from the text at `span`.
+    is_respelled: bool,
+    /// The author omitted it, and `span` is the nearest key.
+    is_default: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -101,7 +109,15 @@ impl Source {
         text: String,
     ) -> Result<Self, Problem> {
         match serde_saphyr::from_str_with_options::<Node>(composed.text(), parse::options()) {
-            Ok(tree) => Ok(Self { display, relative, text, composed, tree, is_built_in: false }),
+            Ok(tree) => Ok(Self {
+                display,
+                relative,
+                text,
+                composed,
+                tree,
+                is_rewritten: false,
+                is_built_in: false,
+            }),
             Err(error) => Err(parse::problem(&composed, &error)),
         }
     }
@@ -135,7 +151,11 @@ impl Source {
     /// A problem at the end of a route, in whatever words.
     pub(crate) fn said(&self, rule: Rule, route: &Route, words: Words) -> Problem {
         let (range, used) = self.locate(route);
-        self.composed.problem(rule, range, used, words)
+        let problem = self.composed.problem(rule, range, used, words);
+        match self.default_note(route) {
+            Some(note) => problem.with_note(&note),
+            None => problem,
+        }
     }
 
     /// File and line of the end of a route.
@@ -224,7 +244,7 @@ impl Node {
     fn visit<'a>(&'a self, way: &mut Vec<At<'a>>, visit: &mut impl FnMut(&[At<'a>], Range<usize>)) {
         match &self.shape {
             Shape::Map(entries) => {
-                for (key, node) in entries {
+                for (key, node) in entries.iter().filter(|(_, node)| !node.is_default) {
                     way.push(At::Key(&key.value));
                     let key = span(key.defined);
                     visit(way, key.start..node.end().max(key.end));
@@ -318,7 +338,13 @@ impl<'de> Deserialize<'de> for Node {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let spanned = Spanned::<Shape>::deserialize(deserializer)?;
         let used = used(&spanned);
-        Ok(Self { span: span(spanned.defined), used, shape: spanned.value })
+        Ok(Self {
+            span: span(spanned.defined),
+            used,
+            shape: spanned.value,
+            is_respelled: false,
+            is_default: false,
+        })
     }
 }
 

@@ -12,6 +12,7 @@ use crate::checks::{AlwaysOn, CheckSpec};
 use crate::names::ID_PATTERN;
 use crate::suite::compose::FragmentsFile;
 use crate::suite::deviations::DeviationsFile;
+use crate::suite::loading::defaults::OPTIONAL;
 use crate::suite::manifest::Manifest;
 use crate::suite::meanings::{CAPABILITIES, CLAUSES, PATTERNS};
 use crate::suite::model::SuiteFile;
@@ -62,13 +63,24 @@ pub fn schema(kind: FileKind) -> Value {
 /// The schema of a kind of file once variables are filled in.
 pub fn filled(kind: FileKind) -> Value {
     match kind {
-        FileKind::Suite => schema_of::<SuiteFile>(),
+        FileKind::Suite => with_defaults(schema_of::<SuiteFile>()),
         FileKind::Pins => schema_of::<PinsFile>(),
         FileKind::Profile => schema_of::<ProfileFile>(),
         FileKind::Deviations => schema_of::<DeviationsFile>(),
         FileKind::Fragments => schema_of::<FragmentsFile>(),
         FileKind::Worker => schema_of::<Manifest>(),
     }
+}
+
+/// Makes the keys optional that the loader fills in.
+fn with_defaults(mut schema: Value) -> Value {
+    for (name, keys) in OPTIONAL {
+        let required = schema.pointer_mut(&format!("/$defs/{name}/required"));
+        if let Some(Value::Array(required)) = required {
+            required.retain(|key| !keys.contains(&key.as_str().unwrap_or_default()));
+        }
+    }
+    schema
 }
 
 /// What stands in a value that has a variable in it.
@@ -179,7 +191,7 @@ macro_rules! text_schemas {
 text_schemas! {
     /// A name that the author of a suite gives.
     Id: json_schema!({
-        "title": "name (a-z, 0-9 and dashes)",
+        "title": "name (a-z, 0-9, dashes and underscores)",
         "type": "string",
         "pattern": ID_PATTERN,
     });

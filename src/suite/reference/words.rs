@@ -356,7 +356,7 @@ impl Walk<'_> {
             ["array"] => format!("list of: {}", self.kind(&node["items"])),
             ["object"] => self.mapping(node),
             ["string"] if node["pattern"] == crate::names::ID_PATTERN => {
-                "name (a-z, 0-9 and dashes)".to_owned()
+                "name (a-z, 0-9, dashes and underscores)".to_owned()
             }
             _ => "string".to_owned(),
         }

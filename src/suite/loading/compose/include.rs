@@ -16,6 +16,7 @@ use super::outline::{Content, Node};
 use super::places::Composed;
 use super::{Draft, Sink, unfilled, variables};
 use crate::suite::load::read_text;
+use crate::suite::loading::documents;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::schema::Piece;
@@ -141,13 +142,14 @@ impl Library {
         sink: &mut Sink<'_>,
     ) -> Option<Fragment> {
         let text = read_text(&place.path, display).map_err(|p| sink.problems.push(p)).ok()?;
+        let text = documents::single(text);
         let Some(draft) = Draft::new(display, &text) else {
             let composed = unfilled(display, &text);
             let strict = Source::of(composed, display.to_owned(), place.relative.clone(), text);
             sink.problems.extend(strict.err());
             return None;
         };
-        if draft.kind() != Some("fragments") {
+        if !draft.is_kind("fragments") {
             let help = "include only files with `kind: fragments`".to_owned();
             sink.refuse(
                 Rule::NoFragments,
@@ -178,19 +180,7 @@ impl Fragment {
 
 /// What must be right in a fragments file beside what the strict reader asks for.
 fn examine(draft: &Draft, sink: &mut Sink<'_>) {
-    let (root, text) = (&draft.outline.root, &draft.origin.text);
-    let outside = [0..root.range.start, root.range.end..text.len()];
-    for range in outside {
-        // What is left of the last line of the document is a comment at most.
-        let mut at = range.start;
-        for line in text[range].split_inclusive('\n') {
-            if !line.trim().is_empty() && !line.trim_start().starts_with('#') {
-                let message = "a fragments file cannot contain `---`, `...` or `%` lines";
-                sink.refuse(Rule::BadFragments, &(at..at + line.trim_end().len()), message, None);
-            }
-            at += line.len();
-        }
-    }
+    let root = &draft.outline.root;
     variables::refuse_all(root, sink);
     let pieces = root.get("fragments");
     if pieces.is_none_or(|pieces| pieces.entries().is_empty()) {

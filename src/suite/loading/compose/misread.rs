@@ -8,6 +8,7 @@ use granit_parser::ScalarStyle;
 
 use super::Draft;
 use super::outline::{Content, Node};
+use crate::suite::loading::notation;
 use crate::suite::problem::{MOST_PROBLEMS, Problem};
 use crate::suite::rule::Rule;
 
@@ -54,9 +55,12 @@ fn is_merge(key: &Node) -> bool {
     matches!(&key.content, Content::Scalar(text, ScalarStyle::Plain) if text == "<<")
 }
 
-/// Whether a text without quotes is a number in another notation: `0x10`, `1_000`, or `010`, which
+/// Whether a text without quotes is a number in another notation: `0x10`, `1_0`, or `010`, which
 /// is eight to some readers and ten to others.
 pub(super) fn is_other_notation(text: &str) -> bool {
+    if notation::ungrouped(text).is_some() {
+        return false;
+    }
     let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
     let of_radix = |radix: u32, rest: &str| {
         !rest.is_empty() && rest.chars().all(|c| c == '_' || c.is_digit(radix))

@@ -16,7 +16,7 @@ use granit_parser::StructureStyle;
 
 pub(in crate::suite) use include::{Library, Place};
 use outline::{Content, Node, Outline};
-pub(in crate::suite) use places::{Composed, Origin};
+pub(in crate::suite) use places::{Composed, Origin, Token};
 use variables::{Blank, Filled};
 
 use crate::suite::problem::{MOST_PROBLEMS, Problem, others};
@@ -25,7 +25,7 @@ use crate::suite::rule::Rule;
 pub use include::FragmentsFile;
 
 /// Bytes of a composed text at most.
-const MAX_COMPOSED: usize = 4 * 1024 * 1024;
+pub(in crate::suite) const MAX_COMPOSED: usize = 4 * 1024 * 1024;
 
 /// What one scenario of a plan holds, of the several that its file stands for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,9 +71,10 @@ impl Draft {
         Some(Self { origin: Arc::new(origin), outline })
     }
 
-    /// What the file says that it is.
-    pub(in crate::suite) fn kind(&self) -> Option<&str> {
-        self.outline.root.get("kind")?.scalar()
+    /// Whether the file has this `kind`, in any letter case.
+    pub(in crate::suite) fn is_kind(&self, kind: &str) -> bool {
+        let own = self.outline.root.get("kind").and_then(Node::scalar);
+        own.is_some_and(|own| own.eq_ignore_ascii_case(kind))
     }
 }
 
@@ -183,7 +184,7 @@ fn copies(
     let glue = |(item, filled): (&Node, &Filled)| {
         let matrix = filled.matrix.as_ref()?;
         let before = &sink.origin.text[..item.range.start];
-        let dash = before.trim_end().strip_suffix('-').map(str::len).filter(|_| is_block);
+        let dash = last_dash(before).filter(|_| is_block);
         let Some(dash) = dash else {
             let help = "write the scenario as a block list item: `- id: …`".to_owned();
             let message =
@@ -196,6 +197,19 @@ fn copies(
         Some(format!("\n{}{}", " ".repeat(blank), &before[dash..]))
     };
     items.iter().zip(filled).map(glue).map(Option::unwrap_or_default).collect()
+}
+
+/// The position of the dash that ends a text, ignoring comments and empty lines.
+fn last_dash(text: &str) -> Option<usize> {
+    let mut start = text.len();
+    for line in text.split_inclusive('\n').rev() {
+        start -= line.len();
+        let code = line.split('#').next().unwrap_or_default().trim_end();
+        if !code.is_empty() {
+            return code.strip_suffix('-').map(|indent| start + indent.len());
+        }
+    }
+    None
 }
 
 /// A part of a scenario that becomes several cannot stand for one thing elsewhere.

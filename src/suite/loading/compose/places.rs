@@ -48,6 +48,18 @@ impl Origin {
 pub(in crate::suite) struct Composed {
     text: String,
     pieces: Vec<Piece>,
+    /// The text that this one was rewritten from. It replaces `pieces`.
+    base: Option<(Box<Composed>, Vec<Token>)>,
+}
+
+/// A token of a rewritten text.
+#[derive(Debug, Clone)]
+pub(in crate::suite) struct Token {
+    pub(in crate::suite) at: usize,
+    /// Its range in the base text.
+    pub(in crate::suite) from: Range<usize>,
+    /// The alias or merge key that refers to it in the base text.
+    pub(in crate::suite) used: Option<usize>,
 }
 
 #[derive(Debug, Clone)]
@@ -71,7 +83,7 @@ enum Kind {
 
 impl Composed {
     pub(super) fn new() -> Self {
-        Self { text: String::new(), pieces: Vec::new() }
+        Self { text: String::new(), pieces: Vec::new(), base: None }
     }
 
     /// A file that is read as it is.
@@ -84,7 +96,12 @@ impl Composed {
         let origin = Origin::new(display, text);
         let from = 0..text.len();
         let piece = Piece { at: 0, origin: Arc::new(origin), from, kind: Kind::Verbatim };
-        Self { text: wording, pieces: vec![piece] }
+        Self { text: wording, pieces: vec![piece], base: None }
+    }
+
+    /// Another text whose problems are reported at the positions of this one.
+    pub(in crate::suite) fn rewritten(&self, text: String, tokens: Vec<Token>) -> Self {
+        Self { text, pieces: Vec::new(), base: Some((Box::new(self.clone()), tokens)) }
     }
 
     pub(in crate::suite) fn text(&self) -> &str {
@@ -130,6 +147,11 @@ impl Composed {
         used: Option<usize>,
         words: Words,
     ) -> Problem {
+        if let Some((base, tokens)) = &self.base
+            && let Some(token) = tokens.iter().rfind(|token| token.at <= range.start)
+        {
+            return base.problem(rule, token.from.clone(), token.used, words);
+        }
         let Some((origin, from)) = self.place(&range) else {
             return Problem::at(rule, "", &self.text, range, words);
         };

@@ -247,7 +247,8 @@ pub(super) fn pinned(loaded: &Loaded, problems: &mut Vec<Problem>) {
         else {
             continue;
         };
-        let sets = loaded.pins.iter().flat_map(|read| read.file.sets.values());
+        let own = loaded.pins.iter().filter(|read| !read.source.is_built_in);
+        let sets = own.flat_map(|read| read.file.sets.values());
         let mut pins: Vec<&str> =
             sets.filter_map(|set| set.get(&server)).map(|pin| pin.value.as_str()).collect();
         if !pins.is_empty() && pins.iter().all(|pin| range.covers(pin) == Coverage::Nothing) {

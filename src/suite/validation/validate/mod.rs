@@ -20,8 +20,9 @@ mod program;
 mod stalls;
 mod workers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use crate::names::ServerKind;
 use crate::suite::library::Libraries;
 use crate::suite::manifest;
 use crate::suite::model::SuiteFile;
@@ -40,8 +41,11 @@ pub fn validate(loaded: &Loaded) -> Vec<Problem> {
     for read in &loaded.suites {
         suite(read, &loaded.libraries, &mut problems);
     }
+    let own = loaded.scenarios().filter(|(read, ..)| !read.source.is_built_in);
+    let brokers = own.flat_map(|(.., scenario)| scenario.brokers.iter().copied());
+    let brokers: BTreeSet<ServerKind> = brokers.map(ServerKind::from).collect();
     for read in &loaded.pins {
-        pins::validate_pins(&read.source, &read.file, &mut problems);
+        pins::validate_pins(&read.source, &read.file, &brokers, &mut problems);
     }
     for read in &loaded.profiles {
         pins::validate_profile(&read.source, &read.file, &mut problems);

@@ -1,0 +1,76 @@
+//! Scenarios that omit keys.
+
+use ackproof::cli::validate::validate;
+use ackproof::suite;
+
+use super::project::{FULL, Project, SHORT, edited};
+
+const FOLDER: &str = "fixtures/suites/short";
+
+#[test]
+fn plan_shows_the_defaults_of_a_short_scenario() {
+    assert!(SHORT.lines().count() <= 12);
+    let (table, _) = Project::new(SHORT).run("plan .");
+    for line in [
+        "negative controls: no-inbox, ack-then-effect\n",
+        "\ndefaults of orders/sigkill-before-ack\n",
+        "  clauses[0]: ACK-3\n",
+        "  faults[0].kill.when.event: {ordinal: 7}\n",
+        "  faults[0].kill.earlier_acks: visible\n",
+        "  limits: {deadline_s: 120, deliveries: 2000}\n",
+    ] {
+        assert!(table.contains(line), "{line}{table}");
+    }
+    assert!(!Project::new(FULL).run("plan .").0.contains("defaults of"));
+}
+
+#[test]
+fn each_fault_gets_its_standard_controls() {
+    let found = validate(&[FOLDER]);
+    assert!(found.problems.is_empty(), "{}", found.text());
+    assert_eq!(found.scenarios, 9);
+    let loaded = suite::load(&[FOLDER]);
+    for (.., scenario) in loaded.scenarios() {
+        let ids: Vec<&str> = scenario.controls.iter().map(|own| own.value.id.as_str()).collect();
+        let expected = match scenario.id.value.as_str() {
+            "sigkill-before-ack" => "no-inbox ack-then-effect",
+            "kill-in-transaction" => "inbox-before inbox-after",
+            "ack-lost" => "no-inbox",
+            "long-stall" => "unguarded",
+            _ => "announce-without-effect",
+        };
+        assert_eq!(ids.join(" "), expected, "{}", scenario.id.value);
+    }
+}
+
+#[test]
+fn a_fault_without_a_standard_control_is_an_error() {
+    let text = validate(&["fixtures/suites/invalid/no-standard-control.yaml"]).text();
+    assert!(text.starts_with("error[no-control]"), "{text}");
+    assert!(text.contains("there are no standard `controls` for this scenario"), "{text}");
+}
+
+#[test]
+fn a_program_is_judged_by_its_final_state() {
+    let keys = "frame: {frame: {kafka: Ack}, action: drop, then: restart}
+    workload: {events: 9}
+    workers: {consumer: {program: {command: [./consume]}}}";
+    let project = Project::new(edited(SHORT, "kill: {when: {point: before_ack}}", keys));
+    let loaded = suite::load(&[project.path("")]);
+    assert_eq!(suite::validate(&loaded), []);
+    let (.., scenario) = loaded.scenarios().next().unwrap();
+    let checks: Vec<&str> = scenario.checks.iter().map(|check| check.value.name()).collect();
+    assert_eq!(checks, ["state", "drained"]);
+    assert_eq!(scenario.controls.len(), 1);
+    let control = &scenario.controls[0].value;
+    assert_eq!((control.id.as_str(), control.change.withhold_event), ("event-withheld", Some(9)));
+}
+
+#[test]
+fn each_use_of_an_anchor_gets_its_own_defaults() {
+    let first = edited(SHORT, "- id:", "- &first\n    id:");
+    let second = "  - {<<: *first, id: small, workload: {events: 3}}\n";
+    let (table, _) = Project::new(first + second).run("plan .");
+    let (first, second) = table.split_once("defaults of orders/small").unwrap();
+    assert!(first.contains("{ordinal: 7}") && second.contains("{ordinal: 3}"), "{table}");
+}
