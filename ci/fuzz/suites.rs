@@ -6,10 +6,13 @@
 
 mod chance;
 mod damage;
+#[path = "../../src/names/encoding.rs"]
+mod encoding;
+mod forms;
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
@@ -25,6 +28,8 @@ const HANG: Duration = Duration::from_secs(10);
 const MOST_KB: u64 = 200 * 1024;
 /// Every so-manieth input is read twice, and has to be answered alike.
 const AGAIN: u64 = 16;
+/// One input in this many is a valid suite in another form.
+const REWRITTEN: u64 = 15;
 /// After so many failures the rest is not worth the time.
 const ENOUGH: usize = 20;
 
@@ -94,12 +99,12 @@ fn fuzz(arguments: &Arguments, folder: &Path, corpus: &Corpus) -> std::io::Resul
             break;
         }
         let mut chance = Chance::new(arguments.seed, number);
-        let bytes = damage::input(corpus, &mut chance);
+        let (bytes, sample) = input(corpus, &mut chance, number)?;
         // It stays there if the process itself does not.
         write_anew(&path, &bytes)?;
         let _ = alive.send(());
         let began = Instant::now();
-        let answer = std::panic::catch_unwind(|| examine(&path, &bytes, number));
+        let answer = std::panic::catch_unwind(|| examine(&path, &bytes, sample, number));
         slowest = slowest.max((began.elapsed(), number));
         let peak = peak_kb()?;
         if peak > largest.0 {
@@ -147,6 +152,19 @@ fn fuzz(arguments: &Arguments, folder: &Path, corpus: &Corpus) -> std::io::Resul
     Ok(failures)
 }
 
+/// The bytes of an input, and the sample that it must be equivalent to, if any.
+fn input(
+    corpus: &Corpus,
+    chance: &mut Chance,
+    number: u64,
+) -> std::io::Result<(Vec<u8>, Option<&'static str>)> {
+    if !number.is_multiple_of(REWRITTEN) {
+        return Ok((damage::input(corpus, chance), None));
+    }
+    let sample = *chance.one_of(&forms::SAMPLES);
+    Ok((forms::rewritten(std::fs::read_to_string(sample)?, chance), Some(sample)))
+}
+
 /// Writes a file that was not there: one that is cut short and written again goes to the disk at
 /// once, and waiting for that takes longer than all the rest.
 fn write_anew(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
@@ -175,13 +193,23 @@ fn watch() -> mpsc::Sender<()> {
 }
 
 /// The rules that the file breaks, or what is wrong with the answer.
-fn examine(path: &PathBuf, bytes: &[u8], number: u64) -> Result<BTreeSet<Rule>, String> {
+fn examine(
+    path: &Path,
+    bytes: &[u8],
+    sample: Option<&str>,
+    number: u64,
+) -> Result<BTreeSet<Rule>, String> {
+    if let Some(sample) = sample
+        && forms::meaning(path) != forms::meaning(Path::new(sample))
+    {
+        return Err(format!("not read like {sample}"));
+    }
     let problems = validate(&load(&[path]));
     if number.is_multiple_of(AGAIN) && problems != validate(&load(&[path])) {
         return Err("two answers for one file".to_owned());
     }
-    let text = String::from_utf8_lossy(bytes);
-    let lines: Vec<&str> = text.trim_start_matches('\u{FEFF}').split('\n').collect();
+    let text = encoding::decode(bytes).unwrap_or_default();
+    let lines: Vec<&str> = text.split('\n').collect();
     for problem in &problems {
         if !is_placed(problem, &lines) {
             return Err(format!("not in the file: {}:{}", problem.line, problem.column));
