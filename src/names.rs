@@ -320,7 +320,7 @@ pub enum Level {
 }
 
 /// Regular expression of a name in suites, for schemas; `suite::vocabulary::is_id` is the rule.
-pub const ID_PATTERN: &str = "^[a-z][a-z0-9-]{0,59}$";
+pub const ID_PATTERN: &str = "^[a-z][a-z0-9_-]{0,59}$";
 
 /// The wire name of a closed enum (its serde name), for messages and reports.
 pub fn wire_name<T: Serialize>(value: &T) -> String {

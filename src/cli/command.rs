@@ -428,13 +428,15 @@ async fn dispatch(verb: Verb) -> u8 {
         }
         Verb::Export(arguments) => told(export::export(&arguments)),
         Verb::Plan { selection, chance, json } => {
-            let selected = match selection.select(&chance) {
-                Ok((selected, _)) => selected,
+            let workers = selection.workers.as_deref();
+            let suites = Suites::load(&selection.paths, workers);
+            let selected = match suites.select(workers, &selection.request(&chance)) {
+                Ok(selected) => selected,
                 Err(problems) => return select::report(&problems),
             };
             match super::plan_secrets::redacted(selected.plan) {
                 Ok(shown) if json => output::document("plan", plan::json(&shown)),
-                Ok(shown) => output::result(&plan::table(&shown), exit::OK),
+                Ok(shown) => output::result(&plan::with_defaults(&shown, &suites.loaded), exit::OK),
                 Err(why) => select::refuse(&[why]),
             }
         }

@@ -172,12 +172,12 @@ pub fn ack_timeout_option(broker: BrokerKind) -> &'static str {
 pub const RECORD_LOCK: (&str, u64) = ("share.record.lock.duration.ms", 30_000);
 
 /// What `is_id` asks for, in words.
-pub const ID_HELP: &str = "use at most 60 characters from a-z, 0-9 and `-`, starting with a-z: \
+pub const ID_HELP: &str = "use up to 60 characters from a-z, 0-9, `-` and `_`, starting with a-z: \
                            names are used in paths";
 
 /// Whether a text can name something that comes to stand in paths, topics and groups.
 pub fn is_id(text: &str) -> bool {
-    let inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    let inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
     text.len() <= MAX_NAME
         && text.starts_with(|c: char| c.is_ascii_lowercase())
         && text.chars().all(inner)
