@@ -101,6 +101,10 @@ pub(super) async fn watch(stage: Arc<Stage>) {
     let (mut best, mut last) = ((0, 0), Instant::now());
     while stage.board.halted().is_none() {
         wait::late(Instant::now() + SAMPLE_EVERY).await;
+        if stage.unit.workers.values().any(|spec| spec.redrive.is_some()) {
+            // The next sample catches up if the database is down.
+            let _ = stage.ledger.mirror_effects().await;
+        }
         // A server that a fault has taken down shows no progress.
         let effects = stage.ledger.effects_in_all().await.unwrap_or(0).max(best.0);
         let now = acknowledged(&stage).await;

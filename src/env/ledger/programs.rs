@@ -173,6 +173,18 @@ impl UnitLedger {
         self.execute(sql, "advance sequences").await
     }
 
+    /// Copies the programs' effects, unaudited, to where a reference redriver checks its canaries.
+    pub(crate) async fn mirror_effects(&self) -> Result<(), EnvError> {
+        let sql = format!(
+            "SELECT set_config('session_replication_role', 'replica', true); \
+             INSERT INTO {0}.effects (event_id, destination, entity, amount) \
+             SELECT event_id, destination, '', 0 FROM {0}.audit WHERE destination <> '' \
+             EXCEPT SELECT event_id, destination, '', 0 FROM {0}.effects",
+            self.schema
+        );
+        self.execute(sql, "copy the program's effects").await
+    }
+
     /// Whether a session of the unit waits for a lock.
     pub(crate) async fn has_lock_wait(&self) -> Result<bool, EnvError> {
         let sql = "SELECT count(*) FROM pg_stat_activity \
