@@ -210,7 +210,9 @@ async fn record_lookups(stage: &Stage) -> Result<(), EnvError> {
 async fn until(stage: &Arc<Stage>, phase: &str, condition: &Until) {
     let what = format!("phase {phase}: {condition:?}");
     let started = Instant::now();
-    let outcome = wait::until(&what, stage.deadline.clone(), LOOK_EVERY, || async {
+    // A service can wait for minutes, and frequent polling takes CPU time from it.
+    let every = LOOK_EVERY * if stage.unit.state().is_some() { 10 } else { 1 };
+    let outcome = wait::until(&what, stage.deadline.clone(), every, || async {
         if let Some(silent) = stage.board.silent_for(HELLO) {
             let detail = format!("{silent} did not send `hello` within {} s", HELLO.as_secs());
             nemesis::trouble(stage, Cause::RunnerError, "worker protocol", detail);
