@@ -81,6 +81,7 @@ fn cells(plan: &Plan, text: &mut String) {
                 let values = cell.values.iter().map(|(name, value)| format!("; {name}: {value}"));
                 let values: String = values.collect();
                 let pins = format!("{}, postgres {}", cell.pattern, cell.database_pin);
+                let pins = pins.trim_start_matches(", ");
                 format!("{pins}{values}; negative controls: {}", ids.join(", "))
             }
         };
