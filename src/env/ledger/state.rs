@@ -1,5 +1,7 @@
 //! Reads the final contents of a service's tables.
 
+use std::collections::BTreeMap;
+
 use jiff::civil::Date;
 use sqlx::{AssertSqlSafe, Row as _};
 
@@ -58,8 +60,34 @@ impl UnitLedger {
             });
             table.rows = (rows.len() <= most).then_some(rows);
         }
+        let sql = format!("SELECT * FROM {}.foreign_keys", self.schema);
+        for key in self.rows(sql, "list the foreign keys").await? {
+            follow(spec, &mut tables, [key.get(0), key.get(1)], [key.get(2), key.get(3)]);
+        }
         Ok(tables)
     }
+}
+
+/// A generated key varies between runs, but the event in the row that it refers to must not.
+fn follow(
+    spec: &StateSpec,
+    tables: &mut [Table],
+    [from, column]: [&str; 2],
+    [to, key]: [&str; 2],
+) -> Option<()> {
+    let rows = tables.iter().find(|own| own.select(to).is_some())?.rows.iter().flatten();
+    let events =
+        rows.filter_map(|row| Some((row.values.get(key)?.clone(), row.events.first()?.clone())));
+    let events: BTreeMap<String, String> = events.collect();
+    let table = tables.iter_mut().find(|own| own.select(from).is_some())?;
+    if spec.ignore.iter().any(|name| table.select(name) == Some(column.to_lowercase())) {
+        return None;
+    }
+    for row in table.rows.iter_mut().flatten() {
+        let event = row.values.get(column).and_then(|value| events.get(value)).cloned();
+        row.values.extend(event.map(|event| (format!("{column}->event"), event)));
+    }
+    Some(())
 }
 
 fn row(
@@ -93,4 +121,26 @@ fn is_today(value: &str) -> bool {
     let today = jiff::tz::TimeZone::UTC.to_datetime(jiff::Timestamp::now()).date();
     let date = value.get(..10).and_then(|date| date.parse::<Date>().ok());
     date.is_some_and(|date| (date - today).get_days().abs() <= 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::names::id_scope::IdScope;
+
+    #[test]
+    fn a_foreign_key_is_recorded_with_the_event_that_it_refers_to() {
+        let spec = StateSpec { ids: Some(IdScope(1)), ..StateSpec::default() };
+        let table = |name: &str, values: &[(&str, &str)]| {
+            let values = values.iter().map(|&(column, value)| (column.into(), value.into()));
+            let rows = Some(vec![row(&spec, values, None)]);
+            Table { name: name.into(), rows, ..Table::default() }
+        };
+        let mut tables = [
+            table("customers", &[("last", "4")]),
+            table("orders", &[("id", "4"), ("order", "e-0007-u0000001")]),
+        ];
+        follow(&spec, &mut tables, ["public.customers", "last"], ["public.orders", "id"]);
+        assert_eq!(tables[0].rows.as_ref().expect("rows")[0].values["last->event"], "e-0007");
+    }
 }
