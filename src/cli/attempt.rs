@@ -154,7 +154,10 @@ impl Attempt {
         let text = suite::render(&self.service, &self.service.scenarios(traffic));
         let request = Request { overrides: self.pins.clone(), ..Request::default() };
         select::select(&suite::write(&self.dir, &text)?, &self.workers, request).map_err(|all| {
-            all.first().map(|problem| problem.rendered.to_string()).unwrap_or_default()
+            all.iter()
+                .find(|own| own.is_error())
+                .map(|problem| problem.rendered.to_string())
+                .unwrap_or_default()
         })
     }
 

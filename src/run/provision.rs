@@ -203,8 +203,10 @@ pub(super) async fn release(stage: &Stage) {
     for name in stage.unit.workers.keys().filter(|_| stage.unit.has_fixed_names()) {
         super::handover::evict(stage, name).await;
     }
-    let dlq = stage.unit.programs().filter_map(|own| own.dlq.as_ref()).take(1);
-    let dlq: Vec<_> = dlq.map(|dlq| other_topic(stage, dlq)).collect();
+    // A Pulsar DLQ can be in another namespace than the source.
+    let dlq = stage.unit.programs().find_map(|own| own.dlq.as_ref());
+    let dlq =
+        dlq.filter(|_| stage.unit.broker == BrokerKind::Pulsar).map(|own| other_topic(stage, own));
     for names in other_topics(stage).into_iter().chain(dlq) {
         if let Err(error) = stage.broker.remove(&names).await {
             tracing::warn!(%error, "cannot remove a topic of the service");

@@ -190,7 +190,9 @@ impl Service {
                 "broken": {
                     "role": "consumer", "destination": "work", "pattern": "inbox",
                     "handler": [{"of": "all", "does": "fail"}],
-                    "dead_letter": {"mode": "application", "max_deliveries": 1, "on_failure": "retry"},
+                    "dead_letter": {
+                        "mode": "application", "max_deliveries": 1, "on_failure": "retry",
+                    },
                 },
             });
             own.keys["phases"] = json!([
@@ -206,6 +208,7 @@ impl Service {
         let mut keys = json!({"workload": {"events": poison, "poison": [poison]}});
         keys["topology"]["dead_letter"] = json!({"topic": "absent", "subscription": "absent"});
         if self.broker.semantics().needs_subscription {
+            keys["topology"]["dead_letter"]["topic"] = json!("created");
             keys["faults"] =
                 json!([{"withhold": {"id": "fault", "piece": "dead_letter_subscription"}}]);
             return scenario("missing-dlq", "The DLQ has no subscription", keys);

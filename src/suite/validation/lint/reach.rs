@@ -167,6 +167,7 @@ fn input_reaches(scene: &Scene, check: &CheckSpec) -> bool {
     let is_forgotten = phases.iter().any(|phase| matches!(phase.value.until, Until::Forgotten(_)));
     match check {
         CheckSpec::State(_) => true,
+        CheckSpec::Drained(_) if scene.consumers().any(|(_, spec)| spec.program.is_some()) => true,
         CheckSpec::Effects(_)
         | CheckSpec::Issued(_)
         | CheckSpec::Charges(_)
