@@ -91,7 +91,8 @@ pub fn claim(dir: &Path) -> Result<OutputDirectory, EvidenceError> {
         && !owned::has_run(&dir)
         && !previous::is_pending(&dir)
     {
-        let why = "it contains files that are not ackproof output; use a new or empty directory";
+        let why = "it contains a merged run or files that are not ackproof output; use a new or \
+                   empty directory";
         return Err(error(&dir, why));
     }
     lock(dir)

@@ -84,7 +84,8 @@ impl Explanations {
         let texts = meanings.into_iter().map(|word| self.one(word));
         let option = options::explain(word, &self.library.loaded.libraries);
         let texts = concepts::explain(word).into_iter().chain(option).chain(texts);
-        let texts: Vec<String> = texts.chain(rule(word)).chain(of_command_line(word)).collect();
+        let texts: Vec<String> =
+            texts.chain(rule(word)).chain(of_command_line(&word.to_lowercase())).collect();
         if texts.is_empty() { Err(self.unknown(word)) } else { Ok(texts.join("\n")) }
     }
 

@@ -131,7 +131,7 @@ pub enum Event {
     Listening {
         ports: Vec<u16>,
     },
-    /// The runner removed members from a Kafka group instead of waiting for their sessions to expire.
+    /// The runner removed members from a Kafka group before their sessions expired.
     Evicted {
         group: String,
         members: u32,

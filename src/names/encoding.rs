@@ -41,11 +41,11 @@ mod tests {
             let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
             let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
             for bytes in [little, big, text.into_bytes()] {
-                assert_eq!(decode(&bytes).unwrap(), TEXT);
+                assert_eq!(decode(&bytes).expect("valid text"), TEXT);
             }
         }
-        assert_eq!(decode(b"a: caf\xe9\r\nb: 5 \x80\n").unwrap(), TEXT);
-        assert_eq!(decode(b"").unwrap(), "");
+        assert_eq!(decode(b"a: caf\xe9\r\nb: 5 \x80\n").expect("valid text"), TEXT);
+        assert_eq!(decode(b"").expect("valid text"), "");
     }
 
     #[test]
@@ -56,7 +56,7 @@ mod tests {
             (b"\xff\xfe\0\0a\0\0\0", "NUL character"),
         ];
         for (bytes, expected) in cases {
-            let error = decode(bytes).unwrap_err();
+            let error = decode(bytes).expect_err("refused");
             assert!(error.starts_with(expected), "{error}");
         }
     }

@@ -13,8 +13,8 @@ use super::stories::expect_quick_evidence;
 const NOT_IMPLEMENTED: [&str; 1] = ["skew"];
 
 /// Scenarios for the fault kinds that `core` does not inject: `restart`, `swap` and `terminate`.
-const BEYOND_CORE: &str = "broker(kafka) and (id(at-least-once/database-killed) or id(upgrade/database) \
-     or id(example/terminate))";
+const BEYOND_CORE: &str = "broker(kafka) and (id(at-least-once/database-killed) \
+     or id(upgrade/database) or id(example/terminate))";
 
 static CORE: LazyLock<Vec<Value>> = LazyLock::new(|| run_cells(&["suites", "--profile", "core"]));
 

@@ -2,13 +2,17 @@
 
 use std::path::Path;
 
-use crate::program::{run, run_with};
+use super::program::{run, run_with};
 
 fn contents(path: &Path) -> String {
     if path.is_dir() {
-        return path.read_dir().unwrap().map(|entry| contents(&entry.unwrap().path())).collect();
+        return path
+            .read_dir()
+            .expect("readable")
+            .map(|entry| contents(&entry.expect("readable").path()))
+            .collect();
     }
-    String::from_utf8_lossy(&std::fs::read(path).unwrap()).into_owned()
+    String::from_utf8_lossy(&std::fs::read(path).expect("readable")).into_owned()
 }
 
 #[test]
@@ -23,5 +27,5 @@ fn printed_secrets_reach_no_output() {
     for kept in ["argument *** has 10 characters", "Unexpected token: END"] {
         assert!(all.contains(kept), "{kept}");
     }
-    run(&["verify", ended.out.path().to_str().unwrap()]).expect_code(0);
+    run(&["verify", ended.out.path().to_str().expect("readable")]).expect_code(0);
 }

@@ -79,7 +79,7 @@ fn documents_matrices_and_names_with_underscores_are_planned() {
 #[test]
 fn errors_keep_their_position_after_markers_respelling_and_defaults() {
     for (line, token, cause) in [
-        ("limits: {deadline_s: 2m, deliveries: many}", "many", "expected an integer"),
+        ("limits: {deadline_s: 2m, deliveries: many}", "many", "expected a non-negative integer"),
         ("limits: {deadline_s: 2m, deliveries: 0}", "0}", "out of range"),
         ("limits: {deadline_s: 1500ms}", "1500ms", "whole seconds"),
         ("limits: {dedline_s: 60}", "dedline_s", "did you mean `deadline_s`"),

@@ -40,8 +40,8 @@ pub(crate) const PLACEHOLDERS: [&str; 16] = [
 /// worker protocol; the runner observes it externally.
 ///
 /// These placeholders are substituted in `command`, `migrate` and `env`: `{broker}`,
-/// `{broker_host}`, `{broker_port}`, `{topic}`, `{group}`, `{dlq}`, `{output}`, `{worker}`, `{port}`
-/// (a free port), `{database}`, `{jdbc_url}`, `{database_host}`, `{database_port}`,
+/// `{broker_host}`, `{broker_port}`, `{topic}`, `{group}`, `{dlq}`, `{output}`, `{worker}`,
+/// `{port}` (a free port), `{database}`, `{jdbc_url}`, `{database_host}`, `{database_port}`,
 /// `{database_name}`, `{database_user}` and `{database_password}`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -158,7 +158,7 @@ impl ProgramSpec {
         self.topics.iter().chain(&self.dlq).chain(&self.retry_topic).chain(&self.outputs)
     }
 
-    /// The first invalid value. Unless `is_strict`, unknown words in braces are left to the program.
+    /// The first invalid value. Unless `is_strict`, unknown words in braces are allowed.
     pub(crate) fn problem(&self, is_strict: bool) -> Option<String> {
         if let Some((name, known)) = self.unknown_placeholders().first().filter(|_| is_strict) {
             let known = known.join("}, {");

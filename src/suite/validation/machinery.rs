@@ -72,7 +72,7 @@ fn unseen(scenario: &Scenario) -> Option<Lack> {
     let mut several =
         scenario.workers.iter().filter(|(n, own)| own.value.count > 1 || needs_two(n));
     if several.any(|(_, own)| own.value.program.as_ref().is_some_and(|own| own.single_instance)) {
-        let reason = "the service listens on a fixed port or is declared single-instance; give each \
+        let reason = "the service listens on a fixed port or is single-instance; give each \
                       instance its own port with the `{port}` placeholder, such as `PORT={port}`";
         return Some(lack(String::from("a second instance"), reason));
     }
