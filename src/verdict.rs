@@ -44,7 +44,6 @@ mod timers;
 mod validity;
 mod wire;
 
-#[cfg(feature = "servers")]
 pub(crate) use judgement::summary;
 pub use judgement::{fails, judge};
 
