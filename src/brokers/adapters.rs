@@ -31,7 +31,7 @@ pub fn connect(kind: BrokerKind, addresses: &Addresses) -> Result<Arc<dyn Broker
     })
 }
 
-fn bounded(broker: impl Broker + 'static) -> Arc<dyn Broker> {
+pub(super) fn bounded(broker: impl Broker + 'static) -> Arc<dyn Broker> {
     Arc::new(bounded::Bounded::new(broker, bounded::LIMIT))
 }
 

@@ -7,6 +7,8 @@ mod adapters;
 #[cfg(feature = "servers")]
 mod bounded;
 #[cfg(feature = "servers")]
+pub(crate) mod external;
+#[cfg(feature = "servers")]
 pub mod kafka;
 #[cfg(feature = "servers")]
 pub mod pulsar;

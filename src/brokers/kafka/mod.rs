@@ -5,6 +5,7 @@
 mod attest;
 mod client;
 mod compaction;
+pub(super) mod external;
 mod features;
 pub(crate) mod members;
 mod probe;
@@ -39,6 +40,10 @@ pub struct KafkaObserver {
     bootstrap: String,
     /// Numbers of all of them. Each has a copy of every partition, and the first one leads it.
     brokers: Vec<i32>,
+    /// Set for an existing cluster, which places the replicas itself.
+    remote: Option<external::Remote>,
+    /// The group id of readers. They never join the group.
+    reader_group: String,
     admin: AdminClient<Traced>,
     look: Arc<Observing>,
     /// A client can only ask for the offsets of the group in its own configuration.
@@ -54,12 +59,18 @@ impl KafkaObserver {
     /// An observer of the broker at `bootstrap` (`host:port` of the observer's listener), which is
     /// one of so many.
     pub fn new(bootstrap: &str, brokers: usize) -> Result<Self, BrokerError> {
+        Self::with_group(bootstrap, brokers, OBSERVER_GROUP.to_owned())
+    }
+
+    fn with_group(bootstrap: &str, brokers: usize, group: String) -> Result<Self, BrokerError> {
         let made = |error: KafkaError| trouble("create a client", &error);
         Ok(Self {
             bootstrap: bootstrap.to_owned(),
             brokers: (1..).take(brokers).collect(),
             admin: client::config(bootstrap).create_with_context(Traced).map_err(made)?,
-            look: Arc::new(client::observing(bootstrap, OBSERVER_GROUP).map_err(made)?),
+            look: Arc::new(client::observing(bootstrap, &group).map_err(made)?),
+            remote: None,
+            reader_group: group,
             by_group: Mutex::new(HashMap::new()),
             tails: Mutex::default(),
         })
@@ -94,8 +105,9 @@ impl KafkaObserver {
             return Ok(messages);
         }
         let (bootstrap, topic, read) = (self.bootstrap.clone(), topic.to_owned(), tail.clone());
+        let reader_group = self.reader_group.clone();
         let messages = blocking("read the log end offset", move || {
-            let reader = client::committed_only(&bootstrap, OBSERVER_GROUP)?;
+            let reader = client::committed_only(&bootstrap, &reader_group)?;
             client::read(&reader, TopicRole::Source, &topic, &read).map(|read| read.len() as u64)
         });
         let messages = messages.await?;
@@ -359,14 +371,14 @@ impl Broker for KafkaObserver {
     ) -> Result<Vec<LogEntry>, BrokerError> {
         let name = names.topic(topic).to_owned();
         let Some(marks) = self.watermarks(&name).await? else { return Ok(Vec::new()) };
-        let bootstrap = self.bootstrap.clone();
+        let (bootstrap, reader_group) = (self.bootstrap.clone(), self.reader_group.clone());
         blocking("read the log", move || {
             // An assignment belongs to one client, and several reads may run side by side.
-            let reader = client::observing(&bootstrap, OBSERVER_GROUP)?;
+            let reader = client::observing(&bootstrap, &reader_group)?;
             let mut written = client::read(&reader, topic, &name, &marks)?;
             // An offset without a record is the end of a transaction, perhaps of an aborted one.
             if client::backlog(&marks, &BTreeMap::new()) > written.len() as u64 {
-                let reader = client::committed_only(&bootstrap, OBSERVER_GROUP)?;
+                let reader = client::committed_only(&bootstrap, &reader_group)?;
                 let committed = client::read(&reader, topic, &name, &marks)?;
                 let places: HashSet<_> = committed.iter().map(|entry| &entry.position).collect();
                 written.iter_mut().for_each(|e| e.aborted = !places.contains(&e.position));

@@ -10,7 +10,7 @@ use rdkafka::producer::{FutureProducer, FutureRecord};
 use rdkafka::util::Timeout;
 
 use super::client::{self, REQUEST_LIMIT};
-use super::{KafkaObserver, OBSERVER_GROUP, blocking, trouble};
+use super::{KafkaObserver, blocking, trouble};
 use crate::brokers::BrokerError;
 use crate::names::TopicRole;
 
@@ -29,7 +29,9 @@ impl KafkaObserver {
     /// Produces to the probe's topic, reads it back, and asks a group's coordinator.
     pub(super) async fn probe(&self, topic: &str) -> Result<(), BrokerError> {
         let (look, name) = (Arc::clone(&self.look), topic.to_owned());
-        if !blocking("check the replicas", move || client::is_whole(&look, &name)).await? {
+        if self.remote.is_none()
+            && !blocking("check the replicas", move || client::is_whole(&look, &name)).await?
+        {
             return Err(trouble("probe", &"a broker has not rejoined the cluster yet"));
         }
         self.produce(topic).await?;
@@ -37,8 +39,9 @@ impl KafkaObserver {
             return Err(trouble("probe", &"the topic no longer exists"));
         };
         let (bootstrap, name) = (self.bootstrap.clone(), topic.to_owned());
+        let reader_group = self.reader_group.clone();
         let read = blocking("read the probe record", move || {
-            let reader = client::observing(&bootstrap, OBSERVER_GROUP)?;
+            let reader = client::observing(&bootstrap, &reader_group)?;
             client::read(&reader, TopicRole::Source, &name, &marks)
         });
         let read = read.await?;

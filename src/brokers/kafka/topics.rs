@@ -27,7 +27,11 @@ impl KafkaObserver {
         let what = "create a topic";
         let count = i32::try_from(partitions).map_err(|e| trouble(what, &e))?;
         let copies = vec![self.brokers.as_slice(); partitions as usize];
-        let mut wanted = NewTopic::new(topic, count, TopicReplication::Variable(&copies));
+        let replication = match &self.remote {
+            Some(remote) => TopicReplication::Fixed(remote.replication_factor()),
+            None => TopicReplication::Variable(&copies),
+        };
+        let mut wanted = NewTopic::new(topic, count, replication);
         for (name, value) in settings {
             wanted = wanted.set(name, value);
         }
@@ -41,6 +45,9 @@ impl KafkaObserver {
             Some(Err((name, code))) => return Err(trouble(what, &format!("{name}: {code}"))),
             None => return Err(trouble(what, &"empty response")),
         };
+        if let Some(remote) = &self.remote {
+            remote.until_propagated(topic).await.map_err(|e| trouble(what, &e))?;
+        }
         self.until(topic, "leaders", |shape| matches!(shape, Shape::Partitions(_))).await?;
         Ok(format!("{answer} with {partitions} partition(s)"))
     }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use reqwest::{Client, Method, Response, StatusCode, Url, redirect};
 use serde::de::DeserializeOwned;
 
+use super::external::Remote;
 use crate::brokers::{Answer, BrokerError};
 use crate::names::BrokerKind;
 use crate::wait::{self, Seen};
@@ -27,6 +28,7 @@ const SHOWN: usize = 200;
 pub(super) struct Admin {
     base: Url,
     http: Client,
+    pub(super) remote: Option<Remote>,
 }
 
 /// What the server said.
@@ -93,7 +95,7 @@ impl Admin {
             .connect_timeout(CONNECT_LIMIT)
             .build()
             .map_err(|e| trouble(what, &e))?;
-        Ok(Self { base: url, http })
+        Ok(Self { base: url, http, remote: None })
     }
 
     /// Each segment is escaped, so that no name can reach another path.
@@ -123,6 +125,11 @@ impl Admin {
             let mut request = self.http.request(method.clone(), url.clone());
             if let Some(body) = body {
                 request = request.header("content-type", "application/json").body(body.to_owned());
+            }
+            if let Some(remote) = &self.remote {
+                return Seen::Done(
+                    remote.send(request).await.map_err(|e| trouble(&what, &e.to_string())),
+                );
             }
             match request.send().await.map_err(|e| trouble(&what, &with_causes(&e))) {
                 Ok(response) if response.status() == StatusCode::TEMPORARY_REDIRECT => {

@@ -5,6 +5,7 @@
 mod admin;
 mod compaction;
 mod entry;
+mod external;
 mod legacy_properties;
 mod namespace;
 mod server;
@@ -134,7 +135,7 @@ impl Broker for PulsarObserver {
     }
 
     fn names(&self, prefix: &str, topology: &Topology, puts_off: Option<&str>) -> UnitNames {
-        let source = format!("public/{prefix}/orders");
+        let source = format!("{}/{prefix}/orders", self.tenant());
         // The name that clients give it: after the subscription whose letters it takes.
         let first = topology.destinations.keys().next().map_or("", String::as_str);
         UnitNames {

@@ -39,10 +39,8 @@ impl PulsarObserver {
 
     pub(super) async fn delete_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
         let what = "delete a namespace";
-        let path = namespace_path(namespace);
-        let force = [("force", "true")];
         let delete = async || {
-            let response = self.admin.response(Method::DELETE, &path, &force, None).await?;
+            let response = self.request_deletion(namespace).await?;
             admin::reply(response).await
         };
         wait::until(what, Instant::now() + SETTLE_LIMIT, LOOK_EVERY, || async {

@@ -1,0 +1,232 @@
+//! Gives each broker of a cluster a plaintext loopback port, and adds TLS and authentication.
+//! Workers reach these ports through the proxy, so faults and traffic captures see no credentials.
+
+use std::collections::HashMap;
+use std::io::{Error, Result};
+use std::net::Ipv4Addr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use tokio::io::{AsyncWriteExt, copy_bidirectional};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::file::Cluster;
+use super::kafka_addresses::Requests;
+use super::transport::{self, Address, Stream, read_frame, write_frame};
+use super::{kafka, pulsar};
+use crate::env::link::{BoundLink, Lane, Link};
+use crate::env::ports::Ports;
+use crate::names::BrokerKind;
+use crate::wait;
+
+/// How long a broker may keep a connection open after the client has closed it.
+const LINGER: Duration = Duration::from_secs(30);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Traffic {
+    /// Passes through the proxy, where faults are injected.
+    Workers,
+    Runner,
+    /// Gets only TLS: the runner's requests carry their own token.
+    Http,
+}
+
+/// Where a local port leads.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Route {
+    pub(super) traffic: Traffic,
+    pub(super) address: Address,
+    /// The broker to ask for, if `address` is a Pulsar proxy.
+    pub(super) proxy_to: Option<String>,
+}
+
+impl Route {
+    pub(crate) fn new(traffic: Traffic, address: Address) -> Self {
+        Self { traffic, address, proxy_to: None }
+    }
+}
+
+pub(crate) struct Gateway {
+    pub(crate) cluster: Cluster,
+    ports: Ports,
+    routes: Mutex<Routes>,
+    /// `None` once the gateway is closed.
+    listeners: Mutex<Option<JoinSet<()>>>,
+    failures: watch::Sender<String>,
+}
+
+#[derive(Default)]
+struct Routes {
+    ports: HashMap<Route, u16>,
+    links: Vec<Link>,
+    /// Kept for the proxies of brokers that are discovered later.
+    lanes: Vec<Weak<Lane>>,
+}
+
+impl Gateway {
+    pub(super) fn new(cluster: Cluster, ports: Ports) -> Arc<Self> {
+        Arc::new(Self {
+            cluster,
+            ports,
+            routes: Mutex::default(),
+            listeners: Mutex::new(Some(JoinSet::new())),
+            failures: watch::Sender::new(String::new()),
+        })
+    }
+
+    /// The local port of a route, which is opened on first use.
+    pub(crate) fn port(self: &Arc<Self>, route: Route) -> Result<u16> {
+        let mut routes = locked(&self.routes);
+        if let Some(port) = routes.ports.get(&route) {
+            return Ok(*port);
+        }
+        let port = match route.traffic {
+            Traffic::Runner | Traffic::Http => self.listen(route.clone())?,
+            Traffic::Workers => {
+                let link = self.link(route.clone())?;
+                routes.lanes.iter().filter_map(Weak::upgrade).for_each(|lane| link.admit(&lane));
+                let port = link.port();
+                routes.links.push(link);
+                port
+            }
+        };
+        routes.ports.insert(route, port);
+        Ok(port)
+    }
+
+    pub(super) fn link(self: &Arc<Self>, route: Route) -> Result<Link> {
+        let link = BoundLink::from_listener(self.bind()?)?;
+        Ok(link.open(self.cluster.file.broker.into(), self.listen(route)?))
+    }
+
+    /// Applies a unit's faults to its connections to every broker.
+    pub(crate) fn admit(&self, lane: &Arc<Lane>) {
+        let mut routes = locked(&self.routes);
+        routes.lanes.retain(|lane| lane.strong_count() > 0);
+        routes.lanes.push(Arc::downgrade(lane));
+        routes.links.iter().for_each(|link| link.admit(lane));
+    }
+
+    pub(crate) fn link_ports(&self) -> Vec<u16> {
+        locked(&self.routes).links.iter().map(Link::port).collect()
+    }
+
+    /// Waits for the next connection that the gateway cannot establish or translate.
+    pub(crate) async fn failure(&self) -> String {
+        let mut failures = self.failures.subscribe();
+        // This cannot fail, because `self` holds the sender.
+        let _ = failures.changed().await;
+        String::clone(&failures.borrow())
+    }
+
+    pub(super) fn close(&self) {
+        *locked(&self.listeners) = None;
+        *locked(&self.routes) = Routes::default();
+    }
+
+    fn bind(&self) -> Result<TcpListener> {
+        let port = self.ports.for_listener().map_err(Error::other)?;
+        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
+        listener.set_nonblocking(true)?;
+        TcpListener::from_std(listener)
+    }
+
+    fn listen(self: &Arc<Self>, route: Route) -> Result<u16> {
+        let listener = self.bind()?;
+        let port = listener.local_addr()?.port();
+        let mut listeners = locked(&self.listeners);
+        let listeners = listeners.as_mut().ok_or_else(|| Error::other("the gateway is closed"))?;
+        listeners.spawn(Arc::clone(self).accept(listener, route));
+        Ok(port)
+    }
+
+    async fn accept(self: Arc<Self>, listener: TcpListener, route: Route) {
+        let mut connections: JoinSet<Result<()>> = JoinSet::new();
+        loop {
+            tokio::select! {
+                accepted = listener.accept() => match accepted {
+                    Ok((client, _)) => {
+                        connections.spawn(Arc::clone(&self).serve(client, route.clone()));
+                    }
+                    Err(error) => {
+                        self.failures.send_replace(error.to_string());
+                        wait::late(Instant::now() + ACCEPT_BACKOFF).await;
+                    }
+                },
+                Some(ended) = connections.join_next() => {
+                    if let Err(error) = ended.unwrap_or_else(|panic| Err(panic.into())) {
+                        self.failures.send_replace(error.to_string());
+                    }
+                }
+            }
+        }
+    }
+
+    /// It is not an error if either side closes an established connection.
+    async fn serve(self: Arc<Self>, mut client: TcpStream, route: Route) -> Result<()> {
+        let _ = client.set_nodelay(true);
+        let cluster = &self.cluster;
+        if route.traffic == Traffic::Http {
+            let mut server = transport::connect(cluster.tls.as_ref(), &route.address).await?;
+            let _ = copy_bidirectional(&mut client, &mut server).await;
+            return Ok(());
+        }
+        match cluster.file.broker {
+            BrokerKind::Kafka => {
+                let server = kafka::connect(cluster, &route.address).await?;
+                let requests = Requests::default();
+                let local = |address: Address| self.port(Route::new(route.traffic, address));
+                let rewrite = |frame: Bytes| requests.rewrite_response(frame, &local);
+                relay(client, server, |frame: &[u8]| requests.note(frame), rewrite).await
+            }
+            BrokerKind::Pulsar => {
+                let Ok(connect) = read_frame(&mut client).await else { return Ok(()) };
+                let (server, connected) = pulsar::connect(cluster, &route, &connect).await?;
+                let _ = write_frame(&mut client, &connected).await;
+                let (tls, local) = (cluster.tls.is_some(), |route: Route| self.port(route));
+                let rewrite = |frame: Bytes| pulsar::rewrite(frame, &route, tls, &local);
+                relay(client, server, |_: &[u8]| (), rewrite).await
+            }
+        }
+    }
+}
+
+async fn relay(
+    client: TcpStream,
+    server: Stream,
+    note_request: impl Fn(&[u8]),
+    rewrite_response: impl Fn(Bytes) -> Result<Bytes>,
+) -> Result<()> {
+    let (mut from_client, mut to_client) = client.into_split();
+    let (mut from_server, mut to_server) = tokio::io::split(server);
+    let requests = async {
+        while let Ok(frame) = read_frame(&mut from_client).await {
+            note_request(&frame);
+            if write_frame(&mut to_server, &frame).await.is_err() {
+                break;
+            }
+        }
+        let _ = to_server.shutdown().await;
+        wait::late(Instant::now() + LINGER).await;
+    };
+    let responses = async {
+        while let Ok(frame) = read_frame(&mut from_server).await {
+            let frame = rewrite_response(frame)?;
+            // The last requests of a killed client must still reach the broker.
+            let _ = write_frame(&mut to_client, &frame).await;
+        }
+        Ok::<(), Error>(())
+    };
+    tokio::select! {
+        () = requests => Ok(()),
+        result = responses => result,
+    }
+}
+
+pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

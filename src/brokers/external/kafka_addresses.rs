@@ -1,0 +1,124 @@
+//! Replaces the broker addresses in Kafka responses with local ports.
+
+use std::collections::VecDeque;
+use std::io::{Error, Result};
+use std::sync::Mutex;
+
+use bytes::{Buf, Bytes, BytesMut};
+use kafka_protocol::messages::{
+    ApiKey, ApiVersionsResponse, DescribeClusterResponse, FetchResponse, FindCoordinatorResponse,
+    MetadataResponse, ProduceResponse, ShareAcknowledgeResponse, ShareFetchResponse,
+};
+use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
+
+use super::gateway::locked;
+use super::kafka::decode;
+use super::transport::Address;
+
+/// The responses that contain addresses, with the newest version that can be decoded.
+const REWRITTEN: [(ApiKey, i16); 7] = [
+    (ApiKey::Metadata, MetadataResponse::VERSIONS.max),
+    (ApiKey::FindCoordinator, FindCoordinatorResponse::VERSIONS.max),
+    (ApiKey::DescribeCluster, DescribeClusterResponse::VERSIONS.max),
+    (ApiKey::Produce, ProduceResponse::VERSIONS.max),
+    (ApiKey::Fetch, FetchResponse::VERSIONS.max),
+    (ApiKey::ShareFetch, ShareFetchResponse::VERSIONS.max),
+    (ApiKey::ShareAcknowledge, ShareAcknowledgeResponse::VERSIONS.max),
+];
+
+/// The API key, version and correlation id of a connection's unanswered requests.
+#[derive(Default)]
+pub(super) struct Requests(Mutex<VecDeque<(i16, i16, i32)>>);
+
+impl Requests {
+    pub(super) fn note(&self, mut frame: &[u8]) {
+        if frame.len() >= 8 {
+            locked(&self.0).push_back((frame.get_i16(), frame.get_i16(), frame.get_i32()));
+        }
+    }
+
+    pub(super) fn rewrite_response(
+        &self,
+        frame: Bytes,
+        local: &impl Fn(Address) -> Result<u16>,
+    ) -> Result<Bytes> {
+        // Responses come in order, but a request with `acks=0` gets none.
+        let (key, version, _) = std::iter::from_fn(|| locked(&self.0).pop_front())
+            .find(|(.., id)| frame.starts_with(&id.to_be_bytes()))
+            .ok_or_else(|| Error::other("a Kafka response matches no request"))?;
+        match ApiKey::try_from(key) {
+            Ok(key) => rewrite(frame, key, version, local),
+            Err(_) => Ok(frame),
+        }
+    }
+}
+
+fn rewrite(
+    frame: Bytes,
+    key: ApiKey,
+    version: i16,
+    local: &impl Fn(Address) -> Result<u16>,
+) -> Result<Bytes> {
+    let replace = |host: &mut StrBytes, port: &mut i32| -> Result<()> {
+        // An error response has no address.
+        if *port > 0 {
+            *port = i32::from(local(Address::advertised(host.as_str(), *port)?)?);
+            *host = StrBytes::from_static_str("127.0.0.1");
+        }
+        Ok(())
+    };
+    macro_rules! replace_in {
+        ($response:ty, $list:ident) => {
+            edit(frame, version, |body: &mut $response| {
+                body.$list.iter_mut().try_for_each(|node| replace(&mut node.host, &mut node.port))
+            })
+        };
+    }
+    match key {
+        ApiKey::Metadata => replace_in!(MetadataResponse, brokers),
+        ApiKey::DescribeCluster => replace_in!(DescribeClusterResponse, brokers),
+        ApiKey::FindCoordinator if version >= 4 => {
+            replace_in!(FindCoordinatorResponse, coordinators)
+        }
+        ApiKey::FindCoordinator => edit(frame, version, |body: &mut FindCoordinatorResponse| {
+            replace(&mut body.host, &mut body.port)
+        }),
+        ApiKey::Produce if version >= 10 => replace_in!(ProduceResponse, node_endpoints),
+        ApiKey::Fetch if version >= 16 => replace_in!(FetchResponse, node_endpoints),
+        ApiKey::ShareFetch => replace_in!(ShareFetchResponse, node_endpoints),
+        ApiKey::ShareAcknowledge => replace_in!(ShareAcknowledgeResponse, node_endpoints),
+        // With an error code, the response may not have the version of the request.
+        ApiKey::ApiVersions if matches!(frame.get(4..6), Some([0, 0])) => {
+            edit(frame, version.min(ApiVersionsResponse::VERSIONS.max), limit_versions)
+        }
+        _ => Ok(frame),
+    }
+}
+
+/// Keeps clients from choosing a version whose addresses could not be replaced.
+fn limit_versions(response: &mut ApiVersionsResponse) -> Result<()> {
+    for api in &mut response.api_keys {
+        if let Some((_, newest)) = REWRITTEN.iter().find(|(key, _)| *key as i16 == api.api_key) {
+            api.max_version = api.max_version.min(*newest);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the original bytes if nothing changes.
+fn edit<M: Decodable + Encodable + HeaderVersion + Clone + PartialEq>(
+    frame: Bytes,
+    version: i16,
+    change: impl FnOnce(&mut M) -> Result<()>,
+) -> Result<Bytes> {
+    let (header, original) = decode::<M>(frame.clone(), version)?;
+    let mut body = original.clone();
+    change(&mut body)?;
+    if body == original {
+        return Ok(frame);
+    }
+    let mut edited = BytesMut::new();
+    header.encode(&mut edited, M::header_version(version)).map_err(Error::other)?;
+    body.encode(&mut edited, version).map_err(Error::other)?;
+    Ok(edited.freeze())
+}

@@ -1,0 +1,123 @@
+//! Connects a run to an existing cluster, checks its permissions, and removes what the run created.
+
+pub(crate) mod file;
+pub(crate) mod gateway;
+pub(super) mod kafka;
+mod kafka_addresses;
+mod pulsar;
+mod scram;
+#[cfg(test)]
+mod tests;
+pub(super) mod transport;
+
+use std::io::{Error, Result};
+use std::sync::Arc;
+
+use self::file::Cluster;
+use self::gateway::{Gateway, Route, Traffic};
+use self::transport::Address;
+use super::adapters::bounded;
+use super::kafka::KafkaObserver;
+use super::pulsar::PulsarObserver;
+use super::{Attestation, Broker};
+use crate::env::link::Link;
+use crate::env::ports::Ports;
+use crate::names::{BrokerKind, Grade};
+
+/// A run's access to a cluster. Dropping it closes the gateway.
+pub(crate) struct Session {
+    pub(crate) gateway: Arc<Gateway>,
+    /// Starts the name of every topic, group and namespace of the run. It ends with a hyphen.
+    pub(crate) prefix: String,
+    pub(super) bootstrap: Address,
+}
+
+impl Session {
+    /// Authenticates with the first bootstrap broker that accepts the connection.
+    pub(crate) async fn open(cluster: Cluster, run: &str, ports: Ports) -> Result<Self> {
+        // A run id is unique only on one machine.
+        let prefix = format!("ap-{run}-{:08x}-", u32::from_be_bytes(random()?));
+        if let Ok(admin) = cluster.file.admin() {
+            transport::connect(cluster.tls.as_ref(), &admin).await?;
+        }
+        let mut errors = Vec::new();
+        for bootstrap in cluster.bootstrap.clone() {
+            let connected = match cluster.file.broker {
+                BrokerKind::Kafka => kafka::brokers(&cluster, &bootstrap).await.map(drop),
+                BrokerKind::Pulsar => pulsar::check_login(&cluster, &bootstrap).await,
+            };
+            match connected {
+                Ok(()) => {
+                    return Ok(Self { gateway: Gateway::new(cluster, ports), prefix, bootstrap });
+                }
+                Err(error) => errors.push(error.to_string()),
+            }
+        }
+        Err(Error::other(errors.join("; ")))
+    }
+
+    /// Opens the proxy that workers bootstrap from.
+    pub(crate) fn link(&self) -> Result<Link> {
+        self.gateway.link(Route::new(Traffic::Workers, self.bootstrap.clone()))
+    }
+
+    /// Checks the permissions and the version, and returns the runner's reader.
+    pub(crate) async fn observer(&self) -> Result<(Arc<dyn Broker>, Attestation)> {
+        let file = &self.gateway.cluster.file;
+        let (broker, reported) = match file.broker {
+            // The Kafka protocol has no request for the release.
+            BrokerKind::Kafka => (bounded(KafkaObserver::checked(self).await?), None),
+            BrokerKind::Pulsar => {
+                let observer = PulsarObserver::external(self)?;
+                observer.check_permissions(&self.prefix).await?;
+                let reported = observer.reported_version().await.map_err(Error::other)?;
+                (bounded(observer), reported)
+            }
+        };
+        let version = file.version.clone();
+        let grade = match reported {
+            None => Grade::Claimed,
+            Some(reported) if reported == version => Grade::Broker,
+            Some(reported) => {
+                return Err(Error::other(format!(
+                    "the broker reports version {reported}, not {version}; correct `version`"
+                )));
+            }
+        };
+        Ok((broker, Attestation { version, grade, artifact: None, plausibility: None }))
+    }
+
+    /// Removes everything that has the run's prefix, including what interrupted units left.
+    pub(crate) async fn clean_up(&self) {
+        if let Err(error) = self.remove_all().await {
+            tracing::warn!(
+                %error,
+                "cannot confirm the clean-up; delete any topic, group or namespace named {}*",
+                self.prefix
+            );
+        }
+    }
+
+    async fn remove_all(&self) -> Result<()> {
+        match self.gateway.cluster.file.broker {
+            BrokerKind::Kafka => super::kafka::external::remove_all(self).await,
+            BrokerKind::Pulsar => {
+                let observer = PulsarObserver::external(self)?;
+                observer.remove_all(&self.prefix).await.map_err(Error::other)
+            }
+        }
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.gateway.close();
+    }
+}
+
+fn random<const N: usize>() -> Result<[u8; N]> {
+    let mut bytes = [0; N];
+    ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut bytes)
+        .map_err(|_| Error::other("the system's random number generator failed"))?;
+    Ok(bytes)
+}

@@ -1,0 +1,137 @@
+//! Adds the token to Pulsar's `CONNECT` command, and replaces broker addresses in responses.
+
+use std::io::{Error, Result};
+
+use bytes::Bytes;
+
+use super::file::Cluster;
+use super::gateway::{Route, Traffic};
+use super::transport::{self, Address, Stream};
+use crate::wire::protobuf::{self, Value};
+
+// Command types. Each is also the number of its field in `BaseCommand`.
+const CONNECT: u64 = 2;
+const CONNECTED: u64 = 3;
+const ERROR: u64 = 14;
+const CLOSE_PRODUCER: u64 = 15;
+const CLOSE_CONSUMER: u64 = 16;
+const LOOKUP_RESPONSE: u64 = 24;
+const TOPIC_MIGRATED: u64 = 68;
+
+// Fields of `CommandConnect`.
+const CLIENT_VERSION: u64 = 1;
+const AUTH_METHOD: u64 = 2;
+const AUTH_DATA: u64 = 3;
+const PROTOCOL_VERSION: u64 = 4;
+const AUTH_METHOD_NAME: u64 = 5;
+const PROXY_TO_BROKER: u64 = 6;
+
+// Fields of `CommandLookupTopicResponse`.
+const URL: u64 = 1;
+const TLS_URL: u64 = 2;
+const THROUGH_PROXY: u64 = 8;
+
+const ERROR_MESSAGE: u64 = 3;
+/// The fields that name a topic's next broker when it is closed or migrated.
+const NEXT_URLS: [u64; 2] = [3, 4];
+
+type Fields<'a> = Vec<(u64, Value<'a>)>;
+
+pub(super) async fn check_login(cluster: &Cluster, address: &Address) -> Result<()> {
+    let name = (CLIENT_VERSION, Value::Bytes(b"ackproof-gateway"));
+    let request = encode(CONNECT, &[name, (PROTOCOL_VERSION, Value::Number(19))]);
+    connect(cluster, &Route::new(Traffic::Runner, address.clone()), &request).await.map(drop)
+}
+
+/// Sends a client's `CONNECT` with the cluster's token, and returns the broker's `CONNECTED`.
+pub(super) async fn connect(
+    cluster: &Cluster,
+    route: &Route,
+    request: &[u8],
+) -> Result<(Stream, Bytes)> {
+    let Some((CONNECT, mut fields)) = decode(request) else {
+        return Err(Error::other("a client's first Pulsar command was not CONNECT"));
+    };
+    remove(&mut fields, &[AUTH_METHOD, AUTH_DATA, AUTH_METHOD_NAME, PROXY_TO_BROKER]);
+    if let Some(token) = &cluster.secret {
+        fields.push((AUTH_METHOD_NAME, Value::Bytes(b"token")));
+        fields.push((AUTH_DATA, Value::Bytes(token.as_bytes())));
+    }
+    if let Some(broker) = &route.proxy_to {
+        fields.push((PROXY_TO_BROKER, Value::Bytes(broker.as_bytes())));
+    }
+    let address = &route.address;
+    let mut stream = transport::connect(cluster.tls.as_ref(), address).await?;
+    let response = transport::exchange(&mut stream, &encode(CONNECT, &fields)).await?;
+    let reason = match decode(&response) {
+        Some((CONNECTED, _)) => return Ok((stream, response.clone())),
+        Some((ERROR, fields)) => text(&fields, ERROR_MESSAGE).unwrap_or_default(),
+        _ => String::from("unexpected response to CONNECT"),
+    };
+    Err(Error::other(format!(
+        "authentication failed at {address}: {reason}; check `token_env` or `token_file`"
+    )))
+}
+
+/// Rewrites a frame that the broker sent on `route`.
+pub(super) fn rewrite(
+    frame: Bytes,
+    route: &Route,
+    tls: bool,
+    local: &impl Fn(Route) -> Result<u16>,
+) -> Result<Bytes> {
+    match decode(&frame) {
+        Some((LOOKUP_RESPONSE, mut fields)) => {
+            let Some(next) = next_route(&fields, route, tls)? else { return Ok(frame.clone()) };
+            let url = format!("pulsar://127.0.0.1:{}", local(next)?);
+            remove(&mut fields, &[URL, TLS_URL, THROUGH_PROXY]);
+            fields.push((URL, Value::Bytes(url.as_bytes())));
+            Ok(encode(LOOKUP_RESPONSE, &fields))
+        }
+        // Without these hints the client looks the topic up again.
+        Some((kind @ (CLOSE_PRODUCER | CLOSE_CONSUMER | TOPIC_MIGRATED), mut fields)) => {
+            remove(&mut fields, &NEXT_URLS);
+            Ok(encode(kind, &fields))
+        }
+        _ => Ok(frame.clone()),
+    }
+}
+
+/// Where a lookup response leads. A failed lookup has no address.
+fn next_route(fields: &[(u64, Value<'_>)], route: &Route, tls: bool) -> Result<Option<Route>> {
+    let (plain, secure) = (text(fields, URL), text(fields, TLS_URL));
+    let (matching, other) = if tls { (secure, plain) } else { (plain, secure) };
+    let Some(url) = matching.as_deref().or(other.as_deref()) else { return Ok(None) };
+    let broker = url.split_once("://").map_or(url, |(_, rest)| rest).trim_end_matches('/');
+    if protobuf::number(fields, THROUGH_PROXY) == Some(1) {
+        return Ok(Some(Route { proxy_to: Some(broker.to_owned()), ..route.clone() }));
+    }
+    if matching.is_none() {
+        return Err(Error::other(format!("the broker advertises only {url}, but `tls` is {tls}")));
+    }
+    Ok(Some(Route::new(route.traffic, Address::parse(broker).map_err(Error::other)?)))
+}
+
+fn text(fields: &[(u64, Value<'_>)], number: u64) -> Option<String> {
+    let bytes = protobuf::pieces(fields, number).last().filter(|bytes| !bytes.is_empty())?;
+    Some(String::from_utf8_lossy(bytes).into_owned())
+}
+
+fn remove(fields: &mut Fields<'_>, numbers: &[u64]) {
+    fields.retain(|(number, _)| !numbers.contains(number));
+}
+
+fn decode(frame: &[u8]) -> Option<(u64, Fields<'_>)> {
+    let (length, rest) = frame.split_first_chunk::<4>()?;
+    let base = protobuf::fields(rest.get(..u32::from_be_bytes(*length) as usize)?)?;
+    let kind = protobuf::number(&base, 1)?;
+    let command = protobuf::pieces(&base, kind).last()?;
+    Some((kind, protobuf::fields(command)?))
+}
+
+pub(super) fn encode(kind: u64, fields: &[(u64, Value<'_>)]) -> Bytes {
+    let command = protobuf::message(fields);
+    let base = protobuf::message(&[(1, Value::Number(kind)), (kind, Value::Bytes(&command))]);
+    let length = (base.len() as u32).to_be_bytes();
+    Bytes::from([length.as_slice(), base.as_slice()].concat())
+}

@@ -1,0 +1,94 @@
+//! The client side of SCRAM (RFC 5802). Like Kafka, it does not normalise the password.
+
+use std::io::{Error, Result};
+use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
+use std::sync::Mutex;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use ring::{digest, hmac, pbkdf2};
+
+use super::gateway::locked;
+
+/// Fewer iterations would weaken the proof, and more would stall the runner.
+const ITERATIONS: RangeInclusive<u32> = 4096..=1_000_000;
+
+type Hash = (hmac::Algorithm, pbkdf2::Algorithm);
+
+pub(super) fn sha256() -> Hash {
+    (hmac::HMAC_SHA256, pbkdf2::PBKDF2_HMAC_SHA256)
+}
+
+pub(super) fn sha512() -> Hash {
+    (hmac::HMAC_SHA512, pbkdf2::PBKDF2_HMAC_SHA512)
+}
+
+/// The salted password, which is too slow to derive for each connection.
+pub(super) type KeyCache = Mutex<Option<(Salt, hmac::Key)>>;
+
+#[derive(PartialEq)]
+pub(super) struct Salt {
+    bytes: Vec<u8>,
+    iterations: NonZeroU32,
+}
+
+pub(super) struct Scram {
+    hash: Hash,
+    nonce: String,
+    first_bare: String,
+}
+
+impl Scram {
+    pub(super) fn new(hash: Hash, username: &str, nonce: &str) -> Self {
+        let username = username.replace('=', "=3D").replace(',', "=2C");
+        Self { hash, nonce: nonce.to_owned(), first_bare: format!("n={username},r={nonce}") }
+    }
+
+    pub(super) fn first_message(&self) -> String {
+        format!("n,,{}", self.first_bare)
+    }
+
+    /// Returns the client's final message, and the one that the server must send.
+    pub(super) fn respond(
+        &self,
+        challenge: &str,
+        password: &str,
+        cache: &KeyCache,
+    ) -> Result<(String, String)> {
+        let invalid = || Error::other("the broker's SCRAM challenge is invalid");
+        let (nonce, salt) = self.parse(challenge).ok_or_else(invalid)?;
+        let salted = self.salted(password, salt, cache);
+        let algorithm = self.hash.0;
+        let transcript = format!("{},{challenge},c=biws,r={nonce}", self.first_bare);
+        let sign = |key: &[u8]| hmac::sign(&hmac::Key::new(algorithm, key), transcript.as_bytes());
+        let key = hmac::sign(&salted, b"Client Key");
+        let signature = sign(digest::digest(algorithm.digest_algorithm(), key.as_ref()).as_ref());
+        let proof: Vec<u8> =
+            key.as_ref().iter().zip(signature.as_ref()).map(|(a, b)| a ^ b).collect();
+        let expected = STANDARD.encode(sign(hmac::sign(&salted, b"Server Key").as_ref()));
+        Ok((format!("c=biws,r={nonce},p={}", STANDARD.encode(proof)), format!("v={expected}")))
+    }
+
+    fn parse<'a>(&self, challenge: &'a str) -> Option<(&'a str, Salt)> {
+        let mut fields = challenge.split(',');
+        let nonce = fields.next()?.strip_prefix("r=")?;
+        let bytes = STANDARD.decode(fields.next()?.strip_prefix("s=")?).ok()?;
+        let iterations: NonZeroU32 = fields.next()?.strip_prefix("i=")?.parse().ok()?;
+        let is_valid = nonce.starts_with(&self.nonce) && ITERATIONS.contains(&iterations.get());
+        is_valid.then_some((nonce, Salt { bytes, iterations }))
+    }
+
+    fn salted(&self, password: &str, salt: Salt, cache: &KeyCache) -> hmac::Key {
+        let mut cache = locked(cache);
+        if let Some((_, key)) = cache.as_ref().filter(|(known, _)| *known == salt) {
+            return key.clone();
+        }
+        let (algorithm, derivation) = self.hash;
+        let mut bytes = vec![0; algorithm.digest_algorithm().output_len()];
+        pbkdf2::derive(derivation, salt.iterations, &salt.bytes, password.as_bytes(), &mut bytes);
+        let key = hmac::Key::new(algorithm, &bytes);
+        *cache = Some((salt, key.clone()));
+        key
+    }
+}

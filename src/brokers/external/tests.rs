@@ -1,0 +1,178 @@
+//! Tests of the cluster file, SCRAM and the gateway that need no broker.
+#![allow(clippy::unwrap_used)]
+
+use std::path::Path;
+
+use bytes::{Bytes, BytesMut};
+use kafka_protocol::messages::api_versions_response::ApiVersion;
+use kafka_protocol::messages::find_coordinator_response::Coordinator;
+use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
+use kafka_protocol::messages::{self, ApiKey, ResponseHeader, fetch_response, produce_response};
+use kafka_protocol::protocol::{Encodable, HeaderVersion, Message, StrBytes};
+use tokio::net::{TcpListener, TcpStream};
+
+use super::file::ClusterFile;
+use super::gateway::{Gateway, Route, Traffic};
+use super::kafka_addresses::Requests;
+use super::pulsar::{self, encode};
+use super::scram::{self, KeyCache, Scram};
+use super::transport::{Address, read_frame, write_frame};
+use crate::env::ports::Ports;
+use crate::wire::protobuf::Value;
+
+const KAFKA: &str = include_str!("../../../fixtures/clusters/kafka.yaml");
+const PULSAR: &str = include_str!("../../../fixtures/clusters/pulsar.yaml");
+
+#[test]
+fn invalid_cluster_files_are_rejected_without_echoing_credentials() {
+    for (file, from, to, message) in [
+        (KAFKA, "password_env: KAFKA_PASSWORD", "password: hunter2", "password_env"),
+        (KAFKA, "password_env: KAFKA_PASSWORD", "", "exactly one"),
+        (KAFKA, "address: ", "address: me:hunter2@", "without credentials"),
+        (KAFKA, "address: ", "address: ssl://", "without a scheme"),
+        (KAFKA, "4.3.1", "latest", "invalid version"),
+        (KAFKA, "ca_file:", "tls: false\nca_file:", "no effect"),
+        (KAFKA, "ca_file:", "token_file:", "only to pulsar"),
+        (PULSAR, "admin_address:", "#", "`admin_address` is missing"),
+        (PULSAR, "staging", "public/default", "invalid tenant"),
+    ] {
+        ClusterFile::parse(file).unwrap();
+        let error = ClusterFile::parse(&file.replace(from, to)).unwrap_err();
+        assert!(error.contains(message) && !error.contains("hunter2"), "{to}: {error}");
+    }
+}
+
+#[test]
+fn scram_matches_the_rfc_7677_example_and_rejects_weak_challenges() {
+    let scram = Scram::new(scram::sha256(), "user", "rOprNGfwEbeRWgbNEkqO");
+    let nonce = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
+    let challenge = format!("{nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096");
+    let cache = KeyCache::default();
+    scram.respond(&challenge.replace("4096", "4097"), "pencil", &cache).unwrap();
+    let (proof, signature) = scram.respond(&challenge, "pencil", &cache).unwrap();
+    assert_eq!(proof, format!("c=biws,{nonce},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="));
+    assert_eq!(signature, "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
+    for (from, to) in [("4096", "1"), ("r=rO", "r=xx")] {
+        assert!(scram.respond(&challenge.replace(from, to), "pencil", &cache).is_err());
+    }
+}
+
+fn response<M: Encodable + HeaderVersion>(body: &M, version: u8) -> Bytes {
+    let (mut frame, version) = (BytesMut::new(), i16::from(version));
+    let header = ResponseHeader::default().with_correlation_id(7);
+    header.encode(&mut frame, M::header_version(version)).unwrap();
+    body.encode(&mut frame, version).unwrap();
+    frame.freeze()
+}
+
+fn rewritten(key: ApiKey, version: u8, frame: Bytes) -> Bytes {
+    let requests = Requests::default();
+    // An earlier produce request that gets no response.
+    requests.note(&[0, 0, 0, 9, 0, 0, 0, 6]);
+    requests.note(&[0, key as u8, 0, version, 0, 0, 0, 7]);
+    let local = |address: Address| -> std::io::Result<u16> {
+        assert_eq!(address.to_string(), "broker.example:9093");
+        Ok(4000)
+    };
+    requests.rewrite_response(frame, &local).unwrap()
+}
+
+fn assert_replaced<M: Encodable + HeaderVersion>(
+    key: ApiKey,
+    versions: std::ops::RangeInclusive<u8>,
+    body: impl Fn(StrBytes, i32) -> M,
+) {
+    for version in versions {
+        let remote = response(&body("broker.example".into(), 9093), version);
+        let local = response(&body("127.0.0.1".into(), 4000), version);
+        assert_eq!(rewritten(key, version, remote), local, "{key:?} {version}");
+    }
+}
+
+#[test]
+fn kafka_addresses_are_replaced_in_every_version() {
+    assert_replaced(ApiKey::Metadata, 0..=13, |host, port| {
+        let node = MetadataResponseBroker::default().with_host(host).with_port(port);
+        messages::MetadataResponse::default().with_brokers(vec![node])
+    });
+    assert_replaced(ApiKey::FindCoordinator, 0..=3, |host, port| {
+        messages::FindCoordinatorResponse::default().with_host(host).with_port(port)
+    });
+    assert_replaced(ApiKey::FindCoordinator, 4..=6, |host, port| {
+        let node = Coordinator::default().with_host(host).with_port(port);
+        let missing = Coordinator::default().with_port(-1);
+        messages::FindCoordinatorResponse::default().with_coordinators(vec![missing, node])
+    });
+    assert_replaced(ApiKey::Produce, 10..=13, |host, port| {
+        let node = produce_response::NodeEndpoint::default().with_host(host).with_port(port);
+        messages::ProduceResponse::default().with_node_endpoints(vec![node])
+    });
+    assert_replaced(ApiKey::Fetch, 16..=18, |host, port| {
+        let node = fetch_response::NodeEndpoint::default().with_host(host).with_port(port);
+        messages::FetchResponse::default().with_node_endpoints(vec![node])
+    });
+}
+
+#[test]
+fn only_apis_with_addresses_are_limited_to_known_versions() {
+    let api = |key: ApiKey, newest: i16| {
+        ApiVersion::default().with_api_key(key as i16).with_max_version(newest)
+    };
+    let offer = |newest: i16| {
+        let apis = vec![api(ApiKey::Metadata, newest), api(ApiKey::Heartbeat, 99)];
+        response(&messages::ApiVersionsResponse::default().with_api_keys(apis), 3)
+    };
+    let limited = offer(messages::MetadataResponse::VERSIONS.max);
+    assert_eq!(rewritten(ApiKey::ApiVersions, 3, offer(99)), limited);
+}
+
+#[test]
+fn pulsar_addresses_are_replaced_or_removed() {
+    let route = |address: &str| Route::new(Traffic::Workers, Address::parse(address).unwrap());
+    let rewrite = |frame: Bytes, expected: &Route| {
+        pulsar::rewrite(frame, &route("entry:6651"), true, &|next: Route| {
+            assert_eq!(next, *expected);
+            Ok(4000)
+        })
+    };
+    let (plain, tls) = (Value::Bytes(b"pulsar://b:6650"), Value::Bytes(b"pulsar+ssl://b:6651"));
+    let id = Value::Number(9);
+    let direct = route("b:6651");
+    let proxied = Route { proxy_to: Some("b:6651".into()), ..route("entry:6651") };
+    let local = encode(24, &[(4, id), (1, Value::Bytes(b"pulsar://127.0.0.1:4000"))]);
+    for (flag, expected) in [(0, &direct), (1, &proxied)] {
+        let lookup = encode(24, &[(1, plain), (2, tls), (4, id), (8, Value::Number(flag))]);
+        assert_eq!(rewrite(lookup, expected).unwrap(), local);
+    }
+    assert!(rewrite(encode(24, &[(1, plain), (4, id)]), &direct).is_err());
+    let close = encode(16, &[(1, id), (3, plain), (4, tls)]);
+    assert_eq!(rewrite(close, &direct).unwrap(), encode(16, &[(1, id)]));
+}
+
+#[tokio::test]
+async fn the_gateway_adds_the_token_and_reports_its_rejection() {
+    let broker = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = broker.local_addr().unwrap().to_string();
+    let text = format!(
+        "broker: pulsar\nvendor: mock\nversion: 4.2.4\ntls: false\naddress: {address}\n\
+         admin_address: {address}"
+    );
+    let mut cluster = ClusterFile::parse(&text).unwrap().load(Path::new("")).unwrap();
+    cluster.secret = Some("jwt".into());
+    let gateway = Gateway::new(cluster, Ports::new(None));
+    let route = Route::new(Traffic::Workers, Address::parse(&address).unwrap());
+    let port = gateway.port(route).unwrap();
+    assert_eq!(gateway.link_ports(), [port]);
+
+    let mut client = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+    write_frame(&mut client, &encode(2, &[(5, Value::Bytes(b"none"))])).await.unwrap();
+    let (mut server, _) = broker.accept().await.unwrap();
+    let expected = encode(2, &[(5, Value::Bytes(b"token")), (3, Value::Bytes(b"jwt"))]);
+    assert_eq!(read_frame(&mut server).await.unwrap(), expected);
+
+    let rejection = encode(14, &[(3, Value::Bytes(b"expired"))]);
+    let (failure, sent) = tokio::join!(gateway.failure(), write_frame(&mut server, &rejection));
+    sent.unwrap();
+    assert!(failure.contains("authentication failed") && failure.contains("expired"), "{failure}");
+    assert!(read_frame(&mut client).await.is_err());
+}

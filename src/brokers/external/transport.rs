@@ -1,0 +1,133 @@
+//! TCP and TLS connections to a cluster, and the length-prefixed frames of both protocols.
+
+use std::fmt;
+use std::io::{Error, Result};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
+
+/// Time limit of a connection attempt, and of each of the gateway's own requests.
+const TIMEOUT: Duration = Duration::from_secs(8);
+/// Above Kafka's default request limit of 100 MiB, and below a TLS alert read as a length.
+const MAX_FRAME: u32 = 256 << 20;
+
+pub(crate) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
+pub(crate) type Stream = Box<dyn Duplex>;
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Address {
+    host: String,
+    port: u16,
+}
+
+impl Address {
+    pub(crate) fn parse(text: &str) -> std::result::Result<Self, String> {
+        let parsed = text.rsplit_once(':').and_then(|(host, port)| {
+            let host = host.trim_matches(['[', ']']);
+            ServerName::try_from(host).ok()?;
+            let port = port.parse::<u16>().ok().filter(|port| *port != 0)?;
+            Some(Self { host: host.to_owned(), port })
+        });
+        parsed.ok_or_else(|| match text.contains('@') {
+            true => String::from("invalid address: expected HOST:PORT without credentials"),
+            false => format!("invalid address `{text}`: expected HOST:PORT without a scheme"),
+        })
+    }
+
+    /// An address from a response.
+    pub(crate) fn advertised(host: &str, port: i32) -> Result<Self> {
+        Self::parse(&format!("{host}:{port}")).map_err(Error::other)
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.host.contains(':') {
+            true => write!(f, "[{}]:{}", self.host, self.port),
+            false => write!(f, "{}:{}", self.host, self.port),
+        }
+    }
+}
+
+/// Trusts only the certificates in `ca_file`, or else those of the system.
+pub(super) fn tls(ca_file: Option<&Path>) -> std::result::Result<TlsConnector, String> {
+    let certificates: Vec<CertificateDer<'static>> = match ca_file {
+        Some(path) => CertificateDer::pem_file_iter(path)
+            .and_then(Iterator::collect)
+            .map_err(|error| format!("cannot read {}: {error}", path.display()))?,
+        None => rustls_native_certs::load_native_certs().certs,
+    };
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(certificates);
+    if roots.is_empty() {
+        return Err("no CA certificate found; set `ca_file` to a PEM file that has one".into());
+    }
+    let config = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(|error| error.to_string())?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    Ok(TlsConnector::from(Arc::new(config)))
+}
+
+pub(crate) async fn connect(tls: Option<&TlsConnector>, address: &Address) -> Result<Stream> {
+    let socket = timed(TcpStream::connect((address.host.as_str(), address.port)))
+        .await
+        .map_err(|error| Error::other(format!("cannot connect to {address}: {error}")))?;
+    socket.set_nodelay(true)?;
+    let Some(tls) = tls else { return Ok(Box::new(socket)) };
+    let name = ServerName::try_from(address.host.clone()).map_err(Error::other)?;
+    match timed(tls.connect(name, socket)).await {
+        Ok(stream) => Ok(Box::new(stream)),
+        Err(error) => Err(Error::other(format!(
+            "TLS handshake with {address} failed: {error}; check `ca_file` and the host name, and \
+             that this port uses TLS"
+        ))),
+    }
+}
+
+async fn timed<T>(operation: impl Future<Output = Result<T>>) -> Result<T> {
+    let late = |_| Error::other(format!("timed out after {} s", TIMEOUT.as_secs()));
+    tokio::time::timeout(TIMEOUT, operation).await.map_err(late)?
+}
+
+/// Sends a frame and returns the next one.
+pub(super) async fn exchange(stream: &mut Stream, request: &[u8]) -> Result<Bytes> {
+    let response = timed(async {
+        write_frame(stream, request).await?;
+        read_frame(stream).await
+    });
+    response.await.map_err(|error| {
+        Error::other(format!(
+            "no valid response from the broker ({error}); check the address, and that the TLS and \
+             authentication settings match its listener"
+        ))
+    })
+}
+
+/// Returns a frame without its length.
+pub(super) async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> Result<Bytes> {
+    let length = from.read_u32().await?;
+    if length > MAX_FRAME {
+        return Err(Error::other(format!("invalid frame length {length}")));
+    }
+    let mut frame = vec![0_u8; length as usize];
+    from.read_exact(&mut frame).await?;
+    Ok(frame.into())
+}
+
+pub(super) async fn write_frame(to: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -> Result<()> {
+    let length = u32::try_from(frame.len()).map_err(Error::other)?.to_be_bytes();
+    let whole = [length.as_slice(), frame].concat();
+    to.write_all(&whole).await?;
+    to.flush().await
+}

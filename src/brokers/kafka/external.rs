@@ -1,0 +1,185 @@
+//! Permission checks, topic propagation and clean-up on an existing Kafka cluster.
+
+use std::io::{Error, Result};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::try_join_all;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::leave_group_request::MemberIdentity;
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::{
+    DeleteGroupsRequest, DescribeGroupsRequest, GroupId, HeartbeatRequest, LeaveGroupRequest,
+    ListGroupsRequest, MetadataRequest, TopicName,
+};
+use tokio::sync::Mutex;
+
+use super::client::REQUEST_LIMIT;
+use super::{KafkaObserver, LOOK_EVERY};
+use crate::brokers::external::Session;
+use crate::brokers::external::gateway::{Gateway, Route, Traffic};
+use crate::brokers::external::kafka::{brokers, call, connect, metadata};
+use crate::brokers::external::transport::{Address, Stream};
+use crate::wait::{self, Seen};
+
+/// Longer than the default session of a killed member that cannot be removed from its group.
+const CLEAN_UP_LIMIT: Duration = Duration::from_secs(75);
+const CLEAN_UP_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The brokers of an existing cluster.
+pub(super) struct Remote {
+    gateway: Arc<Gateway>,
+    brokers: Vec<Address>,
+}
+
+impl Remote {
+    async fn discover(session: &Session) -> Result<Self> {
+        let brokers = brokers(&session.gateway.cluster, &session.bootstrap).await?;
+        Ok(Self { gateway: Arc::clone(&session.gateway), brokers })
+    }
+
+    /// -1 selects the cluster's default.
+    pub(super) fn replication_factor(&self) -> i32 {
+        self.gateway.cluster.file.replication_factor.map_or(-1, |factor| i32::from(factor.get()))
+    }
+
+    async fn connect_all(&self) -> Result<Vec<Stream>> {
+        let mut connecting = Vec::new();
+        for address in &self.brokers {
+            connecting.push(connect(&self.gateway.cluster, address));
+        }
+        try_join_all(connecting).await
+    }
+
+    /// A broker that lags behind would report the topic as absent, which reads as an empty log.
+    pub(super) async fn until_propagated(&self, topic: &str) -> Result<()> {
+        let name = TopicName(topic.to_owned().into());
+        let topics = vec![MetadataRequestTopic::default().with_name(Some(name))];
+        let request = MetadataRequest::default().with_topics(Some(topics));
+        let deadline = Instant::now() + REQUEST_LIMIT;
+        for stream in self.connect_all().await? {
+            let stream = Mutex::new(stream);
+            wait::until("topic metadata on every broker", deadline, LOOK_EVERY, || async {
+                let mut stream = stream.lock().await;
+                match metadata(&mut stream, request.clone()).await {
+                    Ok(found) if found.topics.iter().any(|topic| topic.error_code != 0) => {
+                        Seen::NotYet(format!("a broker does not have {topic}"))
+                    }
+                    result => Seen::Done(result.map(drop)),
+                }
+            })
+            .await
+            .map_err(|error| Error::other(error.to_string()))??;
+        }
+        Ok(())
+    }
+}
+
+impl KafkaObserver {
+    fn through_gateway(session: &Session) -> Result<Self> {
+        let port = session.gateway.port(Route::new(Traffic::Runner, session.bootstrap.clone()))?;
+        let group = format!("{}observer", session.prefix);
+        Self::with_group(&format!("127.0.0.1:{port}"), 0, group).map_err(Error::other)
+    }
+
+    /// Connects to every broker and tries each permission that units need.
+    pub(crate) async fn checked(session: &Session) -> Result<Self> {
+        let remote = Remote::discover(session).await?;
+        let name = format!("{}probe", session.prefix);
+        for mut stream in remote.connect_all().await? {
+            check_group_permissions(&mut stream, &name).await?;
+        }
+        let observer = Self { remote: Some(remote), ..Self::through_gateway(session)? };
+        let probed = async {
+            observer.create_topic(&name, 1, std::iter::empty()).await?;
+            observer.probe(&name).await?;
+            observer.delete_topics(&[name.as_str()]).await
+        };
+        probed.await.map_err(|error| {
+            Error::other(format!(
+                "{error}; the user needs Create, Write, Read and Delete on topics that start with \
+                 `ap-`"
+            ))
+        })?;
+        Ok(observer)
+    }
+}
+
+/// A broker authorizes these requests before it looks for the group, which does not exist.
+async fn check_group_permissions(stream: &mut Stream, group: &str) -> Result<()> {
+    let id = GroupId(group.to_owned().into());
+    let read = call(stream, HeartbeatRequest::default().with_group_id(id.clone()), 1).await?;
+    let delete =
+        call(stream, DeleteGroupsRequest::default().with_groups_names(vec![id]), 1).await?;
+    let denied = ResponseError::GroupAuthorizationFailed.code();
+    let missing = if read.error_code == denied {
+        "Read"
+    } else if delete.results.iter().any(|result| result.error_code == denied) {
+        "Delete"
+    } else {
+        return Ok(());
+    };
+    Err(Error::other(format!(
+        "no {missing} permission on group {group}; the user needs Read and Delete on groups that \
+         start with `ap-`"
+    )))
+}
+
+/// Deletes the run's topics and groups until no broker lists any.
+pub(crate) async fn remove_all(session: &Session) -> Result<()> {
+    let observer = KafkaObserver::through_gateway(session)?;
+    let deadline = Instant::now() + CLEAN_UP_LIMIT;
+    wait::until("topics and groups to be deleted", deadline, CLEAN_UP_INTERVAL, || async {
+        match remove_listed(session, &observer).await {
+            Ok(listed) if !listed.is_empty() => Seen::NotYet(listed.join(", ")),
+            result => Seen::Done(result.map(drop)),
+        }
+    })
+    .await
+    .map_err(|error| Error::other(error.to_string()))?
+}
+
+/// Returns the names that were still listed.
+async fn remove_listed(session: &Session, observer: &KafkaObserver) -> Result<Vec<String>> {
+    let prefix = session.prefix.as_str();
+    let mut listed = Vec::new();
+    for mut stream in Remote::discover(session).await?.connect_all().await? {
+        let all = metadata(&mut stream, MetadataRequest::default().with_topics(None)).await?;
+        for topic in all.topics {
+            if let Some(TopicName(name)) = topic.name
+                && name.starts_with(prefix)
+            {
+                observer.delete_topics(&[name.as_str()]).await.map_err(Error::other)?;
+                listed.push(name.to_string());
+            }
+        }
+        // Each broker lists the groups that it coordinates.
+        let all = call(&mut stream, ListGroupsRequest::default(), 1).await?;
+        if let Some(error) = ResponseError::try_from_code(all.error_code) {
+            listed.push(format!("cannot list groups: {error}"));
+        }
+        for group in all.groups {
+            if group.group_id.0.starts_with(prefix) {
+                listed.push(group.group_id.0.to_string());
+                remove_group(&mut stream, group.group_id).await?;
+            }
+        }
+    }
+    Ok(listed)
+}
+
+/// Removes killed and static members first, because only an empty group can be deleted.
+async fn remove_group(stream: &mut Stream, id: GroupId) -> Result<()> {
+    let describe = DescribeGroupsRequest::default().with_groups(vec![id.clone()]);
+    let described = call(stream, describe, 4).await?;
+    for group in described.groups {
+        for member in group.members {
+            let member = MemberIdentity::default()
+                .with_member_id(member.member_id)
+                .with_group_instance_id(member.group_instance_id);
+            let leave = LeaveGroupRequest::default().with_group_id(id.clone());
+            call(stream, leave.with_members(vec![member]), 3).await?;
+        }
+    }
+    call(stream, DeleteGroupsRequest::default().with_groups_names(vec![id]), 1).await.map(drop)
+}

@@ -1,0 +1,153 @@
+//! Admin requests, permission checks and clean-up on an existing Pulsar cluster.
+
+use std::io::{self, Error};
+use std::sync::Arc;
+
+use reqwest::header::{HOST, HeaderValue, LOCATION};
+use reqwest::{Client, Method, Request, RequestBuilder, Response, StatusCode, Url};
+
+use super::admin::{Admin, reply, trouble, with_causes};
+use super::{PulsarObserver, version_of};
+use crate::brokers::BrokerError;
+use crate::brokers::external::Session;
+use crate::brokers::external::gateway::{Gateway, Route, Traffic};
+use crate::brokers::external::transport::Address;
+
+const MAX_REDIRECTS: usize = 10;
+const FORCE: &[(&str, &str)] = &[("force", "true")];
+
+/// The admin API of an existing cluster.
+pub(super) struct Remote {
+    gateway: Arc<Gateway>,
+    address: Address,
+}
+
+impl Remote {
+    /// Sends a request through the gateway, and follows redirects to the topic's broker.
+    pub(super) async fn send(&self, mut builder: RequestBuilder) -> io::Result<Response> {
+        let cluster = &self.gateway.cluster;
+        if let Some(token) = &cluster.secret {
+            builder = builder.bearer_auth(token);
+        }
+        let (http, request) = builder.build_split();
+        let mut request = request.map_err(Error::other)?;
+        let mut address = self.address.clone();
+        for _ in 0..MAX_REDIRECTS {
+            let copy = request.try_clone().ok_or_else(|| Error::other("the body is a stream"))?;
+            let response = self.send_to(&http, copy, address).await?;
+            if response.status() != StatusCode::TEMPORARY_REDIRECT {
+                return Ok(response);
+            }
+            let location = response.headers().get(LOCATION).and_then(|value| value.to_str().ok());
+            let url = Url::parse(location.unwrap_or_default()).map_err(Error::other)?;
+            let port = url.port_or_known_default().unwrap_or_default();
+            address = Address::advertised(url.host_str().unwrap_or_default(), port.into())?;
+            request.url_mut().set_path(url.path());
+            request.url_mut().set_query(url.query());
+        }
+        Err(Error::other(format!("redirected {MAX_REDIRECTS} times")))
+    }
+
+    async fn send_to(
+        &self,
+        http: &Client,
+        mut request: Request,
+        address: Address,
+    ) -> io::Result<Response> {
+        let host = HeaderValue::try_from(address.to_string()).map_err(Error::other)?;
+        request.headers_mut().insert(HOST, host);
+        let port = self.gateway.port(Route::new(Traffic::Http, address))?;
+        request.url_mut().set_port(Some(port)).map_err(|()| Error::other("invalid admin URL"))?;
+        http.execute(request).await.map_err(|error| Error::other(with_causes(&error)))
+    }
+}
+
+impl PulsarObserver {
+    pub(crate) fn external(session: &Session) -> io::Result<Self> {
+        let gateway = Arc::clone(&session.gateway);
+        let address = gateway.cluster.file.admin().map_err(Error::other)?;
+        // `Remote` sets the port of each request.
+        let mut admin = Admin::new("http://127.0.0.1:0").map_err(Error::other)?;
+        admin.remote = Some(Remote { gateway, address });
+        Ok(Self { admin })
+    }
+
+    pub(super) fn tenant(&self) -> &str {
+        let remote = self.admin.remote.as_ref();
+        remote.and_then(|remote| remote.gateway.cluster.file.tenant.as_deref()).unwrap_or("public")
+    }
+
+    pub(crate) async fn check_permissions(&self, prefix: &str) -> io::Result<()> {
+        let tenant = self.tenant();
+        let namespace = format!("{tenant}/{prefix}probe");
+        let topic = format!("{namespace}/probe");
+        let probed = async {
+            self.create_namespace(&namespace).await?;
+            self.create_topic(&topic, 1).await?;
+            self.create_subscription(&topic, "probe").await?;
+            self.topic(&topic).internal().await?;
+            self.delete_namespace(&namespace).await
+        };
+        probed.await.map_err(|error| {
+            Error::other(format!("{error}; the token needs an admin role of the tenant `{tenant}`"))
+        })
+    }
+
+    /// `None` if the cluster does not disclose it.
+    pub(crate) async fn reported_version(&self) -> Result<Option<String>, BrokerError> {
+        let reply = self.admin.call(Method::GET, &["brokers", "version"], None).await?;
+        Ok(version_of(&reply).map(str::to_owned))
+    }
+
+    pub(crate) async fn remove_all(&self, prefix: &str) -> Result<(), BrokerError> {
+        let tenant = self.tenant();
+        let prefix = format!("{tenant}/{prefix}");
+        let all: Option<Vec<String>> = self.admin.get(&["namespaces", tenant], &[]).await?;
+        let mut result = Ok(());
+        for namespace in all.unwrap_or_default() {
+            if namespace.starts_with(&prefix) {
+                let deleted = self.delete_namespace(&namespace).await;
+                result = result.and(deleted);
+            }
+        }
+        result
+    }
+
+    /// One attempt to delete a namespace. Brokers reject a forced deletion by default, so on an
+    /// existing cluster the topics are deleted first.
+    pub(super) async fn request_deletion(&self, namespace: &str) -> Result<Response, BrokerError> {
+        let path = super::namespace_path(namespace);
+        if self.admin.remote.is_none() {
+            return self.admin.response(Method::DELETE, &path, FORCE, None).await;
+        }
+        self.delete_listed(namespace, &["partitioned"], &["partitions"]).await?;
+        self.delete_listed(namespace, &[], &[]).await?;
+        self.admin.response(Method::DELETE, &path, &[], None).await
+    }
+
+    /// `list` and `delete` end the paths of the two requests.
+    async fn delete_listed(
+        &self,
+        namespace: &str,
+        list: &[&str],
+        delete: &[&str],
+    ) -> Result<(), BrokerError> {
+        let all: Option<Vec<String>> =
+            self.admin.get(&self.topic(namespace).path(list), &[]).await?;
+        for url in all.unwrap_or_default() {
+            // System topics are deleted with their namespace.
+            if url.contains("/__") {
+                continue;
+            }
+            let topic = self.topic(url.trim_start_matches("persistent://"));
+            let path = topic.path(delete);
+            let reply =
+                reply(self.admin.response(Method::DELETE, &path, FORCE, None).await?).await?;
+            // After any other error, the namespace is not empty and its deletion fails.
+            if matches!(reply.status, 401 | 403) {
+                return Err(trouble("delete a topic", &reply.shown()));
+            }
+        }
+        Ok(())
+    }
+}
