@@ -351,8 +351,9 @@ async fn run_on_servers(
         .map_err(|e| environment(EnvError::new(format!("cannot create {}", logs.display()), e)))?;
     let (said, hearing) = mpsc::unbounded_channel();
     let prefix = format!("ap-{}-{short}", shared.setup.boot.run);
+    let names = broker.names(&server.prefix_or(&short, &prefix), &unit.topology, unit.puts_off());
     let stage = Arc::new(Stage {
-        names: provision::names(&unit, broker.names(&prefix, &unit.topology, unit.puts_off())),
+        names: provision::names(&unit, names),
         deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
         provider: provider(&unit, recorder).await.map_err(environment)?,
         unit,
@@ -376,7 +377,7 @@ async fn run_on_servers(
     Lanes::open(&stage);
     let _guard = KillOnDrop(Arc::clone(&stage));
     let hearing = AbortOnDrop(tokio::spawn(nemesis::hear(Arc::clone(&stage), hearing)));
-    scenario::play(&stage, &shared.notices).await;
+    stage.server.watching(scenario::play(&stage, &shared.notices)).await.map_err(environment)?;
     drop(hearing);
     note_memory(shared, &stage);
     clear_up(&stage).await;

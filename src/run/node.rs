@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::servers::{BootSetup, broker_kind, interrupted, server_spec};
+use super::servers::{BootSetup, NO_ADDRESSES, broker_kind, interrupted, server_spec};
+use crate::brokers::external::Session;
 use crate::brokers::{self, Attestation, Broker};
 use crate::env::EnvError;
 use crate::env::container::{Addresses, Seat};
@@ -27,11 +28,12 @@ pub type Images = Arc<BTreeMap<String, ResolvedImage>>;
 
 /// A server, or one of several that make a cluster.
 pub struct Node {
-    /// Those that had its place, and last the one that has it: never none.
+    /// Those that had its place, and last the one that has it. Empty for an existing cluster.
     containers: Mutex<Vec<Arc<ServerContainer>>>,
     pub link: Link,
     pub port: Port,
     place: Place,
+    session: Option<Session>,
 }
 
 /// What stays where another version comes.
@@ -113,7 +115,7 @@ impl Node {
                     let (key, images, setup) = (key.clone(), Arc::clone(images), setup.clone());
                     let containers = Mutex::new(vec![Arc::new(container)]);
                     let place = Place { key, name, addresses, images, setup };
-                    return Ok(Self { containers, link, port, place });
+                    return Ok(Self { containers, link, port, place, session: None });
                 }
                 Err(StartError::PortTaken(why)) => last = Some(why),
                 Err(StartError::Env(error)) => return Err(error),
@@ -126,12 +128,44 @@ impl Node {
         ))
     }
 
+    /// A node that stands for a whole existing cluster.
+    pub(super) fn external(
+        key: &ServerKey,
+        session: Session,
+        broker: Arc<dyn Broker>,
+        setup: &BootSetup,
+    ) -> std::io::Result<Self> {
+        let place = Place {
+            key: key.clone(),
+            name: session.prefix.clone(),
+            addresses: NO_ADDRESSES,
+            images: Images::default(),
+            setup: setup.clone(),
+        };
+        let (link, port) = (session.link()?, Port::Broker(broker));
+        Ok(Self { containers: Mutex::default(), link, port, place, session: Some(session) })
+    }
+
+    /// Set for an existing cluster, which has no container.
+    pub(super) fn session(&self) -> Option<&Session> {
+        self.session.as_ref()
+    }
+
+    /// The ports of all proxies that lead to it.
+    pub(super) fn link_ports(&self) -> Vec<u16> {
+        let discovered = self.session.iter().flat_map(|session| session.gateway.link_ports());
+        discovered.chain([self.link.port()]).collect()
+    }
+
     /// Every container that it had, in their order.
     pub fn containers(&self) -> Vec<Arc<ServerContainer>> {
         self.containers.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// The container that it has now.
+    ///
+    /// # Panics
+    /// For an existing cluster.
     pub fn container(&self) -> Arc<ServerContainer> {
         let containers = self.containers.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(&containers[containers.len() - 1])
@@ -154,7 +188,7 @@ impl Node {
 
     /// What names the software, with the digest of the image that runs now.
     pub fn with_image(&self, artifact: Option<String>) -> Option<String> {
-        let image = self.place.images.get(&self.container().spec().pin)?;
+        let image = self.place.images.get(&self.containers().last()?.spec().pin)?;
         Some(match artifact {
             Some(artifact) => format!("{artifact}; image {}", image.digest),
             None => format!("image {}", image.digest),
@@ -163,6 +197,9 @@ impl Node {
 
     /// Removes all of its containers, and its data with the first of them.
     pub async fn remove(&self) {
+        if let Some(session) = &self.session {
+            session.clean_up().await;
+        }
         for container in self.containers().iter().rev() {
             container.remove().await;
         }

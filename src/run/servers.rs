@@ -26,6 +26,7 @@ use crate::env::run_lock::Keep;
 use crate::env::server_logs::ServerLogs;
 use crate::env::settings::Settings;
 use crate::names::{BrokerKind, Cause, ServerKind};
+use crate::plan::external::file_of;
 use crate::plan::{LeaseKind, ServerKey, Unit};
 use crate::reports::progress::ProgressEvent;
 use crate::wait::millis;
@@ -249,6 +250,9 @@ impl Server {
     pub fn lane(&self, owner: Box<dyn Owner>) -> Arc<Lane> {
         let lane = self.first().link.lane(owner);
         self.nodes.iter().skip(1).for_each(|node| node.link.admit(&lane));
+        if let Some(session) = self.first().session() {
+            session.gateway.admit(&lane);
+        }
         lane
     }
 
@@ -306,6 +310,10 @@ async fn boot_and_tell(
     let server = format!("{} {}", key.kind, key.pin);
     let _ = notices.send(ProgressEvent::ServerStarting { server: server.clone() });
     let booted = boot(key, name, setup, logs).await;
+    if let Some(session) = booted.as_ref().ok().and_then(|booted| booted.first().session()) {
+        let text = format!("using an existing cluster with the name prefix {}", session.prefix);
+        let _ = notices.send(ProgressEvent::Note { text });
+    }
     let _ = notices.send(match &booted {
         Ok(booted) => ProgressEvent::ServerReady { server, took_ms: booted.boot_ms },
         Err(failure) => ProgressEvent::ServerFailed { server, detail: failure.error.to_string() },
@@ -319,6 +327,9 @@ async fn boot(
     setup: &BootSetup,
     logs: &ServerLogs,
 ) -> Result<Server, BootFailure> {
+    if let Some(file) = file_of(&key) {
+        return Ok(super::external::connect(&key, file, setup).await?);
+    }
     let engine = setup.engine.as_ref().map_err(Clone::clone)?;
     let images = tokio::select! {
         images = images_of(&key, engine, setup) => images?,

@@ -1,0 +1,90 @@
+//! Presents an existing cluster as a server that has no container.
+
+use std::io::{self, Error};
+use std::path::Path;
+use std::time::Instant;
+
+use super::node::Node;
+use super::servers::{BootSetup, Server};
+use crate::brokers::external::Session;
+use crate::brokers::external::file::ClusterFile;
+use crate::env::EnvError;
+use crate::env::image::ResolvedImage;
+use crate::names::{Grade, ServerKind};
+use crate::plan::external::{SOURCE, check_origin, file_of};
+use crate::plan::{Plan, ServerKey};
+use crate::wait::millis;
+
+/// Tests access to the plan's cluster, if it has one, so that errors do not wait for any build.
+pub(crate) async fn check(plan: &Plan, setup: &BootSetup) -> Result<(), String> {
+    check_origin(plan)?;
+    let found = plan.units.iter().find_map(|unit| Some((&unit.server, file_of(&unit.server)?)));
+    let Some((key, file)) = found else { return Ok(()) };
+    connect(key, file, setup).await.map(drop).map_err(|error| format!("{error}; nothing was run"))
+}
+
+pub(super) async fn connect(
+    key: &ServerKey,
+    file: &str,
+    setup: &BootSetup,
+) -> Result<Server, EnvError> {
+    let opened = open(key, Path::new(file), setup).await;
+    opened.map_err(|error| EnvError::new(format!("cannot use the cluster in {file}"), error))
+}
+
+async fn open(key: &ServerKey, path: &Path, setup: &BootSetup) -> io::Result<Server> {
+    let started = Instant::now();
+    let file = ClusterFile::read(path).map_err(Error::other)?;
+    if key.kind != ServerKind::from(file.broker) || key.pin != file.version {
+        let (kind, pin) = (key.kind, &key.pin);
+        return Err(Error::other(format!("the plan is for {kind} {pin}; start a new run")));
+    }
+    let (name, settings) = (file.vendor.clone(), serde_json::to_string(&file.settings)?);
+    let cluster = file.load(path.parent().unwrap_or(path)).map_err(Error::other)?;
+    let session = Session::open(cluster, &setup.run, setup.ports.clone()).await?;
+    let (broker, attested) = match session.observer().await {
+        Ok(found) => found,
+        Err(error) => {
+            session.clean_up().await;
+            return Err(error);
+        }
+    };
+    let how = if attested.grade == Grade::Claimed { "declared" } else { "attested" };
+    let digest =
+        format!("declared vendor, {how} version {}, declared settings {settings}", key.pin);
+    Ok(Server {
+        key: key.clone(),
+        nodes: vec![Node::external(key, session, broker, setup)?],
+        image: ResolvedImage { name, digest, source: SOURCE },
+        attested,
+        boot_ms: millis(started.elapsed()),
+    })
+}
+
+impl Server {
+    /// The prefix of a unit's topics and groups on an existing cluster, or else `default`.
+    pub(super) fn prefix_or(&self, unit: &str, default: &str) -> String {
+        match self.first().session() {
+            Some(session) => format!("{}{unit}", session.prefix),
+            None => default.to_owned(),
+        }
+    }
+
+    /// Stops a scenario if the gateway fails, which must not count against the client under test.
+    pub(super) async fn watching(
+        &self,
+        scenario: impl Future<Output = ()>,
+    ) -> Result<(), EnvError> {
+        let failure = async {
+            match self.first().session() {
+                Some(session) => session.gateway.failure().await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            why = failure => Err(EnvError::new("cluster connection", why)),
+            () = scenario => Ok(()),
+        }
+    }
+}
