@@ -1,0 +1,97 @@
+# shellcheck shell=bash disable=SC2154
+# Sourced by `check`: three Kafka nodes with TLS, SASL and ACLs that allow only the prefix `ap-`.
+
+version=4.3.1
+SECRET=$(openssl rand -hex 16)
+WRONG=$(openssl rand -hex 16)
+export SECRET WRONG
+
+# tool CLASS ARGUMENT...: run a Kafka tool as a superuser, on the unpublished listener.
+tool() {
+  docker exec -i "$name-11" java -XX:TieredStopAtLevel=1 -cp '/opt/kafka/libs/*' \
+    "$1" --bootstrap-server localhost:9094 "${@:2}"
+}
+
+start_node() {
+  local id=$1 port=$2 security=org.apache.kafka.common.security
+  local users="user_tester=\"$SECRET\" user_guest=\"$SECRET\" user_reader=\"$SECRET\""
+  cat >keys/jaas.conf <<END
+KafkaServer {
+  $security.plain.PlainLoginModule required $users;
+  $security.scram.ScramLoginModule required;
+};
+END
+  cat >node.env <<END
+KAFKA_HEAP_OPTS=-Xmx256m
+KAFKA_JVM_PERFORMANCE_OPTS=-XX:+UseSerialGC -XX:TieredStopAtLevel=1
+KAFKA_OPTS=-Djava.security.auth.login.config=/keys/jaas.conf
+KAFKA_NODE_ID=$id
+KAFKA_PROCESS_ROLES=broker,controller
+KAFKA_CONTROLLER_QUORUM_VOTERS=11@$name-11:9093,12@$name-12:9093,13@$name-13:9093
+KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER
+KAFKA_INTER_BROKER_LISTENER_NAME=BROKER
+KAFKA_LISTENERS=CLIENT://:9092,CONTROLLER://:9093,BROKER://:9094
+KAFKA_ADVERTISED_LISTENERS=CLIENT://127.0.0.1:$port,BROKER://$name-$id:9094
+KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CLIENT:SASL_SSL,CONTROLLER:PLAINTEXT,BROKER:PLAINTEXT
+KAFKA_SASL_ENABLED_MECHANISMS=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
+KAFKA_SSL_KEYSTORE_TYPE=PEM
+KAFKA_SSL_KEYSTORE_LOCATION=/keys/store.pem
+KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+KAFKA_SUPER_USERS=User:ANONYMOUS
+KAFKA_LOG_DIRS=/var/lib/kafka/data
+KAFKA_LOG_CLEANER_DEDUPE_BUFFER_SIZE=4194304
+KAFKA_DEFAULT_REPLICATION_FACTOR=3
+KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS=3
+KAFKA_TRANSACTION_STATE_LOG_NUM_PARTITIONS=3
+END
+  start "$name-$id" -p "127.0.0.1:$port:9092" --env-file node.env "ackproof/kafka:$version"
+}
+
+start_cluster() {
+  local id port mechanism tools=org.apache.kafka.tools
+  local allow=(--add --resource-pattern-type prefixed --allow-principal User:tester)
+  cat keys/server.key keys/server.pem >keys/store.pem
+  for id in 11 12 13; do
+    port=$(free_port)
+    start_node "$id" "$port"
+  done
+  poll 180 tool $tools.TopicCommand --create --if-not-exists --topic ap-earlier ||
+    fail "Kafka did not start"
+  for mechanism in SCRAM-SHA-256 SCRAM-SHA-512; do
+    tool kafka.admin.ConfigCommand --alter --user tester --add-config "$mechanism=[password=$SECRET]"
+  done
+  tool $tools.AclCommand "${allow[@]}" --topic ap- --operation={Create,Delete,Read,Write,DescribeConfigs}
+  tool $tools.AclCommand "${allow[@]}" --allow-principal User:reader --group ap- --operation={Read,Delete}
+  tool $tools.AclCommand "${allow[@]}" --transactional-id ap- --operation Write
+  # The ACLs would allow a run to delete this topic and this group.
+  seq 3 | tool $tools.ConsoleProducer --topic ap-earlier
+  tool $tools.consumer.ConsoleConsumer --topic ap-earlier --group ap-earlier --from-beginning \
+    --max-messages 2 --timeout-ms 60000
+  cat >cluster.yaml <<END
+broker: kafka
+vendor: Apache Kafka
+version: $version
+address: 127.0.0.1:$port
+ca_file: ca.pem
+sasl: {mechanism: SCRAM-SHA-512, username: tester, password_env: SECRET}
+END
+}
+
+snapshot() {
+  local tools=org.apache.kafka.tools
+  tool $tools.GetOffsetShell --exclude-internal-topics --time earliest
+  tool $tools.consumer.group.ConsumerGroupCommand --list
+  tool $tools.consumer.group.ConsumerGroupCommand --describe --group ap-earlier
+}
+
+check_broker() {
+  local mechanism
+  grep -q "declared version $version" output/run/conformance.yaml || fail "no declared version"
+  rejected 's/SCRAM-SHA-512/PLAIN/; s/SECRET/WRONG/' 'authentication failed'
+  rejected 's/SCRAM-SHA-512/PLAIN/; s/tester/guest/' 'Read permission'
+  rejected 's/SCRAM-SHA-512/PLAIN/; s/tester/reader/' 'Topic authorization failed'
+  rejected '/sasl/d' 'check the address'
+  for mechanism in PLAIN SCRAM-SHA-256; do
+    run "s/SCRAM-SHA-512/$mechanism/" --filter 'id(at-least-once/ack-lost@*)' --out "output/$mechanism"
+  done
+}
