@@ -47,7 +47,7 @@ enum Verb {
         #[arg(long, default_value = "ackproof-out")]
         out: PathBuf,
         /// Require images and workers to match `pins.lock`, which is next to `pins.yaml`.
-        #[arg(long)]
+        #[arg(long, conflicts_with = "cluster")]
         locked: bool,
         /// Report regressions against the `report.json` of an earlier run with the same suites,
         /// profile and seed. A regression exits with code 1 even if every check passes.
@@ -283,7 +283,7 @@ struct Selection {
     only_controls: bool,
 }
 
-/// What the images of a plan do not depend on.
+/// Planning options that `images` does not take.
 #[derive(Debug, Args)]
 struct Chance {
     /// Set the seed for payloads and all other generated values.
@@ -292,10 +292,13 @@ struct Chance {
     /// Run each cell N times. Each repetition is a separate cell with its own seed.
     #[arg(long, value_name = "N", default_value = "1", value_parser = one_or_more::<NonZeroU32>)]
     repeat: NonZeroU32,
+    /// Use the existing Kafka or Pulsar cluster that this file describes, and start no broker.
+    #[arg(long, value_name = "FILE")]
+    cluster: Option<String>,
 }
 
 impl Chance {
-    const NONE: Self = Self { seed: 1, repeat: NonZeroU32::MIN };
+    const NONE: Self = Self { seed: 1, repeat: NonZeroU32::MIN, cluster: None };
 }
 
 impl Selection {
@@ -303,7 +306,9 @@ impl Selection {
     fn select(&self, chance: &Chance) -> Result<(select::Selected, PathBuf), Vec<Problem>> {
         let workers = self.workers.as_deref();
         let suites = Suites::load(&self.paths, workers);
-        Ok((suites.select(workers, &self.request(chance))?, suites.lock_file()))
+        let (file, request) = (chance.cluster.as_deref(), self.request(chance));
+        let selected = super::cluster::select(file, request, |own| suites.select(workers, own))?;
+        Ok((selected, suites.lock_file()))
     }
 
     fn request(&self, chance: &Chance) -> Request {

@@ -5,6 +5,7 @@
 pub mod attempt;
 pub mod clean;
 pub mod clients;
+mod cluster;
 pub mod command;
 pub mod compare;
 pub mod completions;

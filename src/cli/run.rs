@@ -179,6 +179,8 @@ async fn run_plan(
         let engine = engine.as_ref().map_err(ToString::to_string)?;
         lock::refuse_others(engine, selected, manner.images, &run_lock.labels(), path).await?;
     }
+    let access = boot(manner, settings.clone(), &run_lock, &engine, cancel.clone());
+    crate::run::external::check(plan, &access).await?;
     previous::set_aside(out).map_err(|e| format!("cannot set the previous run aside: {e}"))?;
     record.plan_sha256 = evidence::write(out, evidence::PLAN, plan).map_err(|e| e.to_string())?;
     record.host = record::host(engine.as_ref().ok());

@@ -6,6 +6,8 @@ mod baseline;
 mod build;
 mod clients;
 mod deviation;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod external;
 mod filter;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod fingerprint;

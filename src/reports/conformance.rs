@@ -16,6 +16,7 @@ use self::coverage::Coverage;
 use super::markdown::words;
 use super::text::line;
 use crate::names::{Level, Outcome};
+use crate::plan::external;
 use crate::plan::fingerprint::Fingerprints;
 use crate::suite::vocabulary::CONTRACT_VERSION;
 use crate::verdict::command::shell_line;
@@ -230,7 +231,8 @@ fn versions(report: &RunReport) -> BTreeMap<String, BTreeSet<String>> {
     }
     for server in &report.run.servers {
         let image = format!("{} ({}, {})", server.image, server.source, server.digest);
-        versions.entry(format!("image {} {}", server.kind, server.pin)).or_default().insert(image);
+        let what = if server.source == external::SOURCE { "cluster" } else { "image" };
+        versions.entry(format!("{what} {} {}", server.kind, server.pin)).or_default().insert(image);
     }
     versions
 }

@@ -5,6 +5,7 @@
 pub(crate) mod admission;
 pub mod board;
 pub mod execute;
+pub(crate) mod external;
 mod frames;
 mod ground;
 mod handover;

@@ -227,7 +227,8 @@ pub async fn full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError>
 
 /// Whether the servers still run, and whether one of them has ever said that its disk is full.
 async fn containers(stage: &Stage) {
-    for node in stage.server.nodes.iter().chain(&stage.database.nodes) {
+    let nodes = stage.server.nodes.iter().chain(&stage.database.nodes);
+    for node in nodes.filter(|node| node.session().is_none()) {
         if let Err(error) = full_disk(&stage.recorder, node).await {
             nemesis::trouble(stage, Cause::Environment, "server log", error.to_string());
         }

@@ -90,7 +90,7 @@ impl Stage {
     /// Writes down where these workers are connected to.
     pub fn sample_sockets_of(&self, workers: &[Arc<LiveWorker>], why: &str) {
         let nodes = self.server.nodes.iter().chain(&self.database.nodes);
-        let mut links: Vec<u16> = nodes.clone().map(|node| node.link.port()).collect();
+        let mut links: Vec<u16> = nodes.clone().flat_map(|node| node.link_ports()).collect();
         links.extend(self.unit.programs().flat_map(|p| [p.broker_port, p.database_port]).flatten());
         let containers = nodes.flat_map(|node| node.containers());
         let published: Vec<_> = containers.flat_map(|own| own.spec().ports.clone()).collect();

@@ -18,7 +18,7 @@ use crate::checks::observed::{Publication, publications};
 use crate::checks::{Finding, counted};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedSubject, Event};
-use crate::names::{Cause, Outcome, ServerKind};
+use crate::names::{Cause, Grade, Outcome, ServerKind};
 use crate::plan::{Cell, ClientPin, Expectation};
 
 /// Units by id, each judged once however many cells refer to it.
@@ -331,7 +331,7 @@ fn hazard<'a>(findings: &'a [Finding], marks: &'a Marks) -> BTreeSet<&'a String>
 pub(super) fn server_version(history: &History, kind: ServerKind) -> Option<String> {
     history.events().find_map(|event| match event {
         Event::Attested(attested) if attested.subject == AttestedSubject::Server(kind) => {
-            Some(attested.version.clone())
+            (attested.grade != Grade::Claimed).then(|| attested.version.clone())
         }
         _ => None,
     })

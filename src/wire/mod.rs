@@ -20,6 +20,8 @@ pub(crate) use exchange::{is_acknowledgment, is_delivery};
 pub(crate) use handling::Handling;
 pub use known::Known;
 pub use pulsar::batch;
+#[cfg(feature = "servers")]
+pub(crate) use pulsar::protobuf;
 
 use crate::names::ServerKind;
 

@@ -43,8 +43,11 @@ const WITH_PROFILE: &[&str] = &["suites", PROFILE];
 const OTHER_SHARD: &[&str] = &["--filter", STORY, "--shard", "2/2"];
 const ONLY_CONTROLS: &[&str] = &["--set", "current,previous", "--only-controls"];
 
-const CHANCE: &[(&str, Effect)] =
-    &[("seed", Pair(&[], &["--seed", "2"])), ("repeat", Pair(&[], &["--repeat", "2"]))];
+const CHANCE: &[(&str, Effect)] = &[
+    ("seed", Pair(&[], &["--seed", "2"])),
+    ("repeat", Pair(&[], &["--repeat", "2"])),
+    ("cluster", Pair(&[], &["--cluster", "missing.yaml"])),
+];
 
 /// Arguments that say how units are run.
 const MANNER: &[(&str, Effect)] = &[

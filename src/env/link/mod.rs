@@ -66,6 +66,11 @@ impl BoundLink {
         Ok(Self { listener, port })
     }
 
+    #[cfg(feature = "servers")]
+    pub(crate) fn from_listener(listener: TcpListener) -> std::io::Result<Self> {
+        Ok(Self { port: listener.local_addr()?.port(), listener })
+    }
+
     /// The port that the server has to advertise.
     pub fn port(&self) -> u16 {
         self.port

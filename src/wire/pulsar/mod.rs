@@ -4,7 +4,7 @@
 
 pub mod batch;
 mod command;
-mod protobuf;
+pub(crate) mod protobuf;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
