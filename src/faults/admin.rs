@@ -25,7 +25,11 @@ impl Fault for AdminSpec {
             .map_err(|e| EnvError::new(format!("fault {}", self.id), e))?;
         let stage = FaultStage::Administered {
             action: match self.action {
-                AdminAction::UnloadAndTrim | AdminAction::Compact => {
+                AdminAction::UnloadAndTrim
+                | AdminAction::Compact
+                | AdminAction::AddPartition
+                | AdminAction::DeleteRecords
+                | AdminAction::TerminateTopic => {
                     format!("{} of {}", wire_name(&self.action), self.topic)
                 }
                 AdminAction::RaiseFeatures => wire_name(&self.action),

@@ -81,6 +81,7 @@ pub(super) fn workload() -> Workload {
         marked: Vec::new(),
         bytes: Vec::new(),
         again: Vec::new(),
+        attributes: Vec::new(),
     }
 }
 

@@ -26,7 +26,7 @@ use crate::suite::problem::{Problem, Words, refuse_errors};
 use crate::suite::repeat::RepeatSpec;
 use crate::suite::rule::Rule;
 use crate::suite::source::Route;
-use crate::suite::vocabulary::concerns;
+use crate::suite::vocabulary::{OPTIONAL, concerns};
 use crate::suite::{Loaded, validate};
 
 /// Resolves everything that was asked for.
@@ -67,7 +67,7 @@ pub fn build(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
     };
     let taken = choice.take(slots, &mut builder)?;
     for slot in taken {
-        builder.slot(slot);
+        builder.slot(slot, request);
     }
     if builder.problems.is_empty() {
         Ok(super::reference::attach(builder.plan))
@@ -235,11 +235,11 @@ struct Builder {
 }
 
 impl Builder {
-    fn slot(&mut self, mut slot: Slot<'_>) {
+    fn slot(&mut self, mut slot: Slot<'_>, request: &Request) {
         if slot.spot.place.server_pin.is_empty() {
             return self.problem(request::unpinned(slot.spot.place.broker));
         }
-        match self.lack(&slot) {
+        match self.lack(&slot, request) {
             Some(lack) => slot.cell.unsupported = Some(lack),
             None => self.units(&mut slot),
         }
@@ -248,7 +248,7 @@ impl Builder {
 
     /// The first thing that nobody here can do, or that the client lacks; a capability that nobody
     /// decided on is a problem.
-    fn lack(&mut self, slot: &Slot<'_>) -> Option<Lack> {
+    fn lack(&mut self, slot: &Slot<'_>, request: &Request) -> Option<Lack> {
         let Slot { subject, cast, spot, .. } = slot;
         let manifest = cast.manifest;
         let broker = spot.place.broker;
@@ -258,8 +258,12 @@ impl Builder {
         if let Some(lack) = manifest.lacks(patterns(subject.scenario)) {
             return Some(lack);
         }
+        let lack = super::optional::lacking(subject.scenario, &spot.place, cast.client, request);
+        if lack.is_some() {
+            return lack;
+        }
         let asked = asked(subject, broker).into_iter().filter(|(_, name)| concerns(name, broker));
-        for (route, name) in asked {
+        for (route, name) in asked.filter(|(_, name)| !OPTIONAL.contains(name)) {
             let cannot = |client: &&ClientManifest| !client.capabilities.iter().any(|c| c == name);
             for client in cast.clients().filter(cannot) {
                 if let Some(lack) = client.lacks.iter().find(|lack| lack.capability == name) {

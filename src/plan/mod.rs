@@ -14,6 +14,7 @@ pub(crate) mod fingerprint;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod official;
 mod reference;
+mod optional;
 mod request;
 mod shard;
 mod slot;

@@ -220,7 +220,7 @@ async fn until(stage: &Arc<Stage>, phase: &str, condition: &Until) {
         if let Some(why) = stage.board.halted() {
             return Seen::Done(Err(why));
         }
-        match look(stage, condition).await {
+        match look(stage, condition, started).await {
             Seen::Done(()) => Seen::Done(Ok(())),
             Seen::NotYet(seen) => Seen::NotYet(seen),
         }
@@ -235,7 +235,7 @@ async fn until(stage: &Arc<Stage>, phase: &str, condition: &Until) {
     stage.recorder.record(Event::Waited { what, waited_us, met, last_seen });
 }
 
-async fn look(stage: &Stage, condition: &Until) -> Seen<()> {
+async fn look(stage: &Stage, condition: &Until, started: Instant) -> Seen<()> {
     match condition {
         Until::Drained => all_of(faults_done(stage), drained(stage).await),
         Until::DeadLettered => dead_lettered(stage).await,
@@ -259,6 +259,14 @@ async fn look(stage: &Stage, condition: &Until) -> Seen<()> {
         Until::Exited(worker) => all_of(back(stage, worker), exited(stage, worker)),
         Until::Relayed(application) => {
             all_of(back(stage, application), relayed(stage, application).await)
+        }
+        Until::AfterMs(ms) => {
+            // A planned wait is not a stall.
+            stage.deadline.went_forward();
+            match started.elapsed().as_millis() {
+                passed if passed >= u128::from(*ms) => Seen::Done(()),
+                passed => Seen::NotYet(format!("{passed} of {ms} ms have passed")),
+            }
         }
         Until::FaultsDone => faults_done(stage),
         Until::Triggered(fault) => triggered(stage, fault),

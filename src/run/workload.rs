@@ -14,7 +14,8 @@ use crate::plan::Unit;
 use crate::suite::model::{AgainPayload, Share};
 use crate::suite::program::{MESSAGE_PLACEHOLDERS, Sample, filled};
 use crate::suite::share::{has_copies, has_first};
-use crate::workers::protocol::WorkItem;
+use crate::suite::workload::Attribute;
+use crate::workers::protocol::{ItemAttributes, WorkItem};
 
 /// Id under which the redriver of a unit records its progress, the same in every incarnation.
 pub const REDRIVE_ID: &str = "r1";
@@ -80,7 +81,9 @@ fn event(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     let id = event_id(ordinal);
     let key = key((ordinal - 1) % unit.workload.keys.max(1) + 1);
     let raw = unit.workload.bytes.iter().find(|raw| raw.event == ordinal);
+    let is_null = unit.workload.attributes_of(ordinal).any(|own| own == Attribute::NullValue);
     let payload = match raw {
+        _ if is_null => Vec::new(),
         // Planning has refused what is no Base64.
         Some(raw) => STANDARD.decode(&raw.base64).unwrap_or_default(),
         None => payload(unit, ordinal, &key, amount(unit, ordinal)),
@@ -107,10 +110,15 @@ fn event(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
         properties: properties.clone(),
         poison: unit.workload.poison.contains(&ordinal),
         marked: unit.workload.marked.contains(&ordinal),
-        amount: raw.is_none().then(|| amount(unit, ordinal)),
+        amount: (raw.is_none() && !is_null).then(|| amount(unit, ordinal)),
     };
-    let item =
-        WorkItem { event: id, key: Some(key), payload: STANDARD.encode(&payload), properties };
+    let item = WorkItem {
+        event: id,
+        key: Some(key),
+        payload: STANDARD.encode(&payload),
+        properties,
+        attributes: ItemAttributes::of(unit.workload.attributes_of(ordinal)),
+    };
     (planned, item)
 }
 
@@ -148,7 +156,14 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
         format!(r#"{{"event_id":"{id}","entity":"{key}","amount":{amount},"pad":"{pad}"}}"#)
     };
     let bare = text("").len();
-    let missing = (unit.workload.payload_bytes as usize).saturating_sub(bare);
+    let size = unit.workload.attributes_of(ordinal).fold(
+        unit.workload.payload_bytes,
+        |size, own| match own {
+            Attribute::PayloadBytes(bytes) => bytes,
+            _ => size,
+        },
+    );
+    let missing = (size as usize).saturating_sub(bare);
     text(&"x".repeat(missing)).into_bytes()
 }
 

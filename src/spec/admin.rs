@@ -33,4 +33,10 @@ pub enum AdminAction {
     /// Compact the topic to the latest message per key. On Pulsar this triggers compaction. Kafka
     /// compacts automatically if the topic's `cleanup.policy` is `compact`.
     Compact,
+    /// Add one partition to the topic. On Pulsar, the topic must already be partitioned.
+    AddPartition,
+    /// Kafka: delete all records of the topic, whether or not they were consumed.
+    DeleteRecords,
+    /// Pulsar: make the topic reject all further writes.
+    TerminateTopic,
 }

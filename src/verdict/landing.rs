@@ -255,7 +255,23 @@ fn stall(spec: &StallSpec, history: &History, scope: &Scope) -> Landing {
         !matches!(event, Event::Fault(step)
             if step.fault == spec.id && matches!(step.stage, FaultStage::Held { .. }))
     });
+    // Concurrent handlers of the process continue with other events.
+    let is_concurrent = history.events().any(|event| {
+        matches!(event, Event::ClaimOptions { process, effective }
+            if process == fired.process && effective.contains_key("handler_threads"))
+    });
+    let held = history.records().iter().rev().find_map(|record| match &record.event {
+        Event::ClaimAt(at) if record.seq < fired.seq && at.held && at.event == fired.event => {
+            (at.process == *fired.process).then_some(at.delivery)
+        }
+        _ => None,
+    });
     let went_on = until_released.find_map(|event| match event {
+        Event::ClaimAt(at)
+            if is_concurrent && (at.event != fired.event || Some(at.delivery) != held) =>
+        {
+            None
+        }
         Event::ClaimAt(at) if at.process == *fired.process => Some((at.point, &at.event)),
         _ => None,
     });

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::names::{BrokerKind, CallOutcome, Operation, Point, Position, Properties, Role};
 use crate::suite::handler::{Behaviour, HandlerRule};
 use crate::suite::model::{Limits, OnDeadLetterFailure, SubscriptionType};
+use crate::suite::workload::Attribute;
 use crate::wait::SLOWEST;
 
 /// Version of the protocol that this runner speaks.
@@ -160,6 +161,36 @@ pub struct WorkItem {
     /// Base64.
     pub payload: String,
     pub properties: Properties,
+    /// Omitted unless used, because workers reject unknown fields.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub attributes: Option<ItemAttributes>,
+}
+
+/// How a work item is published. Each field needs a capability.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct ItemAttributes {
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    null_value: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deliver_after_ms: Option<u32>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    aborted_copy: bool,
+}
+
+impl ItemAttributes {
+    /// The attributes that concern the worker, if any do. The last delay applies.
+    pub(crate) fn of(attributes: impl Iterator<Item = Attribute>) -> Option<Self> {
+        let mut own = Self::default();
+        for attribute in attributes {
+            match attribute {
+                Attribute::NullValue => own.null_value = true,
+                Attribute::PayloadBytes(_) => {}
+                Attribute::DeliverAfterMs(ms) => own.deliver_after_ms = Some(ms),
+                Attribute::AbortedCopy => own.aborted_copy = true,
+            }
+        }
+        (own != Self::default()).then_some(own)
+    }
 }
 
 /// Where an application writes what is to be published, and a relay finds it.
@@ -248,6 +279,13 @@ pub fn parse(line: &str) -> Result<FromWorker, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_attributes_in_use_are_sent() {
+        assert_eq!(ItemAttributes::of([Attribute::PayloadBytes(9)].into_iter()), None);
+        let null = ItemAttributes::of([Attribute::NullValue].into_iter());
+        assert_eq!(serde_json::to_string(&null).expect("JSON"), r#"{"null_value":true}"#);
+    }
 
     #[test]
     fn a_claim_about_a_point_is_read() {

@@ -256,6 +256,7 @@ fn unit(id: &str, kind: UnitKind, faults: Vec<FaultSpec>) -> Unit {
             marked: Vec::new(),
             bytes: Vec::new(),
             again: Vec::new(),
+            attributes: Vec::new(),
         },
         workers: BTreeMap::new(),
         phases: Vec::new(),

@@ -9,6 +9,7 @@ pub(super) mod external;
 mod features;
 pub(crate) mod members;
 mod probe;
+mod resize;
 mod server;
 mod share;
 mod topics;
@@ -400,6 +401,9 @@ impl Broker for KafkaObserver {
                 Ok(Answer { text, holds: false })
             }
             AdminAction::RaiseFeatures => self.raise().await,
+            AdminAction::AddPartition => self.add_partition(names.topic(topic)).await,
+            AdminAction::DeleteRecords => self.delete_records(names.topic(topic)).await,
+            AdminAction::TerminateTopic => Err(trouble("terminate a topic", "not supported")),
             AdminAction::Compact => self.until_compacted(names, topic).await,
         }
     }

@@ -3,6 +3,7 @@
 //! It must never create a cursor that the unit does not own, nor publish to a unit's topic.
 
 mod admin;
+mod alter;
 mod compaction;
 mod entry;
 mod external;
@@ -355,6 +356,9 @@ impl Broker for PulsarObserver {
     ) -> Result<Answer, BrokerError> {
         match action {
             AdminAction::UnloadAndTrim => self.unload_and_trim(names.topic(topic)).await,
+            AdminAction::AddPartition => self.add_partition(names.topic(topic)).await,
+            AdminAction::TerminateTopic => self.terminate(names.topic(topic)).await,
+            AdminAction::DeleteRecords => Err(trouble("delete records", "not supported")),
             AdminAction::Compact => self.compact(names.topic(topic)).await,
             AdminAction::RaiseFeatures => {
                 let text = "Pulsar does not support feature levels".to_owned();

@@ -220,6 +220,7 @@ mod tests {
             marked: vec![1],
             bytes: Vec::new(),
             again: Vec::new(),
+            attributes: Vec::new(),
         }
     }
 

@@ -461,6 +461,8 @@ pub enum Until {
     FaultsDone,
     /// This fault has been triggered: its worker has reached the failpoint with the event.
     Triggered(#[schemars(with = "Id")] String),
+    /// This many milliseconds have passed. Use it to observe that nothing more happens.
+    AfterMs(#[schemars(range(min = 1))] u32),
 }
 
 impl Until {

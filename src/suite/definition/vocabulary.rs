@@ -98,7 +98,16 @@ pub const CAPABILITIES: &[(&str, &[BrokerKind])] = &[
     ("shared", PULSAR),
     ("static_membership", KAFKA),
     ("transactions", BOTH),
+    ("aborted_copy", BOTH),
+    ("delayed_delivery", PULSAR),
+    ("finish_call", BOTH),
+    ("handler_threads", BOTH),
+    ("null_value", BOTH),
 ];
+
+/// Capabilities that a manifest may leave out, in which case its worker lacks them.
+pub(crate) const OPTIONAL: &[&str] =
+    &["aborted_copy", "delayed_delivery", "finish_call", "handler_threads", "null_value"];
 
 /// Whether a capability is one of this broker's clients; nothing else is asked of them.
 pub fn concerns(capability: &str, broker: BrokerKind) -> bool {

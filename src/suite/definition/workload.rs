@@ -5,6 +5,8 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use crate::suite::handler::Selection;
+
 /// The events to publish.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -39,6 +41,54 @@ pub struct Workload {
     /// Events to publish a second time with the same id, after all other events.
     #[serde(default)]
     pub again: Vec<Again>,
+    /// Publishing attributes of selected events. An event gets those of every rule that matches.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub attributes: Vec<AttributeRule>,
+}
+
+#[cfg(feature = "servers")]
+impl Workload {
+    /// The attributes of the n-th event (1-based), in rule order.
+    pub(crate) fn attributes_of(&self, ordinal: u32) -> impl Iterator<Item = Attribute> {
+        let rules = self.attributes.iter().filter(move |rule| rule.of.takes(ordinal, self));
+        rules.map(|rule| rule.has)
+    }
+}
+
+/// Gives an attribute to selected events.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AttributeRule {
+    /// The events that get the attribute.
+    pub(crate) of: Selection,
+    /// The attribute that these events get.
+    pub(crate) has: Attribute,
+}
+
+/// A publishing attribute of an event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Attribute {
+    /// The message has a null value (a tombstone).
+    NullValue,
+    /// The payload is padded to this size instead of the workload's.
+    PayloadBytes(#[schemars(range(max = 900_000))] u32),
+    /// Pulsar: the broker delays the delivery by this many milliseconds.
+    DeliverAfterMs(#[schemars(range(min = 1, max = 3_600_000))] u32),
+    /// A copy is written first, in a transaction that is then aborted.
+    AbortedCopy,
+}
+
+impl Attribute {
+    /// The capability that the producer needs for it.
+    pub(crate) fn needs(self) -> Option<&'static str> {
+        match self {
+            Self::NullValue => Some("null_value"),
+            Self::PayloadBytes(_) => None,
+            Self::DeliverAfterMs(_) => Some("delayed_delivery"),
+            Self::AbortedCopy => Some("aborted_copy"),
+        }
+    }
 }
 
 /// A raw message payload.

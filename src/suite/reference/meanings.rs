@@ -150,6 +150,11 @@ pub const CAPABILITIES: &[(&str, &str)] = &[
          rebalance.",
     ),
     ("transactions", "Publishes and ACKs can commit atomically."),
+    ("aborted_copy", "The producer can write a copy of a message in an aborted transaction."),
+    ("delayed_delivery", "The producer can ask the broker to delay a message's delivery."),
+    ("finish_call", "The producer can flush or close its client while sends are pending."),
+    ("handler_threads", "Several handlers can share one consumer."),
+    ("null_value", "The producer can publish a message with a null value (a tombstone)."),
 ];
 
 /// Patterns of the reference workers, as sentences (`docs/worker-protocol.md` has the steps).

@@ -177,7 +177,7 @@ rules! {
         "set the ack timeout in the worker's `options`"
     WithheldButCreated "withheld-but-created" "a DLQ resource is both withheld and created"
         "set the resource to `absent` under `topology.dead_letter`"
-    TwoInputs "two-inputs" "a scenario has more than one kind of fault"
+    TwoInputs "two-inputs" "more than one subscription uses a retry topic"
         "use a separate scenario for each, so that a failure has a single cause"
     NothingToExamine "nothing-to-examine" "a check has nothing to examine in this scenario"
         "remove the check, or change the scenario so that the check applies"

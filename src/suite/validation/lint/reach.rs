@@ -152,7 +152,7 @@ fn is_about_letters(fault: &FaultSpec) -> bool {
     }
 }
 
-/// Handlers that fail or are late, and events that come twice, are inputs as well, though no fault.
+/// Handlers that fail or are late, repeated events and event attributes are inputs as well.
 fn input_reaches(scene: &Scene, check: &CheckSpec) -> bool {
     let rules = || scene.consumers().flat_map(|(_, spec)| &spec.handler).map(|rule| rule.does);
     let is_late = rules().any(|does| matches!(does, Behaviour::Slow(_) | Behaviour::Hang));
@@ -162,7 +162,8 @@ fn input_reaches(scene: &Scene, check: &CheckSpec) -> bool {
     let provider = scene.scenario.topology.provider.as_ref();
     let is_left_alone =
         provider.is_some_and(|provider| provider.silent.is_some() || provider.late.is_some());
-    let comes_twice = !scene.scenario.workload.again.is_empty();
+    let workload = &scene.scenario.workload;
+    let has_special_events = !workload.again.is_empty() || !workload.attributes.is_empty();
     let phases = &scene.scenario.phases;
     let is_forgotten = phases.iter().any(|phase| matches!(phase.value.until, Until::Forgotten(_)));
     match check {
@@ -188,16 +189,16 @@ fn input_reaches(scene: &Scene, check: &CheckSpec) -> bool {
         | CheckSpec::Reconciled(_)
         | CheckSpec::Numbers(_)
         | CheckSpec::Order(_) => {
-            behaves || comes_twice || holds_back || is_left_alone || is_forgotten
+            behaves || has_special_events || holds_back || is_left_alone || is_forgotten
         }
         CheckSpec::DeadLetters(_) | CheckSpec::Unretained(_) | CheckSpec::RedriveKnown(_) => {
             behaves
         }
         CheckSpec::Messages(spec) => match spec.topic {
             TopicRole::DeadLetter | TopicRole::Retry => behaves,
-            TopicRole::Source => comes_twice,
+            TopicRole::Source => has_special_events,
         },
-        CheckSpec::Confirmed(_) => comes_twice,
+        CheckSpec::Confirmed(_) => has_special_events,
         CheckSpec::Overlap(_) | CheckSpec::WithinLimit(_) => is_late,
         CheckSpec::Announced(_) | CheckSpec::OutboxStatus(_) => holds_back,
         CheckSpec::NotAdvanced(_)

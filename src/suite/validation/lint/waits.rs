@@ -46,6 +46,7 @@ pub(super) fn lint(scene: &mut Scene) {
             Until::Forgotten(name) => (moment.remembered(name), "ACK-3"),
             Until::Assigned(name) => (moment.without_partitions(name), "CON-7"),
             Until::Relayed(name) => (moment.not_relayed(name), "OUT-4"),
+            Until::AfterMs(_) => continue,
             Until::FaultsDone => (moment.no_trigger(), "ACK-3"),
             Until::Triggered(fault) => (moment.never_triggered(fault), "ACK-3"),
         };

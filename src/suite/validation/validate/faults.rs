@@ -60,7 +60,6 @@ pub(super) fn validate(scene: &mut Scene) {
             FaultSpec::Admin(spec) => admin(scene, &route, spec),
         }
     }
-    one_input(scene, &faults);
 }
 
 /// After a death somebody has to go on.
@@ -297,6 +296,11 @@ fn frame_conflict(spec: &FrameSpec) -> Option<(&'static str, &'static str)> {
 /// The broker has to be able to do it, and on something.
 fn admin(scene: &mut Scene, route: &Route, spec: &AdminSpec) {
     phase(scene, &route.key("after"), &spec.after);
+    let partitions = match spec.topic {
+        TopicRole::Source => scene.scenario.topology.partitions,
+        TopicRole::DeadLetter => scene.scenario.topology.dead_letter_partitions(),
+        TopicRole::Retry => 1,
+    };
     let cannot = match spec.action {
         AdminAction::UnloadAndTrim => Some((
             BrokerKind::Kafka,
@@ -309,7 +313,12 @@ fn admin(scene: &mut Scene, route: &Route, spec: &AdminSpec) {
             BrokerKind::Kafka,
             "Kafka compaction requires the topic setting `cleanup.policy: compact`",
         )),
-        AdminAction::Compact => None,
+        AdminAction::DeleteRecords => Some((BrokerKind::Pulsar, "`delete_records` is Kafka-only")),
+        AdminAction::TerminateTopic => Some((BrokerKind::Kafka, "Kafka cannot terminate a topic")),
+        AdminAction::AddPartition if partitions == 1 => {
+            Some((BrokerKind::Pulsar, "Pulsar cannot add a partition to a non-partitioned topic"))
+        }
+        AdminAction::Compact | AdminAction::AddPartition => None,
     };
     if let Some((broker, message)) = cannot.filter(|(broker, _)| scene.brokers().contains(broker)) {
         let help = format!("remove {broker} from `brokers`");
@@ -441,19 +450,5 @@ pub(super) fn phase(scene: &mut Scene, route: &Route, name: &str) {
     if !names().any(|known| known == name) {
         let help = suggest(name, names());
         scene.report_with_help(Rule::UnknownPhase, route, format!("unknown phase `{name}`"), help);
-    }
-}
-
-/// Independent inputs stay independent: one kind of triggered fault, and none beside a withhold.
-fn one_input(scene: &mut Scene, route: &Route) {
-    let faults = scene.scenario.faults.iter().map(|fault| &fault.value);
-    let kinds: BTreeSet<&str> =
-        faults.filter(|f| !matches!(f, FaultSpec::Admin(_))).map(kind).collect();
-    if kinds.len() > 1 {
-        let kinds: Vec<&str> = kinds.into_iter().collect();
-        let message =
-            format!("the scenario has more than one kind of fault: {}", kinds.join(" and "));
-        let help = "use a separate scenario for each, so that a failure has a single cause";
-        scene.report_with_help(Rule::TwoInputs, route, message, help.to_owned());
     }
 }

@@ -2,6 +2,7 @@
 //! Files that could be read come in; every problem of all of them comes out, in order of place.
 //! It must never choose versions or scenarios for a run: that is for `plan`.
 
+mod attributes;
 mod bounds;
 mod checks;
 mod combinations;
@@ -107,6 +108,7 @@ fn suite(read: &Read<SuiteFile>, libraries: &Libraries, problems: &mut Vec<Probl
         }
         header(&mut scene);
         bounds::validate(&mut scene);
+        attributes::validate(&mut scene);
         workers::validate(&mut scene);
         phases::validate(&mut scene);
         faults::validate(&mut scene);

@@ -63,6 +63,14 @@ fn until(scene: &mut Scene, route: &Route, phase: &Phase, started: &BTreeSet<&st
             return scene.is_destination(&route.key("forgotten"), destination);
         }
         Until::Triggered(fault) => return of_fault(scene, &route.key("triggered"), fault),
+        Until::AfterMs(ms) => {
+            let limit = u64::from(scene.scenario.limits.deadline_s) * 1000;
+            if !(1..limit).contains(&u64::from(*ms)) {
+                let message = format!("`after_ms` is {ms}: use a positive time below the deadline");
+                scene.report(Rule::OutOfBounds, &route.key("after_ms"), message);
+            }
+            return;
+        }
         _ => return,
     };
     let known = scene.known_worker(&route, name).is_some();
