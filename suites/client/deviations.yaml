@@ -1,0 +1,23 @@
+# yaml-language-server: $schema=../../fixtures/schemas/deviations.schema.json
+# Deviations in the client profile. See docs/findings.md.
+kind: deviations
+deviations:
+  - scenarios: [findings/nack-of-chunks]
+    check: effects
+    for: {client: pulsar-client-java, versions: "=4.2.4"}
+    reason: on a partitioned topic, a nacked chunked message is not redelivered
+    url: https://github.com/apache/pulsar/blob/v4.2.4/pulsar-client/src/main/java/org/apache/pulsar/client/impl/MultiTopicsConsumerImpl.java
+    expires: 2027-06-30
+    occurs: always
+  - &whole-batch
+    scenarios: [client/pulsar-nack*-batch-*, client/pulsar-timeout-batch-*, client/pulsar-dlq-batch-*,
+                client/pulsar-*-zipped-*]
+    check: effects
+    for: {client: pulsar, versions: "<=6.9.1"}
+    reason: acknowledging one message acknowledges its whole batch
+    url: https://github.com/streamnative/pulsar-rs/issues/345
+    expires: 2027-06-30
+    occurs: sometimes
+  - {<<: *whole-batch, check: conserved}
+  - {<<: *whole-batch, check: deliveries}
+  - {<<: *whole-batch, scenarios: [client/pulsar-dlq-batch-*, client/pulsar-dlq-zipped-*], check: dead_letters}
