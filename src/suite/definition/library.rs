@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::names::BrokerKind;
-use crate::suite::manifest::Manifest;
+use crate::suite::manifest::{ClientManifest, Manifest};
 use crate::suite::options::ClientOptions;
 
 /// A client library, by the word of every manifest that has it.
@@ -16,9 +16,15 @@ pub struct Library {
     options: Vec<ClientOptions>,
     /// Those that some worker can be built with.
     pub versions: BTreeSet<String>,
+    clients: Vec<ClientManifest>,
 }
 
 impl Library {
+    /// Whether some worker lists this version or can resolve it.
+    pub(crate) fn supports(&self, version: &str) -> bool {
+        self.versions.contains(version) || self.clients.iter().any(|own| own.can_resolve(version))
+    }
+
     /// None where no manifest says what it can be told.
     pub fn told(&self) -> Option<Vec<&ClientOptions>> {
         (!self.options.is_empty()).then(|| self.options.iter().collect())
@@ -33,10 +39,15 @@ impl Libraries {
     /// Adds what a manifest says.
     pub fn learn(&mut self, manifest: &Manifest) {
         for (broker, client) in &manifest.clients {
-            let unknown =
-                || Library { broker: *broker, options: Vec::new(), versions: BTreeSet::new() };
+            let unknown = || Library {
+                broker: *broker,
+                options: Vec::new(),
+                versions: BTreeSet::new(),
+                clients: Vec::new(),
+            };
             let known = self.0.entry(client.library.clone()).or_insert_with(unknown);
             known.options.extend(client.options.clone());
+            known.clients.push(client.clone());
             let others = client.others.iter().map(|other| other.version.clone());
             known.versions.extend(others.chain([client.version.clone()]));
         }

@@ -8,7 +8,8 @@ use std::path::Path;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::variant;
+pub use super::releases::Releases;
+use super::{releases, variant};
 use crate::names::{BrokerKind, Role};
 use crate::spec::version::Version;
 use crate::suite::options::ClientOptions;
@@ -174,6 +175,9 @@ pub struct ClientManifest {
     /// build.
     #[serde(default)]
     pub others: Vec<OtherVersion>,
+    /// Lets `--pin` select any published version in a range, or a local build.
+    #[serde(default)]
+    pub releases: Option<Releases>,
 }
 
 /// An alternative version of a client library.
@@ -232,6 +236,7 @@ pub(crate) fn validate(read: &Read<Manifest>, problems: &mut Vec<Problem>) {
     }
     for (broker, client) in &file.clients {
         validate_client(source, *broker, client, problems);
+        releases::validate(source, *broker, client, problems);
         let version = variant::placeholder(client);
         if !client.others.is_empty() && !file.texts().any(|text| text.contains(&version)) {
             let message = format!("{version} is never used, so all versions would build the same");

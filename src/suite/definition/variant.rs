@@ -3,8 +3,12 @@
 //! It must never leave a placeholder of a version open, nor mix two versions in one build.
 
 use std::collections::BTreeSet;
+#[cfg(feature = "servers")]
+use std::path::Path;
 
 use crate::names::BrokerKind;
+#[cfg(feature = "servers")]
+use crate::suite::manifest::Releases;
 use crate::suite::manifest::{ClientManifest, Manifest, OtherVersion};
 use crate::suite::problem::near;
 
@@ -24,14 +28,52 @@ impl Manifest {
         variants
     }
 
+    /// The client with this library name or alias.
+    pub(crate) fn client_named(&self, name: &str) -> Option<(BrokerKind, &ClientManifest)> {
+        let (broker, client) = self.clients.iter().find(|(_, client)| client.is_named(name))?;
+        Some((*broker, client))
+    }
+
+    /// The variant with this client version, if it is listed or in the supported range.
+    #[cfg(feature = "servers")]
+    pub(crate) fn pinned(&self, name: &str, version: &str, local: Option<&Path>) -> Option<Self> {
+        let (broker, client) = self.client_named(name)?;
+        if local.is_none() && client.version == version {
+            return Some(self.filled());
+        }
+        let listed = client.others.iter().find(|other| other.version == version);
+        let plain = OtherVersion { version: version.to_owned(), capabilities: None, lacks: None };
+        let mut variant = self.variant(broker, client, listed.unwrap_or(&plain));
+        if local.is_none() && listed.is_some() {
+            return Some(variant);
+        }
+        let Self { inputs, lock_files, .. } = self.filled();
+        let sources: BTreeSet<String> = inputs.into_iter().chain(lock_files).collect();
+        let releases = variant.clients.get_mut(&broker)?.releases.as_mut()?;
+        releases.sources = Some(sources.into_iter().collect());
+        releases.local = local.map(Path::to_path_buf);
+        if local.is_some() {
+            variant.name.push_str("-local");
+        }
+        client.can_resolve(version).then_some(variant)
+    }
+
+    /// The client that must be resolved before this variant is built.
+    #[cfg(feature = "servers")]
+    pub(crate) fn unresolved(&self) -> Option<(&ClientManifest, &Releases)> {
+        let mut all = self.clients.values().filter_map(|own| Some((own, own.releases.as_ref()?)));
+        all.find(|(_, releases)| releases.sources.is_some())
+    }
+
     /// Every text in which a version can be asked for.
     pub(in crate::suite) fn texts(&self) -> impl Iterator<Item = &String> {
-        let Self { inputs, lock_files, build, image, run, .. } = self;
+        let Self { inputs, lock_files, build, image, run, clients, .. } = self;
+        let resolve = clients.values().flat_map(|own| &own.releases).flat_map(|own| &own.resolve);
         let build = build.iter().flat_map(|build| {
             let commands = build.command.iter().chain(&build.warm_up);
             commands.chain(build.env.values()).chain([&build.artifact])
         });
-        inputs.iter().chain(lock_files).chain(build).chain(image).chain(run)
+        inputs.iter().chain(lock_files).chain(build).chain(image).chain(run).chain(resolve)
     }
 
     /// Words in braces that stand for nothing, each with the one that was meant: they would be
@@ -48,12 +90,14 @@ impl Manifest {
     }
 
     fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        let Self { inputs, lock_files, build, image, run, .. } = self;
+        let Self { inputs, lock_files, build, image, run, clients, .. } = self;
+        let releases = clients.values_mut().flat_map(|client| &mut client.releases);
+        let resolve = releases.flat_map(|releases| &mut releases.resolve);
         let build = build.iter_mut().flat_map(|build| {
             let commands = build.command.iter_mut().chain(&mut build.warm_up);
             commands.chain(build.env.values_mut()).chain([&mut build.artifact])
         });
-        inputs.iter_mut().chain(lock_files).chain(build).chain(image).chain(run)
+        inputs.iter_mut().chain(lock_files).chain(build).chain(image).chain(run).chain(resolve)
     }
 
     /// The same with the usual version wherever one is asked for.
@@ -77,6 +121,7 @@ impl Manifest {
         if let Some(lacks) = &other.lacks {
             chosen.lacks.clone_from(lacks);
         }
+        chosen.apply_range_lacks();
         let mut variant = self.clone();
         variant.clients.insert(broker, chosen);
         let mut variant = variant.filled();

@@ -1,0 +1,145 @@
+//! The `releases` section of a worker manifest: the client versions that are resolved on demand.
+
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use crate::names::BrokerKind;
+use crate::suite::manifest::{ClientManifest, Lack};
+use crate::suite::pins::is_pin;
+use crate::suite::problem::{Problem, suggest};
+use crate::suite::rule::Rule;
+use crate::suite::schema::{CapabilityName, URL_PATTERN, Word};
+use crate::suite::source::{Route, Source};
+use crate::suite::versions::VersionRange;
+use crate::suite::vocabulary::{is_url, is_word};
+
+/// The releases of a client library that can be pinned without being listed in `others`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Releases {
+    /// The range of client versions that the worker supports, such as `>=3.0`.
+    #[schemars(with = "String")]
+    pub(crate) versions: VersionRange,
+    /// Another name for the library in `--pin`, for a library that is named like a server.
+    #[schemars(with = "Option<Word>")]
+    pub(crate) alias: Option<String>,
+    /// Command that prints the published versions. Other words in its output are ignored.
+    #[serde(default)]
+    pub(crate) list: Vec<String>,
+    /// Command that downloads the pinned version and writes `lock_files`. It runs in a copy of the
+    /// default version's `inputs`, where the worker is then built.
+    #[schemars(length(min = 1))]
+    pub(crate) resolve: Vec<String>,
+    /// Features of the default version that a range of other versions lacks.
+    #[serde(default)]
+    lacks: Vec<RangeLack>,
+    /// The files that `resolve` starts from. Set only in a variant that must be resolved.
+    #[serde(skip)]
+    pub(crate) sources: Option<Vec<String>>,
+    /// The local build that a variant uses instead of a published release.
+    #[serde(skip)]
+    pub(crate) local: Option<PathBuf>,
+}
+
+/// Features that a range of client versions lacks. Cells that need one are unsupported.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct RangeLack {
+    /// The client versions that lack the features, such as `<4.1`.
+    #[schemars(with = "String")]
+    versions: VersionRange,
+    /// The capabilities that these versions lack.
+    #[serde(default)]
+    #[schemars(with = "Vec<CapabilityName>")]
+    capabilities: Vec<String>,
+    /// The client options that these versions lack.
+    #[serde(default)]
+    options: Vec<String>,
+    /// A one-sentence explanation of why these versions lack the features.
+    reason: String,
+    /// URL that documents the limitation of these versions.
+    #[schemars(regex(pattern = URL_PATTERN))]
+    url: String,
+}
+
+impl RangeLack {
+    fn of(&self, capability: String) -> Lack {
+        Lack { capability, reason: self.reason.clone(), url: self.url.clone() }
+    }
+}
+
+impl ClientManifest {
+    /// Whether this is the library's name or alias.
+    pub(crate) fn is_named(&self, name: &str) -> bool {
+        self.library == name || self.releases.iter().any(|own| own.alias.as_deref() == Some(name))
+    }
+
+    /// Whether the version is in the supported range. A short one (`3.7`) names no single release.
+    pub(crate) fn can_resolve(&self, version: &str) -> bool {
+        let dots = |text: &str| text.split('-').next().unwrap_or_default().matches('.').count();
+        is_pin(version)
+            && dots(version) >= dots(&self.version).min(2)
+            && self.releases.iter().any(|own| own.versions.admits(version) == Some(true))
+    }
+
+    /// Why this version does not have an option of the default version.
+    pub(crate) fn lacks_option(&self, option: &str) -> Option<Lack> {
+        let bare = option.strip_prefix("producer.").unwrap_or(option);
+        let lack = self.range_lacks().find(|lack| lack.options.iter().any(|own| own == bare))?;
+        Some(lack.of(format!("option {bare}")))
+    }
+
+    /// Moves the capabilities that this version lacks to `lacks`.
+    pub(super) fn apply_range_lacks(&mut self) {
+        let mut lacks = Vec::new();
+        for range in self.range_lacks() {
+            lacks.extend(range.capabilities.iter().map(|name| range.of(name.clone())));
+        }
+        self.capabilities.retain(|name| lacks.iter().all(|lack| lack.capability != *name));
+        self.lacks.extend(lacks);
+    }
+
+    fn range_lacks(&self) -> impl Iterator<Item = &RangeLack> {
+        let all = self.releases.iter().flat_map(|releases| &releases.lacks);
+        all.filter(|lack| lack.versions.admits(&self.version) == Some(true))
+    }
+}
+
+pub(super) fn validate(
+    source: &Source,
+    broker: BrokerKind,
+    client: &ClientManifest,
+    problems: &mut Vec<Problem>,
+) {
+    let Some(releases) = &client.releases else { return };
+    let route = Route::default().key("clients").key(&broker.to_string()).key("releases");
+    if let Some(alias) = releases.alias.as_ref().filter(|alias| !is_word(alias)) {
+        let message = format!("invalid name `{alias}`");
+        problems.push(source.problem(Rule::BadName, &route.key("alias"), message));
+    }
+    if releases.resolve.first().is_none_or(|program| program.trim().is_empty()) {
+        let message = "the command is empty";
+        problems.push(source.problem(Rule::EmptyCommand, &route.key("resolve"), message));
+    }
+    for (index, lack) in releases.lacks.iter().enumerate() {
+        let mut wrong = |rule: Rule, key: &str, message: String, help: Option<String>| {
+            let route = route.key("lacks").item(index).key(key);
+            problems.push(source.problem_with_help(rule, &route, message, help));
+        };
+        if lack.versions.admits(&client.version) == Some(true) {
+            let message = format!("the range includes the default version {}", client.version);
+            let help = "narrow the range, or use the client's own `lacks`".to_owned();
+            wrong(Rule::Contradiction, "versions", message, Some(help));
+        }
+        if let Some(name) = lack.capabilities.iter().find(|c| !client.capabilities.contains(c)) {
+            let message = format!("`{name}` is not a capability of the default version");
+            let help = suggest(name, client.capabilities.iter().map(String::as_str));
+            wrong(Rule::UnknownCapability, "capabilities", message, help);
+        }
+        if !is_url(&lack.url) {
+            wrong(Rule::BadUrl, "url", format!("invalid URL `{}`", lack.url), None);
+        }
+    }
+}
