@@ -18,6 +18,8 @@ use crate::plan::{Plan, ServerKey};
 use crate::run::servers::{NO_ADDRESSES, server_spec};
 use crate::suite::parse::document;
 use crate::workers::build::lock_hash;
+use crate::workers::releases::Unobtainable;
+use crate::workers::resolve::resolve;
 
 /// Version of the file; a reader refuses any other.
 const VERSION: u32 = 1;
@@ -154,7 +156,9 @@ pub async fn found(
     let needed = selected.manifests.iter().filter(|(manifest, _)| is_needed(&manifest.name));
     for (manifest, folder) in needed {
         let what = format!("lock files of worker {}", manifest.name);
-        let lock_files = lock_hash(manifest, folder).map_err(|e| EnvError::new(what, e))?;
+        let (resolved, source) =
+            resolve(manifest, folder).await.map_err(Unobtainable::into_error)?;
+        let lock_files = lock_hash(&resolved, &source).map_err(|e| EnvError::new(what, e))?;
         let clients = manifest.clients.values();
         let clients = clients.map(|client| (client.library.clone(), client.version.clone()));
         let worker = WorkerLock { clients: clients.collect(), lock_files };

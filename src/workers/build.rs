@@ -10,6 +10,8 @@ use nix::fcntl::Flock;
 
 use super::cache::{Cache, installed};
 use super::contents;
+use super::releases::Unobtainable;
+use super::resolve::resolve;
 use crate::env::EnvError;
 use crate::env::engine::Engine;
 use crate::env::image;
@@ -36,11 +38,21 @@ pub struct BuiltWorker {
 /// # Errors
 /// When the toolchain is missing or the build fails; the error shows the build's last lines.
 pub async fn build(manifest: &Manifest, folder: &Path) -> Result<BuiltWorker, EnvError> {
+    try_build(manifest, folder).await.map_err(Unobtainable::into_error)
+}
+
+/// Like `build`, but the error says which step failed.
+pub(super) async fn try_build(
+    manifest: &Manifest,
+    folder: &Path,
+) -> Result<BuiltWorker, Unobtainable> {
+    let (resolved, source) = resolve(manifest, folder).await?;
+    let (manifest, folder) = (&resolved, source.as_path());
     let what = format!("worker {}", manifest.name);
     let (how, toolchain) = match (&manifest.build, &manifest.toolchain, &manifest.image) {
         (Some(how), Some(toolchain), None) => (how, toolchain),
-        (_, _, Some(image)) => return in_image(manifest, folder, image).await,
-        _ => return Err(EnvError::new(what, "the manifest must set `build` or `image`")),
+        (_, _, Some(image)) => return Ok(in_image(manifest, folder, image).await?),
+        _ => return Err(EnvError::new(what, "the manifest must set `build` or `image`").into()),
     };
     let error = |e: std::io::Error| EnvError::new(&what, e);
     let hash = inputs_hash(&manifest.inputs, how, folder).map_err(error)?;
@@ -59,7 +71,7 @@ pub async fn build(manifest: &Manifest, folder: &Path) -> Result<BuiltWorker, En
                 tracing::warn!("{unusable}; building the worker with cargo instead");
             }
             probe_toolchain(toolchain, &manifest.name).await?;
-            make(&manifest.name, how, &paths, &cache, &hash).await?
+            make(manifest, how, &paths, &cache, &hash).await.map_err(Unobtainable::Build)?
         }
     };
     let command = paths.with(artifact).in_command(&manifest.run);
@@ -68,7 +80,7 @@ pub async fn build(manifest: &Manifest, folder: &Path) -> Result<BuiltWorker, En
 }
 
 /// Waits until no other run builds this worker.
-async fn lock(cache: &Cache, what: &str) -> Result<Flock<File>, EnvError> {
+pub(super) async fn lock(cache: &Cache, what: &str) -> Result<Flock<File>, EnvError> {
     let deadline = Instant::now() + LONGEST_BUILD;
     wait::until(what, deadline, LOOK_EVERY, || async {
         match cache.try_lock() {
@@ -83,13 +95,19 @@ async fn lock(cache: &Cache, what: &str) -> Result<Flock<File>, EnvError> {
 
 /// Builds a worker and keeps it; a warm-up that fails leaves nothing that could be taken for one.
 async fn make(
-    worker: &str,
+    manifest: &Manifest,
     how: &Build,
     paths: &Paths,
     cache: &Cache,
     hash: &str,
 ) -> Result<PathBuf, EnvError> {
-    let what = format!("building worker {worker}");
+    let worker = manifest.name.as_str();
+    let what = match manifest.clients.values().next().filter(|_| !manifest.is_usual) {
+        Some(client) => {
+            format!("the worker cannot be built with {} {}", client.library, client.version)
+        }
+        None => format!("building worker {worker}"),
+    };
     let built = PathBuf::from(paths.in_text(&how.artifact));
     let kept = |e| EnvError::new(&what, format!("cannot cache {}: {e}", built.display()));
     cache.clear(&built).map_err(kept)?;

@@ -26,7 +26,11 @@ pub struct Cache {
 impl Cache {
     /// The cache of a worker with this name.
     pub fn of(worker: &str) -> Self {
-        Self { folder: root().join("workers").join(worker) }
+        Self::at(root().join("workers").join(worker))
+    }
+
+    pub(super) fn at(folder: PathBuf) -> Self {
+        Self { folder }
     }
 
     /// Where the worker's tools put what they make.

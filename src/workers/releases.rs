@@ -1,0 +1,92 @@
+//! Lists the published versions of a client library, and obtains a worker for one of them.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Stdio;
+
+use tokio::process::Command;
+
+use super::build::try_build;
+use crate::env::{EnvError, tool};
+use crate::suite::manifest::{self, Manifest};
+
+/// Why there is no worker for a client version.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Unobtainable {
+    #[error(transparent)]
+    Fetch(EnvError),
+    #[error(transparent)]
+    Build(EnvError),
+    /// A problem that other versions would have too, such as a missing toolchain.
+    #[error(transparent)]
+    Other(#[from] EnvError),
+}
+
+impl Unobtainable {
+    pub(crate) fn into_error(self) -> EnvError {
+        let (Self::Fetch(error) | Self::Build(error) | Self::Other(error)) = self;
+        error
+    }
+}
+
+/// The supported releases, oldest first and without pre-releases. Some may be unobtainable.
+pub(crate) async fn published(
+    manifest: &Manifest,
+    folder: &Path,
+    library: &str,
+) -> Result<Vec<String>, EnvError> {
+    let error = |why: String| EnvError::new(format!("cannot list the versions of {library}"), why);
+    let (_, client) = manifest
+        .client_named(library)
+        .ok_or_else(|| error(format!("worker `{}` does not use it", manifest.name)))?;
+    let mut versions: Vec<String> = Vec::new();
+    if let Some(releases) = client.releases.as_ref().filter(|own| !own.list.is_empty()) {
+        let line = releases.list.join(" ");
+        let mark = tool::mark(&format!("versions/{library}"));
+        let output = tool::output(mark, command(&releases.list, folder)).await;
+        let output = output.map_err(|e| error(format!("cannot run `{line}`: {e}")))?;
+        let text = String::from_utf8_lossy(&output.stdout);
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !".-+".contains(c));
+        let words = words.map(|word| word.trim_start_matches('v'));
+        versions.extend(words.filter(|word| client.can_resolve(word)).map(String::from));
+        if !output.status.success() || versions.is_empty() {
+            let (status, stderr) = (output.status, String::from_utf8_lossy(&output.stderr));
+            return Err(error(format!("`{line}` returned no list ({status}): {}", stderr.trim())));
+        }
+    }
+    versions.extend(client.others.iter().map(|other| other.version.clone()));
+    versions.push(client.version.clone());
+    let ordered: BTreeMap<Vec<u64>, String> =
+        versions.into_iter().filter_map(|version| Some((numbers(&version)?, version))).collect();
+    Ok(ordered.into_values().collect())
+}
+
+fn numbers(version: &str) -> Option<Vec<u64>> {
+    version.split('.').map(|part| part.parse().ok()).collect()
+}
+
+/// Fetches and builds the worker with this version, so that a run finds it in the cache.
+pub(crate) async fn obtain(
+    manifest: &Manifest,
+    folder: &Path,
+    library: &str,
+    version: &str,
+) -> Result<(), Unobtainable> {
+    let error = |why: String| EnvError::new(format!("worker {}", manifest.name), why);
+    let folder = folder.canonicalize().map_err(|e| error(e.to_string()))?;
+    let template = manifest::load(&folder.join("worker.yaml"))
+        .map_err(|problems| error(problems.iter().map(ToString::to_string).collect()))?;
+    let variant = template
+        .pinned(library, version, None)
+        .ok_or_else(|| error(format!("{library} {version} is not a supported version")))?;
+    try_build(&variant, &folder).await.map(drop)
+}
+
+pub(super) fn command(words: &[String], folder: &Path) -> Command {
+    let mut command = Command::new(words.first().map_or("", String::as_str));
+    command.args(words.iter().skip(1)).current_dir(folder).stdin(Stdio::null());
+    command
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,86 @@
+//! Lists and resolves versions of a worker whose registry is a directory.
+#![allow(clippy::unwrap_used)]
+
+use std::fs;
+
+use tempfile::TempDir;
+
+use super::*;
+use crate::workers::build::lock_hash;
+use crate::workers::cache::Cache;
+use crate::workers::resolve::resolve_in;
+
+const MANIFEST: &str = r#"kind: worker
+name: NAME
+language: shell
+toolchain: {name: sh, probe: [sh, -c, exit]}
+inputs: [base.lock]
+lock_files: [base.lock]
+build: {command: [sh, -c, exit], artifact: base.lock}
+run: [sh]
+clients:
+  kafka:
+    library: NAME
+    version: 1.9.0
+    capabilities: []
+    releases:
+      versions: ">=1.2"
+      list: [cat, index]
+      resolve: [sh, -c, "test -d local || cp REGISTRY/{NAME.version} resolved"]
+"#;
+
+/// Each test needs its own name, because a tool's processes are ended by name.
+fn worker(name: &str) -> (TempDir, Manifest) {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("worker.yaml");
+    let text = MANIFEST.replace("NAME", name).replace("REGISTRY", dir.path().to_str().unwrap());
+    fs::write(&path, text).unwrap();
+    fs::write(dir.path().join("base.lock"), "").unwrap();
+    (dir, manifest::load(&path).unwrap())
+}
+
+async fn locked(variant: &Manifest, dir: &TempDir, cache: &str) -> Result<String, Unobtainable> {
+    let cache = Cache::at(dir.path().join(cache));
+    let (resolved, source) = resolve_in(&cache, variant, dir.path()).await?;
+    Ok(lock_hash(&resolved, &source).unwrap())
+}
+
+#[tokio::test]
+async fn the_list_has_supported_releases_in_numeric_order() {
+    let (dir, manifest) = worker("listed");
+    let error = published(&manifest, dir.path(), "listed").await.unwrap_err();
+    assert!(error.detail.contains("returned no list"), "{error}");
+    let index = r#"listed (1.10.0) v1.10.0, "1.2.0", 1.1.9 2.0.0-rc1 2.0.0b1"#;
+    fs::write(dir.path().join("index"), index).unwrap();
+    let versions = published(&manifest, dir.path(), "listed").await.unwrap();
+    assert_eq!(versions, ["1.2.0", "1.9.0", "1.10.0"]);
+}
+
+#[tokio::test]
+async fn a_release_is_fetched_once_and_the_lock_covers_it() {
+    let (dir, manifest) = worker("fetched");
+    let variant = manifest.pinned("fetched", "1.3.0", None).unwrap();
+    let error = locked(&variant, &dir, "cache").await.unwrap_err();
+    assert!(matches!(error, Unobtainable::Fetch(_)), "{error}");
+    assert!(error.to_string().starts_with("fetched 1.3.0 cannot be fetched"), "{error}");
+    fs::write(dir.path().join("1.3.0"), "original").unwrap();
+    let first = locked(&variant, &dir, "cache").await.unwrap();
+    assert_eq!(locked(&variant, &dir, "second-cache").await.unwrap(), first);
+    fs::write(dir.path().join("1.3.0"), "replaced").unwrap();
+    assert_eq!(locked(&variant, &dir, "cache").await.unwrap(), first);
+    assert_ne!(locked(&variant, &dir, "third-cache").await.unwrap(), first);
+}
+
+#[tokio::test]
+async fn a_changed_local_build_is_resolved_again() {
+    let (dir, manifest) = worker("edited");
+    let checkout = dir.path().join("checkout");
+    fs::create_dir_all(checkout.join(".git")).unwrap();
+    std::os::unix::fs::symlink(".", checkout.join("cycle")).unwrap();
+    let variant = manifest.pinned("edited", "1.9.0", Some(&checkout)).unwrap();
+    let first = locked(&variant, &dir, "cache").await.unwrap();
+    fs::write(checkout.join(".git/HEAD"), "ignored").unwrap();
+    assert_eq!(locked(&variant, &dir, "cache").await.unwrap(), first);
+    fs::write(checkout.join("client"), "fixed").unwrap();
+    assert_ne!(locked(&variant, &dir, "cache").await.unwrap(), first);
+}

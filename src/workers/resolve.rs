@@ -1,0 +1,109 @@
+//! Resolves an unlisted client version: runs `releases.resolve` in a cached copy of the worker.
+
+use std::path::{Component, Path, PathBuf};
+use std::{fs, io};
+
+use super::build::{lock, probe_toolchain};
+use super::cache::{self, Cache};
+use super::contents;
+use super::releases::{Unobtainable, command};
+use crate::env::{EnvError, tool};
+use crate::evidence::seal::sha256_of;
+use crate::suite::manifest::{Manifest, Releases};
+
+/// The directories of the copy that hold downloads and a local build. The lock covers both.
+const RESOLVED: &str = "resolved";
+const LOCAL: &str = "local";
+const NOT_COPIED: [&str; 5] = [".git", "__pycache__", "ackproof-out", "node_modules", "target"];
+
+/// The manifest and directory to build from. A worker with listed versions is returned unchanged.
+pub(crate) async fn resolve(
+    manifest: &Manifest,
+    folder: &Path,
+) -> Result<(Manifest, PathBuf), Unobtainable> {
+    resolve_in(&Cache::of(&manifest.name), manifest, folder).await
+}
+
+pub(super) async fn resolve_in(
+    cache: &Cache,
+    manifest: &Manifest,
+    folder: &Path,
+) -> Result<(Manifest, PathBuf), Unobtainable> {
+    let Some((client, releases)) = manifest.unresolved() else {
+        return Ok((manifest.clone(), folder.to_owned()));
+    };
+    let what = format!("sources of worker {}", manifest.name);
+    let error = |e: io::Error| EnvError::new(&what, e);
+    let _lock = lock(cache, &what).await?;
+    let draft = cache.target().join("source");
+    cache.clear(&draft).map_err(error)?;
+    let key = stage(releases, folder, &draft).map_err(error)?;
+    let source = match cache.find(&key).map_err(error)? {
+        Some(source) => source,
+        None => {
+            if let Some(toolchain) = &manifest.toolchain {
+                probe_toolchain(toolchain, &manifest.name).await?;
+            }
+            let pin = format!("{} {}", client.library, client.version);
+            let failure = match &releases.local {
+                Some(path) => format!("{pin} cannot be built from {}", path.display()),
+                None => format!("{pin} cannot be fetched (check the version and your mirror)"),
+            };
+            let mark = tool::mark(&format!("resolve/{}", manifest.name));
+            let ran = tool::run(&failure, mark, command(&releases.resolve, &draft)).await;
+            ran.map_err(Unobtainable::Fetch)?;
+            let source = cache.place(&key, &draft).map_err(error)?;
+            cache.seal(&key, &source).map_err(error)?;
+            source
+        }
+    };
+    let mut resolved = Manifest { inputs: vec![String::from(".")], ..manifest.clone() };
+    if !resolved.lock_files.is_empty() {
+        let added = [RESOLVED, LOCAL].into_iter().filter(|name| source.join(name).exists());
+        resolved.lock_files.extend(added.map(String::from));
+    }
+    Ok((resolved, source))
+}
+
+/// Copies the worker and the local build, and returns the cache key.
+fn stage(releases: &Releases, folder: &Path, draft: &Path) -> io::Result<String> {
+    fs::create_dir_all(draft.join(RESOLVED))?;
+    for name in releases.sources.iter().flatten() {
+        let mut parts = Path::new(name).components();
+        if parts.any(|part| matches!(part, Component::ParentDir | Component::RootDir)) {
+            let why = format!("input `{name}` must be inside the worker's directory");
+            return Err(io::Error::other(why));
+        }
+        copy(&folder.join(name), &draft.join(name), &[])?;
+    }
+    if let Some(path) = &releases.local {
+        copy(path, &draft.join(LOCAL).join(path.file_name().unwrap_or_default()), &[])?;
+    }
+    Ok(sha256_of(format!("{} {:?}", contents::hash(draft)?, releases.resolve).as_bytes()))
+}
+
+/// Follows symlinks, except those that dangle or lead back to one of `parents`.
+fn copy(from: &Path, to: &Path, parents: &[PathBuf]) -> io::Result<()> {
+    let named = |e: io::Error| io::Error::new(e.kind(), format!("{}: {e}", from.display()));
+    let real = from.canonicalize().map_err(named)?;
+    if real.is_file() {
+        fs::create_dir_all(to.parent().unwrap_or(to))?;
+        return fs::copy(from, to).map(drop).map_err(named);
+    }
+    // In CI, the cache is often inside the checkout that is being copied.
+    if parents.contains(&real) || cache::root().canonicalize().is_ok_and(|root| root == real) {
+        return Ok(());
+    }
+    let mut parents = parents.to_vec();
+    parents.push(real);
+    // Even an empty local build must be visible, or `resolve` would fetch the published release.
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from).map_err(named)? {
+        let name = entry?.file_name();
+        let path = from.join(&name);
+        if (path.is_file() || path.is_dir()) && !NOT_COPIED.iter().any(|own| name == *own) {
+            copy(&path, &to.join(name), &parents)?;
+        }
+    }
+    Ok(())
+}
