@@ -26,7 +26,7 @@ pub struct Client {
     pub broker: BrokerKind,
     /// The version that is taken where none is chosen.
     pub version: String,
-    /// Those that `--pin` can choose instead.
+    /// Other versions whose lock files ship with the worker. `--pin` can also resolve more.
     pub others: Vec<String>,
     pub language: String,
     /// The name of its worker.
@@ -73,6 +73,6 @@ impl Clients {
             [client.clone(), broker, worker.clone(), version.clone(), others]
         };
         let rows: Vec<_> = self.clients.iter().map(row).collect();
-        Ok(columns(["client", "broker", "worker", "version", "other versions (--pin)"], &rows))
+        Ok(columns(["client", "broker", "worker", "version", "other locked versions"], &rows))
     }
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::run::{Known, Manner, run_selected};
 use super::select::{self, Selected};
-use super::{exit, merge, output};
+use super::{client_pins, exit, merge, output};
 use crate::checks::counted;
 use crate::names::Outcome;
 use crate::plan::Unit;
@@ -49,6 +49,9 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
         Ok(manifests) => manifests,
         Err(problems) => return select::report(&problems),
     };
+    if let Err(problems) = client_pins::for_rerun(&plan, &report.run.command, &mut manifests) {
+        return select::report(&problems);
+    }
     let mut problems = Vec::new();
     let needed: BTreeSet<&String> = plan.units.iter().flat_map(Unit::manifests).collect();
     for worker in needed {

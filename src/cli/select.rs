@@ -9,7 +9,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::{defaults, exit, output};
+use super::{client_pins, defaults, exit, output};
 use crate::checks::counted;
 use crate::env::checkout::{self, embedded};
 use crate::plan::{self, Plan, Request};
@@ -167,7 +167,7 @@ pub(super) fn plan_with(
     if request.profile.is_none() && request.filters.is_empty() && has_default {
         request.profile = Some(DEFAULT_PROFILE.to_owned());
     }
-    request.manifests = manifests.iter().map(|(manifest, _)| manifest.clone()).collect();
+    client_pins::for_request(loaded, &mut request, &mut manifests)?;
     let publishes =
         |one: &Manifest| one.libraries().any(|own| Some(own) == request.producer.as_deref());
     if request.producer.is_some()

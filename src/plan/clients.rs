@@ -5,10 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::request::Request;
+use super::unit::Place;
 use super::{ClientPin, OtherClient};
 use crate::names::{BrokerKind, Role};
 use crate::suite::Loaded;
-use crate::suite::manifest::{ClientManifest, Manifest};
+use crate::suite::control::Story;
+use crate::suite::manifest::{ClientManifest, Lack, Manifest};
 use crate::suite::pins::ClientPath;
 use crate::suite::problem::{Problem, Words, suggest};
 use crate::suite::rule::Rule;
@@ -27,6 +29,26 @@ impl Cast<'_> {
     /// Both versions, where there are two.
     pub(super) fn clients(&self) -> impl Iterator<Item = &ClientManifest> {
         std::iter::once(self.client).chain(self.earlier.map(|(_, client)| client))
+    }
+
+    /// The first option that a worker is given and that its client version does not have.
+    pub(super) fn lacks_option(
+        &self,
+        story: &Story,
+        place: &Place,
+        request: &Request,
+    ) -> Option<Lack> {
+        let producer = place.producer.as_ref().and_then(|other| {
+            let mut manifests = request.manifests.iter().chain(&request.publisher);
+            manifests.find(|own| own.name == other.manifest)?.clients.get(&place.broker)
+        });
+        story.workers.values().find_map(|spec| {
+            let publisher = producer.filter(|_| spec.role.publishes());
+            spec.options.get(&place.broker)?.keys().find_map(|option| match publisher {
+                Some(client) => client.lacks_option(option),
+                None => self.clients().find_map(|client| client.lacks_option(option)),
+            })
+        })
     }
 
     /// What workers with the version before are.
@@ -178,6 +200,12 @@ pub(super) fn libraries(request: &Request) -> impl Iterator<Item = &str> {
     request.manifests.iter().flat_map(Manifest::libraries)
 }
 
+/// The library with this name or alias.
+pub(super) fn library_named<'r>(request: &'r Request, name: &str) -> Option<&'r str> {
+    let (_, client) = request.manifests.iter().find_map(|manifest| manifest.client_named(name))?;
+    Some(client.library.as_str())
+}
+
 fn nobody_has<'a>(
     library: &str,
     known: impl IntoIterator<Item = &'a str>,
@@ -201,6 +229,11 @@ pub(super) fn unknown(
     }
     let versions: Vec<&str> = of_library.iter().map(|client| client.version.as_str()).collect();
     let message = format!("no worker can be built with {library} {version}");
+    if let Some(releases) = of_library.iter().find_map(|client| client.releases.as_ref()) {
+        let (range, example) = (&releases.versions, versions[0]);
+        let help = format!("use a full version in the range `{range}`, such as {example}");
+        return Some((message, Some(help)));
+    }
     let help = format!(
         "available versions: {}; add more under `others` in worker.yaml",
         versions.join(", ")

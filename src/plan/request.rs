@@ -135,6 +135,7 @@ pub fn idle_pins<'r>(plan: &Plan, request: &'r Request) -> Vec<&'r str> {
     let pins = || plan.units.iter().flat_map(|unit| &unit.scope.pins);
     let is_idle = |text: &&String| {
         text.split_once('=').is_some_and(|(name, version)| {
+            let name = clients::library_named(request, name).unwrap_or(name);
             !pins().any(|pin| pin.version == version && pin.subject.is_called(name))
         })
     };
@@ -185,11 +186,11 @@ impl Overrides {
                     wrong(Rule::BadVersion, behind, format!("invalid version `{pin}`"), Some(help));
                 }
                 overrides.servers.insert(server, pin.to_owned());
-            } else if clients::libraries(request).any(|library| library == name) {
-                if let Some((message, help)) = clients::unknown(name, pin, request) {
+            } else if let Some(library) = clients::library_named(request, name) {
+                if let Some((message, help)) = clients::unknown(library, pin, request) {
                     wrong(Rule::BadPin, behind, message, help);
                 }
-                overrides.clients.insert(name.to_owned(), pin.to_owned());
+                overrides.clients.insert(library.to_owned(), pin.to_owned());
             } else {
                 let servers = SERVERS.map(|server| server.to_string());
                 let servers = servers.iter().map(String::as_str);
