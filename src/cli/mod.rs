@@ -4,6 +4,7 @@
 
 pub mod attempt;
 pub mod clean;
+mod client_pins;
 pub mod clients;
 mod cluster;
 pub mod command;

@@ -259,6 +259,8 @@ impl Builder {
             return Some(lack);
         }
         let lack = super::optional::lacking(subject.scenario, &spot.place, cast.client, request);
+        let lack =
+            lack.or_else(|| cast.lacks_option(&story(subject, spot, None), &spot.place, request));
         if lack.is_some() {
             return lack;
         }

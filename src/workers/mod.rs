@@ -8,3 +8,5 @@ mod contents;
 pub mod live;
 pub mod probe;
 pub mod protocol;
+pub(crate) mod releases;
+pub(crate) mod resolve;

@@ -11,6 +11,7 @@ pub mod options;
 pub mod outbox;
 pub mod pins;
 pub mod program;
+mod releases;
 pub mod repeat;
 pub mod share;
 pub(super) mod variant;

@@ -20,7 +20,7 @@ pub(super) fn validate(loaded: &Loaded, problems: &mut Vec<Problem>) {
     for (spot, path) in client_paths(loaded) {
         let Some(library) = known.get(&path.library) else { continue };
         for (key, version) in [("from", &path.from), ("to", &path.to)] {
-            if !library.versions.contains(version) {
+            if !library.supports(version) {
                 let message = format!("no worker can be built with {} {version}", path.library);
                 let help = suggest(version, library.versions.iter().map(String::as_str));
                 let spot = Spot { source: spot.source, route: spot.route.key(key) };
