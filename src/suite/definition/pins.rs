@@ -9,6 +9,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_saphyr::Spanned;
 
+pub use super::server_image::ServerImage;
+use super::server_pin::{self, ServerPin};
 use crate::names::{Level, ServerKind};
 use crate::spec::swap::PathSpec;
 use crate::spec::version::Version;
@@ -26,7 +28,7 @@ pub struct PinsFile {
     pub kind: PinsKind,
     /// Named pin sets, each with a version for PostgreSQL and for the brokers in use.
     #[serde(default)]
-    #[schemars(with = "BTreeMap<Id, Keyed<ServerKind, Version>>")]
+    #[schemars(with = "BTreeMap<Id, Keyed<ServerKind, ServerPin>>")]
     pub sets: BTreeMap<String, BTreeMap<ServerKind, Spanned<String>>>,
     /// Named sets of client library versions, selected with `--clients`. A library that a set omits
     /// uses the version in its worker's manifest.
@@ -43,6 +45,9 @@ pub struct PinsFile {
     #[serde(default)]
     #[schemars(with = "Vec<ClientPath>")]
     pub client_paths: Vec<Spanned<ClientPath>>,
+    /// Server images to use instead of the upstream ones, such as a vendor's distribution.
+    #[serde(default)]
+    pub images: Vec<ServerImage>,
 }
 
 /// An upgrade path between two versions of a client library that run in parallel.
@@ -114,32 +119,11 @@ pub fn is_pin(text: &str) -> bool {
         && suffix.is_none_or(word)
 }
 
-/// The fix for a pin that cannot match the version that the server reports.
-pub(crate) fn unmatchable(server: ServerKind, pin: &str) -> Option<String> {
-    let numbers = pin.split('-').next().unwrap_or_default();
-    match server {
-        _ if !is_pin(pin) => Some(Rule::BadVersion.help().to_owned()),
-        ServerKind::Postgres => (numbers != pin).then(|| {
-            format!("write `{numbers}`: a pin is a version, not an image tag (see docs/images.md)")
-        }),
-        ServerKind::Kafka | ServerKind::Pulsar => (numbers.split('.').count() == 2)
-            .then(|| format!("include the patch version, such as `{numbers}.0`")),
-    }
-}
-
-fn server_version(
-    source: &Source,
-    route: &Route,
-    server: ServerKind,
-    pin: &str,
-) -> Option<Problem> {
-    let help = Some(unmatchable(server, pin)?);
-    Some(source.problem_with_help(
-        Rule::BadVersion,
-        route,
-        format!("invalid version `{pin}`"),
-        help,
-    ))
+fn server_version(source: &Source, route: &Route, pin: &str) -> Option<Problem> {
+    let help = server_pin::names_image(pin).then(|| server_pin::IMAGE_HELP.to_owned());
+    let message = format!("invalid version `{pin}`");
+    (!is_pin(server_pin::version(pin)))
+        .then(|| source.problem_with_help(Rule::BadVersion, route, message, help))
 }
 
 /// Globs of which one at least has to match.
@@ -181,13 +165,13 @@ pub(in crate::suite) fn validate_pins(
     let sets = Route::default().key("sets");
     let is_empty = file.sets.is_empty() && file.paths.is_empty() && file.client_paths.is_empty();
     // A user's pins may have replaced every set of the built-in file.
-    if is_empty && file.clients.is_empty() && !source.is_built_in {
+    if is_empty && file.clients.is_empty() && file.images.is_empty() && !source.is_built_in {
         problems.push(source.problem(Rule::IncompletePins, &sets, "the file has no pin sets"));
     }
     for (name, pins) in &file.sets {
         for (server, pin) in pins {
             let route = sets.key(name).key(&server.to_string());
-            problems.extend(server_version(source, &route, *server, &pin.value));
+            problems.extend(server_version(source, &route, &pin.value));
         }
         let needed = brokers.iter().copied().chain([ServerKind::Postgres]);
         let missing = needed.filter(|server| !pins.contains_key(server));
@@ -200,12 +184,8 @@ pub(in crate::suite) fn validate_pins(
             problems.push(source.problem(Rule::IncompletePins, &sets.name(name), message));
         }
     }
-    for (index, path) in file.paths.iter().enumerate() {
-        let (path, route) = (&path.value, Route::default().key("paths").item(index));
-        let ends = [("from", &path.from), ("to", &path.to)];
-        for (key, pin) in ends.into_iter().filter(|(_, pin)| is_pin(pin)) {
-            problems.extend(server_version(source, &route.key(key), path.server, pin));
-        }
+    for (index, image) in file.images.iter().enumerate() {
+        image.validate(source, &Route::default().key("images").item(index), problems);
     }
     let paths = file.paths.iter().map(|path| {
         let PathSpec { server, from, to, .. } = &path.value;

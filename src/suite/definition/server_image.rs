@@ -1,0 +1,116 @@
+//! The `images` section of a pins file: how an image differs from the upstream one.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::names::ServerKind;
+use crate::names::syntax::is_image;
+use crate::spec::version::Version;
+use crate::suite::pins::is_pin;
+use crate::suite::problem::Problem;
+use crate::suite::rule::Rule;
+use crate::suite::source::{Route, Source};
+
+/// The image for one version of a server. Omitted keys have the values of the upstream image.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ServerImage {
+    /// The server that the image provides.
+    pub(crate) server: ServerKind,
+    /// The pin that selects this image. Add a label, as in `4.3.1-acme`, to keep the upstream image
+    /// available under the plain version.
+    #[schemars(with = "Version")]
+    pub(crate) version: String,
+    /// The server's image reference, in `docker pull` syntax.
+    pub(crate) image: String,
+    /// Arguments for the image's entry point. `[]` uses the image's own command.
+    pub(crate) command: Option<Vec<String>>,
+    /// Additional variables for the server. In these values and in `command`, `{name}` is the value
+    /// of a variable that ackproof sets for the upstream image, in lower case.
+    #[serde(default)]
+    pub(crate) env: BTreeMap<String, String>,
+    /// Replaces `KAFKA_`, `PULSAR_PREFIX_` or `POSTGRES_` in the variables that carry settings.
+    pub(crate) env_prefix: Option<String>,
+    /// The ports inside the container.
+    pub(crate) ports: Option<ImagePorts>,
+    /// The absolute path at which the data volume is mounted.
+    pub(crate) data_path: Option<String>,
+    /// Kafka only: a command, run in the container, that prints the version on its last line.
+    pub(crate) version_probe: Option<Vec<String>>,
+}
+
+/// The ports inside a server's container.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ImagePorts {
+    /// The port for workers. Defaults to 9092 (Kafka), 6650 (Pulsar) or 5432 (PostgreSQL).
+    pub(crate) client: Option<u16>,
+    /// The port for the runner: a second Kafka listener (9095), or Pulsar's admin API (8080).
+    pub(crate) observer: Option<u16>,
+}
+
+impl ServerImage {
+    /// An image with the upstream layout.
+    pub(crate) fn plain(server: ServerKind, version: &str, image: &str) -> Self {
+        Self {
+            server,
+            version: version.to_owned(),
+            image: image.to_owned(),
+            command: None,
+            env: BTreeMap::new(),
+            env_prefix: None,
+            ports: None,
+            data_path: None,
+            version_probe: None,
+        }
+    }
+
+    pub(super) fn validate(&self, source: &Source, route: &Route, problems: &mut Vec<Problem>) {
+        let mut wrong = |key: &str, message: String, help: &str| {
+            let (route, help) = (route.key(key), Some(help.to_owned()));
+            problems.push(source.problem_with_help(Rule::BadImage, &route, message, help));
+        };
+        let Self { server, version, image, .. } = self;
+        if !is_pin(version) {
+            wrong("version", format!("invalid version `{version}`"), Rule::BadVersion.help());
+        }
+        if !is_image(image) {
+            wrong("image", format!("invalid image `{image}`"), Rule::BadImage.help());
+        }
+        if let Some(path) = self.data_path.as_ref().filter(|path| !path.starts_with('/')) {
+            wrong("data_path", format!("invalid data path `{path}`"), "use an absolute path");
+        }
+        let prefix = self.env_prefix.iter().map(|name| ("env_prefix", name));
+        for (key, name) in self.env.keys().map(|name| ("env", name)).chain(prefix) {
+            if name.contains(['=', ' ']) {
+                wrong(key, format!("invalid variable name `{name}`"), "remove `=` and spaces");
+            }
+        }
+        if let Some(probe) = &self.version_probe {
+            if *server != ServerKind::Kafka {
+                let message = format!("{server} reports its own version");
+                wrong("version_probe", message, "remove `version_probe`");
+            } else if probe.is_empty() {
+                wrong("version_probe", "empty command".to_owned(), Rule::EmptyCommand.help());
+            }
+        }
+        if let Some(help) = self.port_error() {
+            wrong("ports", format!("invalid ports for {server}"), help);
+        }
+    }
+
+    fn port_error(&self) -> Option<&'static str> {
+        let ImagePorts { client, observer } = self.ports?;
+        let uses = |port: u16| client == Some(port) || observer == Some(port);
+        match self.server {
+            ServerKind::Postgres if observer.is_some() => Some("remove `observer`"),
+            ServerKind::Kafka if uses(9093) || uses(9094) => {
+                Some("use other ports: 9093 and 9094 are the controller and inter-broker listeners")
+            }
+            _ => (uses(0) || (client.is_some() && client == observer))
+                .then_some("use distinct ports from 1 to 65535"),
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! The forms of a server pin, and the versions that each one matches.
+
+use std::borrow::Cow;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+
+use crate::names::ServerKind;
+use crate::names::syntax::is_image;
+use crate::suite::pins::is_pin;
+use crate::suite::versions::{Coverage, VersionRange};
+
+pub(crate) const IMAGE_HELP: &str =
+    "write `IMAGE:VERSION` with an optional `@sha256:…`, or `VERSION=IMAGE` for any other tag";
+
+/// Suffixes that are part of the version. Any other suffix labels an image.
+const PRE_RELEASES: [&str; 5] = ["alpha", "beta", "m", "rc", "snapshot"];
+
+/// The version and the image of `IMAGE:VERSION[@DIGEST]` or `VERSION=IMAGE`.
+pub(crate) fn with_image(text: &str) -> Option<(&str, &str)> {
+    let tagged = || Some((text.split('@').next()?.rsplit_once(':')?.1, text));
+    let parts = text.split_once('=').or_else(tagged);
+    parts.filter(|(version, image)| is_pin(version) && is_image(image))
+}
+
+/// Whether the author meant an image, valid or not.
+pub(crate) fn names_image(text: &str) -> bool {
+    text.contains([':', '/', '@', '='])
+}
+
+/// The pin without its image, as it appears in ids.
+pub(crate) fn version(text: &str) -> &str {
+    with_image(text).map_or(text, |(version, _)| version)
+}
+
+/// Whether the version that a server reports matches its pin.
+pub(crate) fn matches(reported: &str, pin: &str) -> bool {
+    let (numbers, suffix) = pin.split_once('-').unwrap_or((pin, ""));
+    let word = suffix.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+    if reported == pin || PRE_RELEASES.iter().any(|known| known.eq_ignore_ascii_case(word)) {
+        return reported == pin;
+    }
+    let is_line = numbers.split('.').count() < 3;
+    let rest = reported.strip_prefix(numbers);
+    rest.is_some_and(|rest| rest.is_empty() || (is_line && rest.starts_with('.')))
+}
+
+/// How much of a pin is in a range. Two numbers are a release line of a broker, but one release of
+/// PostgreSQL.
+pub(crate) fn coverage(range: &VersionRange, server: ServerKind, pin: &str) -> Coverage {
+    let numbers = version(pin).split('-').next().unwrap_or_default();
+    if server == ServerKind::Postgres || numbers.split('.').count() != 2 {
+        return range.covers(numbers);
+    }
+    let has = |patch: u32| range.admits(&format!("{numbers}.{patch}")) == Some(true);
+    if has(0) && has(u32::MAX) {
+        Coverage::All
+    } else if numbers.parse::<VersionRange>().is_ok_and(|line| range.overlaps(&line)) {
+        Coverage::Part
+    } else {
+        Coverage::Nothing
+    }
+}
+
+/// The JSON Schema of a server pin.
+#[derive(Debug)]
+pub(crate) enum ServerPin {}
+
+impl JsonSchema for ServerPin {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "ServerPin".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "title": "version, such as `4.3.1`, `4.3` or `17-alpine`, or image reference",
+            "type": ["string", "number"],
+            "pattern": "^([^ ]+:)?[0-9]+(\\.[0-9]+){0,3}(-[A-Za-z0-9.]+)?([=@][^ ]+)?$",
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_version_comes_from_the_tag_or_precedes_the_image() {
+        let digest = format!("sha256:{}", "0".repeat(64));
+        let full = format!("localhost:5000/kafka:4.3.1@{digest}");
+        assert_eq!(with_image(&full), Some(("4.3.1", full.as_str())));
+        assert_eq!(with_image("4.3=acme/stream:9"), Some(("4.3", "acme/stream:9")));
+        let untagged = format!("kafka@{digest}");
+        for text in ["4.3.1", "kafka:latest", "localhost:5000/kafka", "4.3=", untagged.as_str()] {
+            assert_eq!(with_image(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_label_is_ignored_but_a_pre_release_is_not() {
+        for (pin, same, other) in [
+            ("4.3", "4.3.1", "4.30.1"),
+            ("4.3.1", "4.3.1", "4.3.10"),
+            ("4.3.1", "4.3.1", "4.3.1.2"),
+            ("4.3.1", "4.3.1", "4.3.1-rc1"),
+            ("17-alpine3.22", "17.5", "16.9"),
+            ("17.5-bookworm", "17.5", "17.6"),
+            ("7.9.0-ccs", "7.9.0-ccs", "7.9.0-ce"),
+            ("5.0.0-M1", "5.0.0-M1", "5.0.0"),
+            ("4.4.0-rc1", "4.4.0-rc1", "4.4.0"),
+        ] {
+            assert!(matches(same, pin) && !matches(other, pin), "{pin}");
+        }
+    }
+
+    #[test]
+    fn a_release_line_can_be_partly_in_a_range() {
+        for (range, server, pin, expected) in [
+            ("<4.3.1", ServerKind::Kafka, "4.3", Coverage::Part),
+            ("=4.3.1", ServerKind::Kafka, "4.3", Coverage::Part),
+            ("<=4.3", ServerKind::Kafka, "acme/kafka:4.3", Coverage::All),
+            (">4.3", ServerKind::Kafka, "4.3", Coverage::Nothing),
+            (">=17.5", ServerKind::Postgres, "17-alpine3.22", Coverage::Part),
+        ] {
+            let range: VersionRange = range.parse().expect("a range");
+            assert_eq!(coverage(&range, server, pin), expected, "{pin} in {range}");
+        }
+    }
+}
