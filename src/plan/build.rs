@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::clients::Clients;
 use super::deviation::{self, Spot};
 use super::filter::Filter;
+use super::images::Images;
 use super::request::{self, Overrides, PinSet, Profile, Request, Without};
 use super::shard::{self, Shard};
 use super::slot::{Slot, Subject, controls, exchanged, has_old, slots, subjects};
@@ -35,6 +36,7 @@ use crate::suite::{Loaded, validate};
 /// Every problem of the files, or else every problem of the request.
 pub fn build(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
     refuse_errors(validate(loaded))?;
+    let (images, request) = &Images::read(loaded, request)?;
     let mut problems = Vec::new();
     let subjects = subjects(loaded);
     let choice = Choice::read(loaded, request, &subjects, &mut problems);
@@ -70,7 +72,7 @@ pub fn build(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
         builder.slot(slot, request);
     }
     if builder.problems.is_empty() {
-        Ok(super::reference::attach(builder.plan))
+        Ok(images.attach(super::reference::attach(builder.plan)))
     } else {
         Err(builder.problems)
     }
@@ -280,7 +282,9 @@ impl Builder {
             }
         }
         let has_both = !has_old(subject.scenario) || cast.earlier.is_some();
-        (!has_both).then(|| machinery::no_path(&cast.client.library))
+        let changes = controls(subject.scenario, broker).map(Some).chain([None]);
+        super::server_features::lacking(&spot.place, changes.map(|own| story(subject, spot, own)))
+            .or_else(|| (!has_both).then(|| machinery::no_path(&cast.client.library)))
     }
 
     /// Each cell of a scenario would tell the same: it is told once.

@@ -17,6 +17,7 @@ use crate::suite::change::ControlSpec;
 use crate::suite::control::Story;
 use crate::suite::model::{Scenario, SuiteFile};
 use crate::suite::problem::Problem;
+use crate::suite::server_pin::version;
 use crate::suite::source::{Route, Source};
 use crate::suite::{Loaded, Read, scenario_id};
 
@@ -154,7 +155,7 @@ pub(super) fn exchanged(scenario: &Scenario, broker: BrokerKind) -> Option<Serve
 /// Versions of broker and database, and the path that begins there: those of each set, or of each
 /// path where a server is exchanged.
 fn pins<'a>(scenario: &Scenario, broker: BrokerKind, choice: &'a Choice) -> Vec<Pins<'a>> {
-    let sets = choice.sets.iter().map(|set| (set.broker(broker), set.database()));
+    let sets = choice.sets.iter().map(|set| (version(set.broker(broker)), version(set.database())));
     let Some(server) = exchanged(scenario, broker) else {
         return sets.map(|(broker, database)| (broker, database, None)).collect();
     };

@@ -1,0 +1,120 @@
+//! Assigns the images that pins name to the servers of a plan.
+
+use std::collections::BTreeMap;
+
+use super::{Plan, Request, ServerKey};
+use crate::names::ServerKind;
+use crate::suite::Loaded;
+use crate::suite::pins::ServerImage;
+use crate::suite::problem::{Problem, Words};
+use crate::suite::rule::Rule;
+use crate::suite::server_pin::{self, IMAGE_HELP};
+
+/// Followed by a pin, the entry of `ServerKey::settings` that holds its image as JSON. It is not a
+/// valid setting name, so older releases fail instead of testing the upstream image.
+const ENTRY: &str = "ackproof:image:";
+
+pub(crate) fn is_entry(setting: &str) -> bool {
+    setting.starts_with(ENTRY)
+}
+
+/// The image of a server's current version, unless it is the default one.
+pub(crate) fn image_of(key: &ServerKey) -> serde_json::Result<Option<ServerImage>> {
+    let json = key.settings.get(&format!("{ENTRY}{}", key.pin));
+    json.map(|json| serde_json::from_str(json)).transpose()
+}
+
+/// Visits the command and the variables of each image in a plan.
+pub(crate) fn each_process(
+    plan: &mut Plan,
+    mut visit: impl FnMut(&mut [String], &mut BTreeMap<String, String>),
+) {
+    let settings = servers(plan).flat_map(|key| &mut key.settings);
+    for (_, json) in settings.filter(|(name, _)| is_entry(name)) {
+        let Ok(mut image) = serde_json::from_str::<ServerImage>(json) else { continue };
+        visit(image.command.as_deref_mut().unwrap_or_default(), &mut image.env);
+        *json = serde_json::json!(image).to_string();
+    }
+}
+
+/// A `--pin` value as `NAME=VERSION`.
+pub(super) fn without_image(text: &str) -> String {
+    match text.split_once('=') {
+        Some((name, pin)) => format!("{name}={}", server_pin::version(pin)),
+        None => text.to_owned(),
+    }
+}
+
+fn servers(plan: &mut Plan) -> impl Iterator<Item = &mut ServerKey> {
+    plan.units.iter_mut().flat_map(|unit| [&mut unit.server, &mut unit.database])
+}
+
+/// Images by server and version.
+#[derive(Default)]
+pub(super) struct Images(BTreeMap<(ServerKind, String), ServerImage>);
+
+impl Images {
+    /// Also returns the request with plain versions in place of images.
+    pub(super) fn read(
+        loaded: &Loaded,
+        request: &Request,
+    ) -> Result<(Self, Request), Vec<Problem>> {
+        let (mut images, mut plain) = (Self::default(), request.clone());
+        let files = || loaded.pins.iter().map(|read| &read.file);
+        for image in files().flat_map(|file| &file.images) {
+            let earlier = images.0.insert((image.server, image.version.clone()), image.clone());
+            if earlier.is_some_and(|earlier| earlier != *image) {
+                return Err(ambiguous(image.server, &image.version));
+            }
+        }
+        let sets = files().flat_map(|file| &file.sets);
+        let sets = sets.filter(|(name, _)| request.sets.contains(name)).flat_map(|(_, set)| set);
+        let mut pins: Vec<_> = sets.map(|(server, pin)| (*server, pin.value.as_str())).collect();
+        for (text, rewritten) in request.overrides.iter().zip(&mut plain.overrides) {
+            let Some((name, pin)) = text.split_once('=') else { continue };
+            let Ok(server) = serde_json::from_value::<ServerKind>(name.into()) else { continue };
+            if server_pin::names_image(pin) && server_pin::with_image(pin).is_none() {
+                let words = Words::new(format!("`{pin}` is not a valid image with a version"));
+                let (words, range) =
+                    (words.help(IMAGE_HELP.to_owned()), name.len() + 1..text.len());
+                return Err(vec![Problem::at(Rule::BadImage, "--pin", text, range, words)]);
+            }
+            pins.retain(|(other, _)| *other != server);
+            pins.push((server, pin));
+            *rewritten = without_image(text);
+        }
+        let mut seen = BTreeMap::new();
+        for (server, pin) in pins {
+            let version = server_pin::version(pin);
+            if seen.insert((server, version), pin).is_some_and(|other| other != pin) {
+                return Err(ambiguous(server, version));
+            }
+            if let Some((_, name)) = server_pin::with_image(pin) {
+                let entry = images.0.entry((server, version.to_owned()));
+                let entry = entry.and_modify(|described| name.clone_into(&mut described.image));
+                entry.or_insert_with(|| ServerImage::plain(server, version, name));
+            }
+        }
+        Ok((images, plain))
+    }
+
+    pub(super) fn attach(&self, mut plan: Plan) -> Plan {
+        for key in servers(&mut plan) {
+            for pin in std::iter::once(&key.pin).chain(&key.then) {
+                if let Some(image) = self.0.get(&(key.kind, pin.clone())) {
+                    let json = serde_json::json!(image).to_string();
+                    key.settings.insert(format!("{ENTRY}{pin}"), json);
+                }
+            }
+        }
+        plan
+    }
+}
+
+/// Cell ids contain only the version, so one of the two images would go untested.
+fn ambiguous(server: ServerKind, version: &str) -> Vec<Problem> {
+    let numbers = version.split('-').next().unwrap_or(version);
+    let words = Words::new(format!("{server} {version} is pinned to two different images"))
+        .help(format!("give each image its own label, such as `{numbers}-acme`"));
+    vec![Problem::of_request(Rule::BadPin, words)]
+}
