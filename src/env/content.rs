@@ -14,7 +14,7 @@ use futures_util::StreamExt;
 use super::EnvError;
 use super::container::ServerSpec;
 use super::engine::Engine;
-use super::image::ResolvedImage;
+use super::image::{PINNED, ResolvedImage};
 
 /// SHA-256 over the names and bytes of the files, without their folders, in the order of their
 /// hashes. Nothing is printed where a file cannot be read, or where there is none.
@@ -36,6 +36,10 @@ pub async fn content(
     spec: &ServerSpec,
     labels: &BTreeMap<String, String>,
 ) -> Result<String, EnvError> {
+    // Its layout is unknown, and the digest covers every file.
+    if image.source == PINNED {
+        return Ok(image.digest.rsplit(':').next().unwrap_or_default().to_owned());
+    }
     let what = format!("cannot hash the contents of {}", image.name);
     let error = |e: bollard::errors::Error| EnvError::new(&what, e);
     let body = ContainerCreateBody {

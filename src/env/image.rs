@@ -3,10 +3,13 @@
 //! It must never run an image without saying which one and from where.
 
 mod registry;
+mod releases;
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use self::registry::pull;
+pub(crate) use self::releases::releases;
 use super::EnvError;
 use super::container::ServerSpec;
 use super::engine::Engine;
@@ -14,6 +17,9 @@ use super::{checkout, settings, tool};
 
 /// Folder of the image recipes in a checkout.
 pub(super) const RECIPES: &str = "ci/images";
+
+/// The source of an image that a pin names.
+pub(super) const PINNED: &str = "pinned";
 
 /// What `--images` asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -32,7 +38,7 @@ pub struct ResolvedImage {
     pub name: String,
     /// Repository digest, or the image id where there is none.
     pub digest: String,
-    /// `local`, `upstream` or `worker`.
+    /// `local`, `upstream`, `pinned` or `worker`.
     pub source: &'static str,
 }
 
@@ -40,6 +46,7 @@ pub struct ResolvedImage {
 pub fn candidates(spec: &ServerSpec, choice: ImageChoice) -> Vec<String> {
     let upstream = upstream_name(spec);
     match choice {
+        _ if is_pinned(spec) => vec![spec.local_image.clone()],
         ImageChoice::Auto => vec![spec.local_image.clone(), upstream],
         ImageChoice::Upstream => vec![upstream],
         ImageChoice::Local => vec![spec.local_image.clone()],
@@ -56,6 +63,9 @@ pub async fn resolve(
     choice: ImageChoice,
     recipes: Option<&Path>,
 ) -> Result<ResolvedImage, EnvError> {
+    if is_pinned(spec) {
+        return named(engine, &spec.local_image, PINNED).await;
+    }
     let upstream = upstream_name(spec);
     let mut tried = Vec::new();
     if choice != ImageChoice::Upstream
@@ -67,9 +77,9 @@ pub async fn resolve(
         if let Some(found) = present(engine, &upstream, "upstream").await {
             return Ok(found);
         }
-        match pull(engine, &upstream).await {
-            Ok(()) => {
-                if let Some(found) = present(engine, &upstream, "upstream").await {
+        match pull_upstream(engine, spec, &upstream).await {
+            Ok(name) => {
+                if let Some(found) = present(engine, &name, "upstream").await {
                     return Ok(found);
                 }
             }
@@ -95,6 +105,23 @@ pub async fn resolve(
     Err(EnvError::new(what, format!("{}\n{}", tried.join("; "), way_out(spec, &upstream))))
 }
 
+/// A pinned image has no alternative: neither `--images` nor a registry prefix applies to it.
+fn is_pinned(spec: &ServerSpec) -> bool {
+    spec.local_image == spec.upstream_image
+}
+
+/// Returns the name to run. A release line that has no tag falls back to its newest release.
+async fn pull_upstream(engine: &Engine, spec: &ServerSpec, name: &str) -> Result<String, String> {
+    let Err(error) = pull(engine, name).await else { return Ok(name.to_owned()) };
+    let newest = releases::newest_of_line(spec.kind, &spec.pin).await;
+    let newest = newest.map_err(|why| format!("{error}; {why}; or pin a full version"))?;
+    let (Some(newest), Some(repository)) = (newest, name.strip_suffix(spec.pin.as_str())) else {
+        return Err(error);
+    };
+    let found = named(engine, &format!("{repository}{newest}"), "upstream").await;
+    found.map(|image| image.name).map_err(|error| error.to_string())
+}
+
 /// What is left to do when neither a pull nor a build has given an image.
 fn way_out(spec: &ServerSpec, upstream: &str) -> String {
     format!(
@@ -111,13 +138,20 @@ fn way_out(spec: &ServerSpec, upstream: &str) -> String {
 /// # Errors
 /// When it can do neither.
 pub async fn of_worker(engine: &Engine, name: &str) -> Result<ResolvedImage, EnvError> {
-    const SOURCE: &str = "worker";
-    if let Some(found) = present(engine, name, SOURCE).await {
+    named(engine, name, "worker").await
+}
+
+async fn named(
+    engine: &Engine,
+    name: &str,
+    source: &'static str,
+) -> Result<ResolvedImage, EnvError> {
+    if let Some(found) = present(engine, name, source).await {
         return Ok(found);
     }
     let error = |why: String| EnvError::new(format!("image {name} is not available"), why);
     pull(engine, name).await.map_err(|e| error(format!("pull failed: {e}")))?;
-    let found = present(engine, name, SOURCE).await;
+    let found = present(engine, name, source).await;
     found.ok_or_else(|| error("the image is missing after a successful pull".to_owned()))
 }
 
@@ -128,12 +162,20 @@ fn upstream_name(spec: &ServerSpec) -> String {
 
 async fn present(engine: &Engine, name: &str, source: &'static str) -> Option<ResolvedImage> {
     let image = engine.docker().inspect_image(name).await.ok()?;
+    let wanted = name.split_once('@').map_or("", |(_, digest)| digest);
     let digest = image
         .repo_digests
-        .and_then(|digests| digests.into_iter().next())
+        .and_then(|digests| digests.into_iter().find(|digest| digest.ends_with(wanted)))
         .or(image.id)
         .unwrap_or_default();
     Some(ResolvedImage { name: name.to_owned(), digest, source })
+}
+
+/// Unique for each call: several servers can need one image at once, and the first tool to finish
+/// would otherwise kill the others.
+fn mark(purpose: &str) -> String {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    tool::mark(&format!("{purpose}/{}", CALLS.fetch_add(1, Ordering::Relaxed)))
 }
 
 async fn build(spec: &ServerSpec, recipes: Option<&Path>) -> Result<(), EnvError> {
@@ -142,7 +184,7 @@ async fn build(spec: &ServerSpec, recipes: Option<&Path>) -> Result<(), EnvError
         recipes.map(|folder| folder.join("build")).filter(|script| script.is_file()).ok_or_else(
             || EnvError::new(&what, "ci/images was not found; set ACKPROOF_ROOT to a checkout"),
         )?;
-    let mark = tool::mark(&format!("image/{}-{}", spec.kind, spec.pin));
+    let mark = mark(&format!("image/{}-{}", spec.kind, spec.pin));
     let mut build = tokio::process::Command::new(&script);
     build.arg(spec.kind.to_string()).arg(&spec.pin);
     tool::run(&what, mark, build).await

@@ -2,6 +2,8 @@
 //! What units need comes in; running servers behind links come out, or why there is none.
 //! It must never call a server ready because a port answers or a log line appeared.
 
+pub(super) mod layout;
+
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -27,6 +29,7 @@ use crate::env::server_logs::ServerLogs;
 use crate::env::settings::Settings;
 use crate::names::{BrokerKind, Cause, ServerKind};
 use crate::plan::external::file_of;
+use crate::plan::images::{image_of, is_entry};
 use crate::plan::{LeaseKind, ServerKey, Unit};
 use crate::reports::progress::ProgressEvent;
 use crate::wait::millis;
@@ -426,11 +429,30 @@ pub const NO_ADDRESSES: Addresses = Addresses { link: 0, behind_link: 0, observe
 /// # Errors
 /// When a server setting cannot be passed on.
 pub fn server_spec(key: &ServerKey, addresses: Addresses) -> Result<ServerSpec, EnvError> {
-    match broker_kind(key.kind) {
-        Some(kind) => brokers::server_spec(kind, &key.pin, &key.settings, addresses)
-            .map_err(|e| EnvError::new("server settings", e)),
-        None => Ok(ledger::server_spec(&key.pin, &key.settings, addresses)),
+    let mut settings = key.settings.clone();
+    settings.retain(|name, _| !is_entry(name));
+    let spec = match broker_kind(key.kind) {
+        Some(kind) => brokers::server_spec(kind, &key.pin, &settings, addresses)
+            .map_err(|e| EnvError::new("server settings", e))?,
+        None => ledger::server_spec(&key.pin, &settings, addresses),
+    };
+    let what = format!("image of {} {}", key.kind, key.pin);
+    match image_of(key).map_err(|e| EnvError::new(&what, e))? {
+        Some(image) => layout::adapt(spec, &image).map_err(|e| EnvError::new(&what, e)),
+        None => Ok(spec),
     }
+}
+
+/// Finds, pulls or builds the default image of a version. An error means that it is unobtainable.
+pub(crate) async fn obtain(
+    kind: ServerKind,
+    pin: &str,
+    engine: &Engine,
+    choice: ImageChoice,
+) -> Result<(), EnvError> {
+    let (pin, settings) = (pin.to_owned(), BTreeMap::new());
+    let spec = server_spec(&ServerKey { kind, pin, settings, nodes: 1, then: None }, NO_ADDRESSES)?;
+    image::resolve(engine, &spec, choice, image::recipes_folder().as_deref()).await.map(drop)
 }
 
 pub(super) fn broker_kind(kind: ServerKind) -> Option<BrokerKind> {
