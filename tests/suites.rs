@@ -14,6 +14,8 @@ mod forms;
 mod project;
 #[path = "suites/rules.rs"]
 mod rules;
+#[path = "suites/servers.rs"]
+mod servers;
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;

@@ -171,7 +171,10 @@ pub async fn found(
 fn servers(plan: &Plan) -> Vec<ServerKey> {
     let keys = plan.units.iter().flat_map(|unit| [&unit.server, &unit.database]);
     let keys = keys.flat_map(ServerKey::versions);
-    let plain = keys.map(|key| ServerKey { settings: BTreeMap::new(), nodes: 1, ..key });
+    let plain = keys.map(|mut key| {
+        key.settings.retain(|name, _| crate::plan::images::is_entry(name));
+        ServerKey { nodes: 1, ..key }
+    });
     plain.collect::<std::collections::BTreeSet<_>>().into_iter().collect()
 }
 

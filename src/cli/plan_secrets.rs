@@ -20,6 +20,7 @@ fn each_process(
             visit(&mut [], options);
         }
     }
+    crate::plan::images::each_process(plan, visit);
 }
 
 /// Registers the plan's secrets for redaction, and replaces literal ones with references.

@@ -12,6 +12,7 @@ use crate::suite::model::Scenario;
 use crate::suite::pins::Globs;
 use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
+use crate::suite::server_pin;
 use crate::suite::source::{Route, Source};
 use crate::suite::versions::{Coverage, VersionRange};
 
@@ -145,7 +146,10 @@ impl Entry<'_> {
 }
 
 fn coverage(place: &Place, of: &PinSubject, versions: &VersionRange) -> Coverage {
-    pin(place, of).map_or(Coverage::Nothing, |pin| versions.covers(pin))
+    pin(place, of).map_or(Coverage::Nothing, |pin| match of {
+        PinSubject::Server(server) => server_pin::coverage(versions, *server, pin),
+        _ => versions.covers(pin),
+    })
 }
 
 /// The pin of this client or server at a place, if it is there at all.

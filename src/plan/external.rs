@@ -56,6 +56,7 @@ pub(crate) fn restrict(
 ) -> Plan {
     let mut needs = BTreeMap::new();
     for unit in &mut plan.units {
+        unit.server.settings.retain(|name, _| !super::images::is_entry(name));
         if let Some(need) = unmet_need(unit, settings) {
             needs.insert(unit.id.clone(), need);
         }

@@ -12,10 +12,13 @@ mod filter;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod fingerprint;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod images;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod official;
 mod reference;
 mod optional;
 mod request;
+mod server_features;
 mod shard;
 mod slot;
 mod told;

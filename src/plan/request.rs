@@ -9,7 +9,7 @@ use super::shard::Shard;
 use super::{Plan, clients};
 use crate::names::{BrokerKind, Level, ServerKind};
 use crate::suite::manifest::Manifest;
-use crate::suite::pins::{Globs, glob, is_pin, unmatchable};
+use crate::suite::pins::{Globs, glob, is_pin};
 use crate::suite::problem::{Problem, Words, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::source::Route;
@@ -134,6 +134,7 @@ pub(super) fn unpinned(broker: BrokerKind) -> Problem {
 pub fn idle_pins<'r>(plan: &Plan, request: &'r Request) -> Vec<&'r str> {
     let pins = || plan.units.iter().flat_map(|unit| &unit.scope.pins);
     let is_idle = |text: &&String| {
+        let text = super::images::without_image(text);
         text.split_once('=').is_some_and(|(name, version)| {
             let name = clients::library_named(request, name).unwrap_or(name);
             !pins().any(|pin| pin.version == version && pin.subject.is_called(name))
@@ -182,9 +183,6 @@ impl Overrides {
             }
             let server = SERVERS.into_iter().find(|server| server.to_string() == name);
             if let Some(server) = server {
-                if let Some(help) = unmatchable(server, pin) {
-                    wrong(Rule::BadVersion, behind, format!("invalid version `{pin}`"), Some(help));
-                }
                 overrides.servers.insert(server, pin.to_owned());
             } else if let Some(library) = clients::library_named(request, name) {
                 if let Some((message, help)) = clients::unknown(library, pin, request) {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::servers::layout::probe_version;
 use super::servers::{BootSetup, NO_ADDRESSES, broker_kind, interrupted, server_spec};
 use crate::brokers::external::Session;
 use crate::brokers::{self, Attestation, Broker};
@@ -247,6 +248,10 @@ impl Node {
         match &self.port {
             Port::Broker(broker) => {
                 let container = self.container();
+                let limit = self.place.setup.settings.boot_deadline;
+                if let Some(attested) = probe_version(&self.place.key, &container, limit).await? {
+                    return Ok(attested);
+                }
                 let artifact = match &container.spec().attest_command {
                     Some(command) => Some(container.exec(command).await?),
                     None => None,

@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 
 use super::landing::{Landing, begun, steps};
-use super::validity::satisfies;
 use super::wire::struck;
 use crate::checks::{Scope, counted};
 use crate::evidence::History;
@@ -13,6 +12,7 @@ use crate::evidence::event::{At, CallResult, ContainerState, Event, FaultStage};
 use crate::names::{Operation, ServerKind, wire_name};
 use crate::spec::restart::{HowDown, RestartSpec};
 use crate::spec::swap::{Ending, PathSpec, SwapSpec};
+use crate::suite::server_pin;
 
 /// What the engine gives as the exit code of a process that SIGKILL has ended.
 const KILLED: i64 = 137;
@@ -172,7 +172,7 @@ impl<'a> Exchanged<'a> {
             (None, Ending::TakesOver) if before == after => {
                 Err(format!("the version did not change: the server restarted as {before}"))
             }
-            (None, Ending::TakesOver) if satisfies(after, wanted) => {
+            (None, Ending::TakesOver) if server_pin::matches(after, wanted) => {
                 let data = if *is_restored { "with its data restored" } else { "on the same data" };
                 Ok(format!("{before} {how} and restarted as {after} after {down_ms} ms, {data}"))
             }

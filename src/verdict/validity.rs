@@ -14,6 +14,7 @@ use crate::evidence::event::{
 };
 use crate::names::Cause;
 use crate::plan::Unit;
+use crate::suite::server_pin;
 
 /// Something that keeps a unit from being decided, and in which closed class.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -159,7 +160,11 @@ fn contradicted(pins: &[Pin], history: &History) -> Vec<Problem> {
     let mut problems = Vec::new();
     for pin in pins {
         for (process, version) in attested(history, pin, pins) {
-            if !satisfies(version, &pin.version) {
+            let is_same = match pin.subject {
+                PinSubject::Server(_) => server_pin::matches(version, &pin.version),
+                _ => satisfies(version, &pin.version),
+            };
+            if !is_same {
                 let who = process.map(|process| format!(" in {process}")).unwrap_or_default();
                 let why = format!(
                     "{}{who} is {version}, but the pin is {}",

@@ -154,8 +154,8 @@ fn built_in_suites_leave_out_a_broker_without_a_pin() {
 #[test]
 fn an_unusable_pin_is_one_problem_with_its_fix() {
     for (from, to, fix) in [
-        ("4.2.0", "4.3", "such as `4.3.0`"),
-        ("16", "17-alpine", "write `17`"),
+        ("4.2.0", "latest", "such as `4.3.1`"),
+        ("16", "postgres:alpine", "`VERSION=IMAGE`"),
         ("postgres", "postgresql", "did you mean `postgres`"),
         ("kafka: 4.2.0, ", "", "has no version for kafka"),
     ] {

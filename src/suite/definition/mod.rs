@@ -13,6 +13,8 @@ pub mod pins;
 pub mod program;
 mod releases;
 pub mod repeat;
+mod server_image;
+pub(crate) mod server_pin;
 pub mod share;
 pub(super) mod variant;
 pub mod versions;

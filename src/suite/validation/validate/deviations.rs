@@ -13,6 +13,7 @@ use crate::suite::pins::glob;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::scene::Scene;
+use crate::suite::server_pin::coverage;
 use crate::suite::source::{Route, Source};
 use crate::suite::versions::{BadRange, Coverage, RANGE_HELP, VersionRange};
 use crate::suite::vocabulary::is_url;
@@ -251,7 +252,8 @@ pub(super) fn pinned(loaded: &Loaded, problems: &mut Vec<Problem>) {
         let sets = own.flat_map(|read| read.file.sets.values());
         let mut pins: Vec<&str> =
             sets.filter_map(|set| set.get(&server)).map(|pin| pin.value.as_str()).collect();
-        if !pins.is_empty() && pins.iter().all(|pin| range.covers(pin) == Coverage::Nothing) {
+        let is_outside = |pin: &&str| coverage(&range, server, pin) == Coverage::Nothing;
+        if !pins.is_empty() && pins.iter().all(is_outside) {
             pins.sort_unstable();
             pins.dedup();
             let message = format!("no pinned {server} version matches `{range}`");
