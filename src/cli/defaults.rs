@@ -1,5 +1,6 @@
 //! Chooses the built-in suites, pins and workers when the user provides none.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use super::select::{self, Selected, WORKERS};
@@ -7,6 +8,7 @@ use super::{lock, output};
 use crate::env::{checkout, settings};
 use crate::names::{BrokerKind, ServerKind};
 use crate::plan::Request;
+use crate::spec::FaultSpec;
 use crate::suite::problem::{Words, refuse_errors};
 use crate::suite::rule::Rule;
 use crate::suite::{self, Loaded, Problem};
@@ -133,8 +135,39 @@ fn has_sets(loaded: &Loaded) -> bool {
     loaded.pins.iter().any(|read| !read.file.sets.is_empty())
 }
 
-/// Gives suites without a pin set the nearest pins file, or else the built-in pins.
+/// Adds the pin sets and upgrade paths that the given files need but do not define.
 pub(super) fn add_pins<P: AsRef<Path>>(loaded: &mut Loaded, paths: &[P]) {
+    add_sets(loaded, paths);
+    add_upgrade_paths(loaded);
+}
+
+/// Gives upgrade scenarios without any path the `paths.yaml` beside their file.
+fn add_upgrade_paths(loaded: &mut Loaded) {
+    let mut pins = loaded.pins.iter().map(|read| &read.file);
+    if !loaded.problems.is_empty()
+        || pins.any(|file| !file.paths.is_empty() || !file.client_paths.is_empty())
+    {
+        return;
+    }
+    let upgrades = loaded.scenarios().filter(|(.., scenario)| {
+        scenario.faults.iter().any(|fault| matches!(fault.value, FaultSpec::Swap(_)))
+            || scenario.workers.values().any(|worker| !worker.value.client.is_new())
+    });
+    let beside = upgrades.flat_map(|(read, ..)| {
+        ["paths.yaml", "paths.yml"].map(|name| Path::new(&read.source.display).with_file_name(name))
+    });
+    let is_loaded = |path: &Path| loaded.sources().any(|own| Path::new(&own.display) == path);
+    let files: BTreeSet<_> = beside.filter(|path| path.is_file() && !is_loaded(path)).collect();
+    for path in files {
+        output::message(&format!("using the upgrade paths in {}", path.display()));
+        let found = suite::load(&[path]);
+        loaded.pins.extend(found.pins);
+        loaded.problems.extend(found.problems);
+    }
+}
+
+/// Gives suites without a pin set the nearest pins file, or else the built-in pins.
+fn add_sets<P: AsRef<Path>>(loaded: &mut Loaded, paths: &[P]) {
     // A file that could not be read may be the pins file.
     if loaded.suites.is_empty() || has_sets(loaded) || !loaded.problems.is_empty() {
         return;

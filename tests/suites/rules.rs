@@ -134,7 +134,7 @@ fn requests_show_the_problems_of_their_golden() {
     let mut failures = Vec::new();
     let choice = init::Choice { broker: BrokerKind::Kafka, partitions: 3 };
     let occupied = init::init(Path::new("suites"), choice).unwrap_err();
-    let unpinned = validate(&["suites/upgrade/database.yaml"]).problems.remove(0);
+    let unpinned = validate(&["fixtures/suites/no-paths.yaml"]).problems.remove(0);
     let answers = format!("{}{occupied}\n\n{unpinned}\n\n", answers.concat());
     compare(Path::new(REQUESTS), &answers, &mut failures);
     assert!(failures.is_empty(), "{}", failures.join("\n"));
