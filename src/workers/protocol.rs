@@ -16,6 +16,8 @@ use crate::wait::SLOWEST;
 pub const PROTOCOL_VERSION: u32 = 1;
 /// Longest line that is taken from a worker, in bytes; a longer one breaks the protocol.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
+/// The capability of a producer that accepts [`ToWorker::StartStreamed`].
+pub(crate) const STREAMED_WORKLOAD: &str = "streamed_workload";
 
 /// Claims that one delivery may come to: every point of every pattern and the results of its calls
 /// are fewer than this.
@@ -38,7 +40,17 @@ pub fn claims_max(limits: &Limits) -> u64 {
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum ToWorker {
     Start(Box<Start>),
-    Proceed { point: Point, event: String, delivery: u32 },
+    Proceed {
+        point: Point,
+        event: String,
+        delivery: u32,
+    },
+    /// `Start` for a producer whose workload continues in `Work` messages.
+    StartStreamed(Box<Start>),
+    Work {
+        items: Vec<WorkItem>,
+        last: bool,
+    },
 }
 
 /// Everything that a worker has to know; it learns nothing else.
