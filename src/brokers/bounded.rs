@@ -7,8 +7,9 @@ use std::future::Future;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use tokio::sync::Notify;
 
-use super::{Answer, Attestation, Broker, BrokerError, UnitNames};
+use super::{Answer, Attestation, Broker, BrokerError, LogSink, UnitNames};
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, TopicCounts};
 use crate::names::{BrokerKind, TopicRole};
@@ -19,8 +20,7 @@ use crate::suite::model::Topology;
 /// The contract of [`Broker`].
 pub(super) const LIMIT: Duration = Duration::from_secs(10);
 
-/// A whole log is one request an entry on Pulsar, each of them bounded by itself: a thousand took
-/// more than 10 s on a busy machine. What an administrator asks for is work for the broker.
+/// An administrative action, and each part of a log, may take this many times the limit.
 const LIMITS_OF_WORK: u32 = 6;
 
 /// An adapter whose calls are bounded by `limit`.
@@ -40,6 +40,25 @@ impl<B: Broker> Bounded<B> {
         call: impl Future<Output = Result<T, BrokerError>> + Send,
     ) -> Result<T, BrokerError> {
         self.by(self.limit, what, call).await
+    }
+
+    async fn while_progressing(
+        &self,
+        progress: &Notify,
+        read: impl Future<Output = Result<(), BrokerError>> + Send,
+    ) -> Result<(), BrokerError> {
+        let limit = self.limit * LIMITS_OF_WORK;
+        let stalled =
+            async { while tokio::time::timeout(limit, progress.notified()).await.is_ok() {} };
+        tokio::select! {
+            biased;
+            result = read => result,
+            () = stalled => Err(BrokerError {
+                broker: self.inner.kind(),
+                what: String::from("read the log"),
+                detail: format!("no progress for {} ms", limit.as_millis()),
+            }),
+        }
     }
 
     async fn by<T>(
@@ -138,8 +157,21 @@ impl<B: Broker> Broker for Bounded<B> {
         names: &UnitNames,
         topic: TopicRole,
     ) -> Result<Vec<LogEntry>, BrokerError> {
-        let limit = self.limit * LIMITS_OF_WORK;
-        self.by(limit, "read the log", self.inner.read_log(names, topic)).await
+        super::collect_log(self, names, topic).await
+    }
+
+    async fn stream_log(
+        &self,
+        names: &UnitNames,
+        topic: TopicRole,
+        sink: &mut LogSink<'_>,
+    ) -> Result<(), BrokerError> {
+        let progress = Notify::new();
+        let mut watched = |part: Vec<LogEntry>| {
+            sink(part);
+            progress.notify_one();
+        };
+        self.while_progressing(&progress, self.inner.stream_log(names, topic, &mut watched)).await
     }
 
     async fn administer(
@@ -182,6 +214,23 @@ mod tests {
         let error = outcome.unwrap_err();
         assert!(error.to_string().contains("timed out after 200 ms"), "{error}");
         assert!(started.elapsed() < Duration::from_secs(5));
+    }
+
+    #[tokio::test]
+    async fn only_a_read_without_progress_times_out() {
+        let observer = PulsarObserver::new("http://127.0.0.1:0").unwrap();
+        let (broker, progress) = (Bounded::new(observer, Duration::from_millis(1)), Notify::new());
+        let end = Instant::now() + Duration::from_millis(30);
+        let long = async {
+            while Instant::now() < end {
+                progress.notify_one();
+                tokio::task::yield_now().await;
+            }
+            Ok(())
+        };
+        broker.while_progressing(&progress, long).await.unwrap();
+        let error = broker.while_progressing(&progress, std::future::pending()).await.unwrap_err();
+        assert_eq!(error.detail, "no progress for 6 ms");
     }
 
     #[test]

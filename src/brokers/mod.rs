@@ -82,9 +82,12 @@ pub struct BrokerError {
     pub detail: String,
 }
 
+/// Receives consecutive parts of a log, which can be empty.
+pub type LogSink<'a> = dyn FnMut(Vec<LogEntry>) + Send + 'a;
+
 /// The observer's port to one running broker. Every call is bounded by a client timeout of 10 s at
-/// most (`read_log` and `administer`: 60 s), may be repeated, and may be made from several tasks at
-/// once.
+/// most (`administer`: 60 s; reading a log: 60 s without progress), may be repeated, and may be
+/// made from several tasks at once.
 #[async_trait]
 pub trait Broker: Send + Sync {
     fn kind(&self) -> BrokerKind;
@@ -150,6 +153,18 @@ pub trait Broker: Send + Sync {
         topic: TopicRole,
     ) -> Result<Vec<LogEntry>, BrokerError>;
 
+    /// Passes the messages of `read_log` to `sink` in parts. After an error they are incomplete.
+    async fn stream_log(
+        &self,
+        names: &UnitNames,
+        topic: TopicRole,
+        sink: &mut LogSink<'_>,
+    ) -> Result<(), BrokerError> {
+        let log = self.read_log(names, topic).await?;
+        sink(log);
+        Ok(())
+    }
+
     /// Does what an administrator would do and says what the broker answered.
     async fn administer(
         &self,
@@ -160,4 +175,16 @@ pub trait Broker: Send + Sync {
 
     /// Removes everything that the unit owns.
     async fn remove(&self, names: &UnitNames) -> Result<(), BrokerError>;
+}
+
+/// `read_log` for a broker that implements `stream_log`.
+#[cfg(feature = "servers")]
+async fn collect_log(
+    broker: &impl Broker,
+    names: &UnitNames,
+    topic: TopicRole,
+) -> Result<Vec<LogEntry>, BrokerError> {
+    let mut log = Vec::new();
+    broker.stream_log(names, topic, &mut |part: Vec<LogEntry>| log.extend(part)).await?;
+    Ok(log)
 }

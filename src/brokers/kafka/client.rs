@@ -2,8 +2,8 @@
 //! Topic and group names come in; watermarks, committed offsets and log entries come out.
 //! It must never subscribe, commit, or read "stable" offsets, which an open transaction hides.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rdkafka::client::ClientContext;
 use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
@@ -22,8 +22,6 @@ use crate::wire::EVENT_ID;
 pub(super) const REQUEST_LIMIT: Duration = Duration::from_secs(8);
 /// Bound of an admin request, whose answer waits for the controller.
 pub(super) const CALL_LIMIT: Duration = Duration::from_secs(9);
-/// Bound of reading a whole log.
-const READ_LIMIT: Duration = Duration::from_secs(45);
 
 /// Sends librdkafka's words to `tracing`, where they belong to the unit's log and not to a screen.
 #[derive(Debug, Clone, Copy)]
@@ -79,7 +77,10 @@ fn looking(bootstrap: &str, group: &str, isolation: &str) -> Result<Observing, K
         .set("enable.partition.eof", "true")
         .set("auto.offset.reset", "error")
         .set("isolation.level", isolation)
-        .set("fetch.wait.max.ms", "50")
+        .set("fetch.wait.max.ms", "10")
+        .set("queued.min.messages", "20000")
+        // By default, fetching pauses for a second whenever the queue is full.
+        .set("fetch.queue.backoff.ms", "10")
         .create_with_context(Traced)
 }
 
@@ -165,59 +166,8 @@ pub(super) fn backlog(marks: &BTreeMap<i32, (i64, i64)>, committed: &BTreeMap<i3
         .sum()
 }
 
-/// Reads every record between the watermarks, by partition and offset.
-///
-/// Control records of transactions take offsets but are no messages, so the end is the client's
-/// "end of partition" and not a count. Errs when the end was not reached in time.
-pub(super) fn read(
-    client: &Observing,
-    role: TopicRole,
-    topic: &str,
-    marks: &BTreeMap<i32, (i64, i64)>,
-) -> Result<Vec<LogEntry>, KafkaError> {
-    let mut open = TopicPartitionList::new();
-    for (partition, (low, high)) in marks {
-        if low < high {
-            open.add_partition_offset(topic, *partition, Offset::Offset(*low))?;
-        }
-    }
-    if open.count() == 0 {
-        return Ok(Vec::new());
-    }
-    client.assign(&open)?;
-    let deadline = Instant::now() + READ_LIMIT;
-    let mut entries = BTreeMap::new();
-    let mut ended = BTreeSet::new();
-    let outcome = loop {
-        let wait = deadline.saturating_duration_since(Instant::now());
-        if wait.is_zero() {
-            break Err(KafkaError::MessageConsumption(RDKafkaErrorCode::OperationTimedOut));
-        }
-        match client.poll(wait.min(Duration::from_millis(100))) {
-            None => {}
-            Some(Ok(message)) => {
-                entries.insert(
-                    (message.partition(), message.offset()),
-                    log_entry(role, topic, &message),
-                );
-            }
-            Some(Err(KafkaError::PartitionEOF(partition))) => {
-                ended.insert(partition);
-                if ended.len() == open.count() {
-                    break Ok(());
-                }
-            }
-            // A broker that just came back refuses at first; the deadline decides.
-            Some(Err(error)) if is_passing(&error) => {}
-            Some(Err(error)) => break Err(error),
-        }
-    };
-    client.unassign()?;
-    outcome.map(|()| entries.into_values().collect())
-}
-
 /// Errors of connections, which librdkafka mends by itself.
-fn is_passing(error: &KafkaError) -> bool {
+pub(super) fn is_passing(error: &KafkaError) -> bool {
     matches!(
         error.rdkafka_error_code(),
         Some(
@@ -228,7 +178,7 @@ fn is_passing(error: &KafkaError) -> bool {
     )
 }
 
-fn log_entry(role: TopicRole, topic: &str, message: &BorrowedMessage<'_>) -> LogEntry {
+pub(super) fn log_entry(role: TopicRole, topic: &str, message: &BorrowedMessage<'_>) -> LogEntry {
     let payload = message.payload().unwrap_or_default();
     let properties = properties(
         message

@@ -7,6 +7,7 @@ mod client;
 mod compaction;
 pub(super) mod external;
 mod features;
+mod log;
 pub(crate) mod members;
 mod probe;
 mod resize;
@@ -15,7 +16,7 @@ mod share;
 mod topics;
 mod wire;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
 use self::client::{CALL_LIMIT, Observing, REQUEST_LIMIT, Shape, Traced};
 pub use self::server::server_spec;
-use super::{Answer, Attestation, Broker, BrokerError, UnitNames};
+use super::{Answer, Attestation, Broker, BrokerError, LogSink, UnitNames};
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, ReadWhy, TopicCounts};
 use crate::names::{BrokerKind, TopicRole};
@@ -105,13 +106,11 @@ impl KafkaObserver {
         if let Some((_, messages)) = known.filter(|(known, _)| *known == tail) {
             return Ok(messages);
         }
-        let (bootstrap, topic, read) = (self.bootstrap.clone(), topic.to_owned(), tail.clone());
-        let reader_group = self.reader_group.clone();
-        let messages = blocking("read the log end offset", move || {
-            let reader = client::committed_only(&bootstrap, &reader_group)?;
-            client::read(&reader, TopicRole::Source, &topic, &read).map(|read| read.len() as u64)
-        });
-        let messages = messages.await?;
+        let mut messages = 0;
+        let mut count = |part: Vec<LogEntry>| {
+            messages += part.iter().filter(|entry| !entry.aborted).count() as u64;
+        };
+        self.read(TopicRole::Source, topic, tail.clone(), &mut count).await?;
         let mut tails = self.tails.lock().unwrap_or_else(PoisonError::into_inner);
         tails.insert(group.to_owned(), (tail, messages));
         Ok(messages)
@@ -370,23 +369,18 @@ impl Broker for KafkaObserver {
         names: &UnitNames,
         topic: TopicRole,
     ) -> Result<Vec<LogEntry>, BrokerError> {
-        let name = names.topic(topic).to_owned();
-        let Some(marks) = self.watermarks(&name).await? else { return Ok(Vec::new()) };
-        let (bootstrap, reader_group) = (self.bootstrap.clone(), self.reader_group.clone());
-        blocking("read the log", move || {
-            // An assignment belongs to one client, and several reads may run side by side.
-            let reader = client::observing(&bootstrap, &reader_group)?;
-            let mut written = client::read(&reader, topic, &name, &marks)?;
-            // An offset without a record is the end of a transaction, perhaps of an aborted one.
-            if client::backlog(&marks, &BTreeMap::new()) > written.len() as u64 {
-                let reader = client::committed_only(&bootstrap, &reader_group)?;
-                let committed = client::read(&reader, topic, &name, &marks)?;
-                let places: HashSet<_> = committed.iter().map(|entry| &entry.position).collect();
-                written.iter_mut().for_each(|e| e.aborted = !places.contains(&e.position));
-            }
-            Ok(written)
-        })
-        .await
+        super::collect_log(self, names, topic).await
+    }
+
+    async fn stream_log(
+        &self,
+        names: &UnitNames,
+        topic: TopicRole,
+        sink: &mut LogSink<'_>,
+    ) -> Result<(), BrokerError> {
+        let name = names.topic(topic);
+        let Some(marks) = self.watermarks(name).await? else { return Ok(()) };
+        self.read(topic, name, marks, sink).await
     }
 
     async fn administer(

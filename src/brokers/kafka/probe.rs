@@ -12,6 +12,7 @@ use rdkafka::util::Timeout;
 use super::client::{self, REQUEST_LIMIT};
 use super::{KafkaObserver, blocking, trouble};
 use crate::brokers::BrokerError;
+use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
 
 /// What the probe writes and must read back.
@@ -38,13 +39,9 @@ impl KafkaObserver {
         let Some(marks) = self.watermarks(topic).await? else {
             return Err(trouble("probe", &"the topic no longer exists"));
         };
-        let (bootstrap, name) = (self.bootstrap.clone(), topic.to_owned());
-        let reader_group = self.reader_group.clone();
-        let read = blocking("read the probe record", move || {
-            let reader = client::observing(&bootstrap, &reader_group)?;
-            client::read(&reader, TopicRole::Source, &name, &marks)
-        });
-        let read = read.await?;
+        let mut read: Vec<LogEntry> = Vec::new();
+        self.read(TopicRole::Source, topic, marks, &mut |part: Vec<LogEntry>| read.extend(part))
+            .await?;
         if !matches!(read.as_slice(), [one] if one.payload_bytes == RECORD.len() as u64) {
             return Err(trouble("probe", &format!("expected 1 record, found {}", read.len())));
         }
