@@ -27,7 +27,10 @@ pub fn connect(kind: BrokerKind, addresses: &Addresses) -> Result<Arc<dyn Broker
     let observer = format!("127.0.0.1:{}", addresses.observer);
     Ok(match kind {
         BrokerKind::Kafka => bounded(kafka::KafkaObserver::new(&observer, addresses.servers())?),
-        BrokerKind::Pulsar => bounded(pulsar::PulsarObserver::new(&format!("http://{observer}"))?),
+        BrokerKind::Pulsar => {
+            let observer = pulsar::PulsarObserver::new(&format!("http://{observer}"))?;
+            bounded(observer.with_service_port(addresses.behind_link))
+        }
     })
 }
 

@@ -29,6 +29,7 @@ pub(super) struct Admin {
     base: Url,
     http: Client,
     pub(super) remote: Option<Remote>,
+    pub(super) service_port: Option<u16>,
 }
 
 /// What the server said.
@@ -95,7 +96,7 @@ impl Admin {
             .connect_timeout(CONNECT_LIMIT)
             .build()
             .map_err(|e| trouble(what, &e))?;
-        Ok(Self { base: url, http, remote: None })
+        Ok(Self { base: url, http, remote: None, service_port: None })
     }
 
     /// Each segment is escaped, so that no name can reach another path.

@@ -14,6 +14,7 @@ use crate::names::id_scope::event_of;
 use crate::names::{Place, Position, Properties, TopicRole};
 use crate::wire::EVENT_ID;
 use crate::wire::batch::{self, InBatch};
+use crate::wire::protobuf::{self, Value};
 
 /// All properties as one JSON object; `{}` for a batch, whose messages carry their own.
 pub(super) const PROPERTIES: &str = "x-pulsar-property";
@@ -138,6 +139,24 @@ impl EntryHead {
         let (key, marker) = (text(PARTITION_KEY), text(MARKER).is_some());
         let chunk = Chunk::of(text)?;
         Ok(Self { properties, key, event_time_ms, batch, marker, end, chunk })
+    }
+
+    /// From the `MessageMetadata` of an entry that a reader received, which is thus committed.
+    /// `None` for a marker, a chunk or an encrypted entry.
+    pub fn delivered(metadata: &[(u64, Value<'_>)]) -> Option<Self> {
+        if metadata.iter().any(|(field, _)| matches!(field, 13 | 20 | 27)) {
+            return None;
+        }
+        let properties = protobuf::pieces(metadata, 4).map(protobuf::key_value);
+        let key = protobuf::pieces(metadata, 6).last();
+        let event_time = protobuf::number(metadata, 12).map(u64::cast_signed);
+        Some(Self {
+            properties: properties.collect::<Option<_>>()?,
+            key: key.map(|key| String::from_utf8_lossy(key).into_owned()),
+            event_time_ms: event_time.filter(|time| *time > 0),
+            batch: protobuf::number(metadata, 11).map(|count| count as usize),
+            ..Self::default()
+        })
     }
 
     /// Whether nobody can say yet if its messages will ever be given to readers.

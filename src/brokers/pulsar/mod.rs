@@ -1,6 +1,6 @@
-//! Pulsar as the observer knows it: admin REST alone, with no client and no cursor of its own.
+//! Pulsar as the observer knows it: the admin API, and a reader for long logs.
 //! Logical topics of a unit come in; cursors, backlogs and entries as evidence come out.
-//! It must never create a cursor that the unit does not own, nor publish to a unit's topic.
+//! It must never store a cursor that the unit does not own, nor publish to a unit's topic.
 
 mod admin;
 mod alter;
@@ -8,7 +8,9 @@ mod compaction;
 mod entry;
 mod external;
 mod legacy_properties;
+mod log;
 mod namespace;
+mod reader;
 mod server;
 mod stats;
 mod topic;
@@ -23,7 +25,7 @@ use serde_json::Value;
 use self::admin::{Admin, Reply, trouble};
 pub use self::server::server_spec;
 use self::topic::{Shape, Topic};
-use super::{Answer, Attestation, Broker, BrokerError, UnitNames};
+use super::{Answer, Attestation, Broker, BrokerError, LogSink, UnitNames};
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, ReadWhy, TopicCounts};
 use crate::names::{BrokerKind, Grade, TopicRole};
@@ -52,6 +54,12 @@ impl PulsarObserver {
     /// `admin_base` is `http://127.0.0.1:PORT` of the admin interface.
     pub fn new(admin_base: &str) -> Result<Self, BrokerError> {
         Ok(Self { admin: Admin::new(admin_base)? })
+    }
+
+    /// Lets long logs be read in bulk from this port of a standalone broker.
+    pub(super) fn with_service_port(mut self, port: u16) -> Self {
+        self.admin.service_port = Some(port);
+        self
     }
 
     fn topic<'a>(&'a self, name: &'a str) -> Topic<'a> {
@@ -336,7 +344,7 @@ impl Broker for PulsarObserver {
             messages_in: exists.then(|| stats.iter().map(|part| part.msg_in_counter).sum()),
             retained: exists.then(|| internal.iter().map(|(_, i)| i.number_of_entries).sum()),
             subscriptions: subscriptions(&stats),
-            messages_out: exists.then(|| stats.iter().map(|part| part.msg_out_counter).sum()),
+            messages_out: exists.then(|| stats.iter().map(stats::Stats::messages_out).sum()),
         })
     }
 
@@ -345,7 +353,16 @@ impl Broker for PulsarObserver {
         names: &UnitNames,
         topic: TopicRole,
     ) -> Result<Vec<LogEntry>, BrokerError> {
-        self.topic(names.topic(topic)).read(topic).await
+        super::collect_log(self, names, topic).await
+    }
+
+    async fn stream_log(
+        &self,
+        names: &UnitNames,
+        topic: TopicRole,
+        sink: &mut LogSink<'_>,
+    ) -> Result<(), BrokerError> {
+        self::log::read(&self.topic(names.topic(topic)), topic, sink).await
     }
 
     async fn administer(

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
+use super::reader;
 use crate::evidence::cursor::{Cursor, EntryId};
 
 /// The part of `…/internalStats` that is read.
@@ -45,7 +46,6 @@ pub(super) struct CursorText {
 #[serde(rename_all = "camelCase")]
 pub(super) struct Stats {
     pub msg_in_counter: u64,
-    pub msg_out_counter: u64,
     pub subscriptions: BTreeMap<String, SubscriptionStats>,
 }
 
@@ -53,6 +53,19 @@ pub(super) struct Stats {
 #[serde(rename_all = "camelCase")]
 pub(super) struct SubscriptionStats {
     pub msg_backlog: i64,
+    pub msg_out_counter: u64,
+}
+
+impl Stats {
+    pub fn without_readers(mut self) -> Self {
+        self.subscriptions.retain(|name, _| !name.starts_with(reader::SUBSCRIPTION));
+        self
+    }
+
+    /// The topic's own counter also includes what the runner's readers received.
+    pub fn messages_out(&self) -> u64 {
+        self.subscriptions.values().map(|own| own.msg_out_counter).sum()
+    }
 }
 
 /// `…/partitions`.

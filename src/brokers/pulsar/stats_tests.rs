@@ -125,3 +125,12 @@ fn a_cursor_that_one_partition_lacks_is_absent() {
     let one = internal("8:1", &[(8, 0)], &[]);
     assert_eq!(partitioned_cursor(&[zero, one], "s").unwrap(), Cursor::Absent);
 }
+
+#[test]
+fn readers_are_neither_listed_nor_counted() {
+    let text = r#"{"msgInCounter": 5, "msgOutCounter": 17, "subscriptions": {
+        "billing": {"msgBacklog": 0, "msgOutCounter": 7},
+        "ackproof.reader.1": {"msgBacklog": 5, "msgOutCounter": 5}}}"#;
+    let stats = serde_json::from_str::<Stats>(text).unwrap().without_readers();
+    assert_eq!((stats.subscriptions.len(), stats.messages_out()), (1, 7));
+}

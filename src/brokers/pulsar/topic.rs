@@ -2,27 +2,19 @@
 //! A name like `public/u-1/orders` comes in; statistics and log entries come out.
 //! It must never read through a cursor: entries are fetched by ledger and entry id.
 
-use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use futures_util::{StreamExt, TryStreamExt, stream};
 use reqwest::Method;
 
 use super::admin::{Admin, reply, trouble, with_causes};
-use super::entry::{self, Chunks, EntryHead};
+use super::entry::EntryHead;
 use super::legacy_properties;
 use super::stats::{Internal, Partitioned, Stats};
 use crate::brokers::BrokerError;
 use crate::evidence::cursor::EntryId;
-use crate::evidence::event::LogEntry;
-use crate::names::TopicRole;
 use crate::wait::{self, Seen};
 
-/// Entries that are asked for at once; the server has eight HTTP threads.
-const AT_ONCE: usize = 4;
-/// After this part of a read no entry is asked for again.
-const RETRY_LIMIT: Duration = Duration::from_secs(30);
-/// How often it is asked for again until then.
+/// How often a failed request for an entry is repeated.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// What the server says of a topic's existence.
@@ -35,8 +27,8 @@ pub(super) enum Shape {
 
 /// A topic under its logical name.
 pub(super) struct Topic<'a> {
-    admin: &'a Admin,
-    name: &'a str,
+    pub admin: &'a Admin,
+    pub name: &'a str,
 }
 
 impl<'a> Topic<'a> {
@@ -84,7 +76,9 @@ impl<'a> Topic<'a> {
 
     async fn stats_of(&self, part: &str) -> Result<Option<Stats>, BrokerError> {
         // Without it the backlog is an estimate after acknowledgments out of order.
-        self.admin.get(&path_of(part, &["stats"]), &[("getPreciseBacklog", "true")]).await
+        let query = [("getPreciseBacklog", "true")];
+        let stats: Option<Stats> = self.admin.get(&path_of(part, &["stats"]), &query).await?;
+        Ok(stats.map(Stats::without_readers))
     }
 
     /// Ledgers and cursors of every part with its physical name; empty if the topic is absent.
@@ -105,28 +99,9 @@ impl<'a> Topic<'a> {
         self.admin.get(&path_of(part, &["internalStats"]), &[]).await
     }
 
-    /// Every message that the topic still holds, by partition and then in log order.
-    pub async fn read(&self, role: TopicRole) -> Result<Vec<LogEntry>, BrokerError> {
-        let deadline = Instant::now() + RETRY_LIMIT;
-        let mut log = Vec::new();
-        for (part, internal) in self.internal().await? {
-            let ids = internal.entries().map_err(|e| trouble("read internalStats", &e))?;
-            let part = part.as_str();
-            let read = stream::iter(ids)
-                .map(|id| async move { self.entry(part, id, deadline).await.map(|own| (id, own)) });
-            let (mut read, mut chunks) = (pin!(read.buffered(AT_ONCE)), Chunks::default());
-            while let Some((id, (head, body))) = read.try_next().await? {
-                let Some(payload) = chunks.join(&head, body) else { continue };
-                let messages = entry::messages(role, self.name, id, head, &payload);
-                log.extend(messages.map_err(|detail| trouble("read an entry", &detail))?);
-            }
-        }
-        Ok(log)
-    }
-
     /// One entry, asked for again while time is left: right after a crash of the server its
     /// storage may leave a first read without any answer.
-    async fn entry(
+    pub async fn entry(
         &self,
         part: &str,
         id: EntryId,
@@ -197,7 +172,10 @@ mod tests {
     use std::io::{Read, Write};
     use std::net::TcpListener;
 
+    use super::super::entry;
+    use super::super::log::RETRY_LIMIT;
     use super::*;
+    use crate::names::TopicRole;
 
     /// Reads one entry from a server that gives these answers, one a connection, and then ends.
     fn read_entry(answers: &'static [(&str, &str)]) -> Result<Vec<u8>, String> {

@@ -1,0 +1,100 @@
+//! Streams every entry that a topic's ledgers list. A reader supplies them in bulk; the admin API
+//! supplies short logs and whatever the reader does not deliver, such as aborted messages.
+
+use std::pin::pin;
+use std::time::{Duration, Instant};
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use super::admin::trouble;
+use super::entry::{self, Chunks};
+use super::reader::{Content, Reader};
+use super::topic::Topic;
+use crate::brokers::{BrokerError, LogSink};
+use crate::evidence::cursor::EntryId;
+use crate::names::TopicRole;
+
+/// Up to this many entries are fetched without a reader, also before a failed one is replaced.
+const FEW: usize = 100;
+/// Concurrent admin requests; the server has eight HTTP threads.
+const AT_ONCE: usize = 4;
+/// How long the request for one entry is repeated.
+pub(super) const RETRY_LIMIT: Duration = Duration::from_secs(30);
+
+/// Reads by partition, and then in log order.
+pub(super) async fn read(
+    topic: &Topic<'_>,
+    role: TopicRole,
+    sink: &mut LogSink<'_>,
+) -> Result<(), BrokerError> {
+    for (name, internal) in topic.internal().await? {
+        let ids = internal.entries().map_err(|e| trouble("read internalStats", &e))?;
+        let (chunks, sink) = (Chunks::default(), &mut *sink);
+        let mut partition = Partition { topic, name: &name, role, unread: &ids, chunks, sink };
+        while !partition.unread.is_empty() {
+            if partition.unread.len() > FEW
+                && let Err(error) = partition.read_in_bulk().await?
+            {
+                tracing::warn!(%error, "cannot read {name} in bulk; using the admin API");
+            }
+            partition.fetch(partition.unread.len().min(FEW)).await?;
+        }
+    }
+    Ok(())
+}
+
+struct Partition<'a, 's> {
+    topic: &'a Topic<'a>,
+    name: &'a str,
+    role: TopicRole,
+    unread: &'a [EntryId],
+    chunks: Chunks,
+    sink: &'a mut LogSink<'s>,
+}
+
+impl Partition<'_, '_> {
+    /// The inner error ends only the reader.
+    async fn read_in_bulk(&mut self) -> Result<std::io::Result<()>, BrokerError> {
+        let mut reader = match Reader::open(self.topic.admin, self.name, self.unread[0]).await {
+            Ok(reader) => reader,
+            Err(error) => return Ok(Err(error)),
+        };
+        // The last entry is often a transaction marker, for which the reader would wait in vain.
+        while self.unread.len() > 1 {
+            let (id, content) = match reader.entry().await {
+                Ok(entry) => entry,
+                Err(error) => return Ok(Err(error)),
+            };
+            let skipped = self.unread.partition_point(|own| *own < id);
+            self.fetch(skipped).await?;
+            if let Some(content) = content.filter(|_| self.unread.first() == Some(&id)) {
+                self.emit(content)?;
+            }
+        }
+        Ok(reader.close().await)
+    }
+
+    /// Reads the next entries through the admin API.
+    async fn fetch(&mut self, count: usize) -> Result<(), BrokerError> {
+        let (topic, name, ids) = (self.topic, self.name, self.unread[..count].to_vec());
+        let requests = stream::iter(ids)
+            .map(|id| async move { topic.entry(name, id, Instant::now() + RETRY_LIMIT).await });
+        let mut responses = pin!(requests.buffered(AT_ONCE));
+        while let Some(content) = responses.try_next().await? {
+            self.emit(content)?;
+        }
+        Ok(())
+    }
+
+    /// Passes on the first unread entry. One without messages still counts as progress.
+    fn emit(&mut self, (head, body): Content) -> Result<(), BrokerError> {
+        let id = self.unread[0];
+        self.unread = &self.unread[1..];
+        let messages = match self.chunks.join(&head, body) {
+            Some(payload) => entry::messages(self.role, self.topic.name, id, head, &payload),
+            None => Ok(Vec::new()),
+        };
+        (self.sink)(messages.map_err(|detail| trouble("read an entry", &detail))?);
+        Ok(())
+    }
+}

@@ -1,0 +1,204 @@
+//! Reads a partition in bulk over the binary protocol. The subscription is not durable, so the
+//! broker stores no cursor for it and removes it when the connection closes.
+
+use std::io::{Error, Result};
+use std::net::Ipv4Addr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+
+use super::admin::Admin;
+use super::entry::EntryHead;
+use crate::evidence::cursor::EntryId;
+use crate::wire::FRAME_MAX;
+use crate::wire::protobuf::Value::{self, Bytes, Number};
+use crate::wire::protobuf::{self, fields, number, pieces};
+use crate::wire::pulsar::{command, metadata, said, uncompressed};
+
+/// Starts the name of each reader's subscription. A destination's name cannot contain a dot.
+pub(super) const SUBSCRIPTION: &str = "ackproof.reader.";
+
+const STALL_LIMIT: Duration = Duration::from_secs(3);
+/// Messages that the broker may send ahead.
+const PERMITS: u64 = 10_000;
+const MAX_REDIRECTS: usize = 10;
+/// The id of the only consumer, and of the only pending request.
+const ID: Value<'static> = Number(1);
+
+// Command types and field numbers are those of PulsarApi.proto.
+const CONNECT: u64 = 2;
+const CONNECTED: u64 = 3;
+const SUBSCRIBE: u64 = 4;
+const MESSAGE: u64 = 9;
+const FLOW: u64 = 11;
+const SUCCESS: u64 = 13;
+const ERROR: u64 = 14;
+const CLOSE_CONSUMER: u64 = 16;
+const PING: u64 = 18;
+const PONG: u64 = 19;
+const LOOKUP: u64 = 23;
+const LOOKUP_RESPONSE: u64 = 24;
+
+pub(super) type Content = (EntryHead, Vec<u8>);
+
+pub(super) struct Reader {
+    stream: BufReader<TcpStream>,
+    /// Permits that the broker is still to be given.
+    owed: u64,
+}
+
+impl Reader {
+    /// Subscribes at or just before `first`.
+    pub async fn open(admin: &Admin, partition: &str, first: EntryId) -> Result<Self> {
+        static READERS: AtomicU64 = AtomicU64::new(0);
+        let topic = format!("persistent://{partition}");
+        let port = match &admin.remote {
+            Some(remote) => Self::look_up(remote.service_port()?, &topic).await?,
+            None => admin.service_port.ok_or_else(|| Error::other("no service port is known"))?,
+        };
+        let mut reader = Self::connect(port).await?;
+        let name = format!("{SUBSCRIPTION}{}", READERS.fetch_add(1, Ordering::Relaxed));
+        let start = [(1, Number(first.0)), (2, Number((first.1 - 1).cast_unsigned()))];
+        let start = protobuf::message(&start);
+        let subscribe = [
+            (1, Bytes(topic.as_bytes())),
+            (2, Bytes(name.as_bytes())),
+            (3, Number(0)), // Exclusive, which receives delayed messages at once
+            (4, ID),
+            (5, ID),
+            (8, Number(0)), // durable
+            (9, Bytes(&start)),
+            (15, Number(0)), // force_topic_creation
+        ];
+        reader.send(SUBSCRIBE, &subscribe).await?;
+        reader.receive(SUCCESS).await?;
+        Ok(reader)
+    }
+
+    async fn connect(port: u16) -> Result<Self> {
+        let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
+        stream.set_nodelay(true)?;
+        let mut reader = Self { stream: BufReader::with_capacity(1 << 16, stream), owed: PERMITS };
+        reader.send(CONNECT, &[(1, Bytes(b"ackproof-observer")), (4, Number(19))]).await?;
+        reader.receive(CONNECTED).await?;
+        Ok(reader)
+    }
+
+    /// The gateway's port for the broker that owns the topic.
+    async fn look_up(mut port: u16, topic: &str) -> Result<u16> {
+        const IS_OWNER: Option<u64> = Some(1);
+        let mut authoritative = 0;
+        for _ in 0..MAX_REDIRECTS {
+            let mut connection = Self::connect(port).await?;
+            let request = [(1, Bytes(topic.as_bytes())), (2, ID), (3, Number(authoritative))];
+            connection.send(LOOKUP, &request).await?;
+            let frame = connection.receive(LOOKUP_RESPONSE).await?;
+            let (_, response, _) = command(&frame).ok_or_else(malformed)?;
+            let next = text(&response, 1).rsplit(':').next().and_then(|own| own.parse().ok());
+            port = next.ok_or_else(|| Error::other(format!("lookup: {}", text(&response, 7))))?;
+            if number(&response, 3) == IS_OWNER {
+                return Ok(port);
+            }
+            authoritative = number(&response, 5).unwrap_or(0);
+        }
+        Err(Error::other(format!("redirected {MAX_REDIRECTS} times")))
+    }
+
+    /// The next entry. It has no content if it must be fetched through the admin API.
+    pub async fn entry(&mut self) -> Result<(EntryId, Option<Content>)> {
+        if self.owed >= PERMITS / 2 {
+            let permits = Number(std::mem::take(&mut self.owed));
+            self.send(FLOW, &[(1, ID), (2, permits)]).await?;
+        }
+        let frame = self.receive(MESSAGE).await?;
+        let (id, messages, content) = decode(&frame).ok_or_else(malformed)?;
+        self.owed = self.owed.saturating_add(messages);
+        Ok((id, content))
+    }
+
+    pub async fn close(mut self) -> Result<()> {
+        self.send(CLOSE_CONSUMER, &[(1, ID), (2, ID)]).await?;
+        self.receive(SUCCESS).await.map(drop)
+    }
+
+    async fn send(&mut self, kind: u64, fields: &[(u64, Value<'_>)]) -> Result<()> {
+        self.stream.write_all(&said(kind, fields)).await
+    }
+
+    /// The next frame of this type.
+    async fn receive(&mut self, wanted: u64) -> Result<Vec<u8>> {
+        tokio::time::timeout(STALL_LIMIT, self.skip_to(wanted)).await?
+    }
+
+    async fn skip_to(&mut self, wanted: u64) -> Result<Vec<u8>> {
+        loop {
+            let length = self.stream.read_u32().await?;
+            if length as usize > FRAME_MAX {
+                return Err(malformed());
+            }
+            let mut frame = vec![0_u8; length as usize + 4];
+            frame[..4].copy_from_slice(&length.to_be_bytes());
+            self.stream.read_exact(&mut frame[4..]).await?;
+            let (kind, body, _) = command(&frame).ok_or_else(malformed)?;
+            match kind {
+                PING => self.send(PONG, &[]).await?,
+                ERROR => return Err(Error::other(text(&body, 3))),
+                CLOSE_CONSUMER => return Err(Error::other("the broker closed the reader")),
+                _ if kind == wanted => return Ok(frame),
+                _ => {}
+            }
+        }
+    }
+}
+
+/// The id, message count and content of a `MESSAGE` frame.
+fn decode(frame: &[u8]) -> Option<(EntryId, u64, Option<Content>)> {
+    let (_, body, rest) = command(frame)?;
+    let id = fields(pieces(&body, 2).last()?)?;
+    let id = (number(&id, 1)?, number(&id, 2)?.cast_signed());
+    let (metadata, payload) = metadata(rest)?;
+    let content = EntryHead::delivered(&metadata)
+        .and_then(|head| Some((head, uncompressed(&metadata, payload)?.into_owned())));
+    Some((id, number(&metadata, 11).unwrap_or(1), content))
+}
+
+fn text(fields: &[(u64, Value<'_>)], wanted: u64) -> String {
+    String::from_utf8_lossy(pieces(fields, wanted).last().unwrap_or_default()).into_owned()
+}
+
+fn malformed() -> Error {
+    Error::other("the broker sent a malformed frame")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn decoded(metadata: &[(u64, Value<'_>)], payload: &[u8]) -> Option<Content> {
+        let id = protobuf::message(&[(1, Number(7)), (2, Number(3))]);
+        let metadata = protobuf::message(metadata);
+        let size = (metadata.len() as u32).to_be_bytes().to_vec();
+        let frame = [said(MESSAGE, &[(1, ID), (2, Bytes(&id))]), size, metadata, payload.to_vec()];
+        let (id, messages, content) = decode(&frame.concat()).expect("a valid frame");
+        assert_eq!((id, messages), ((7, 3), 1));
+        content
+    }
+
+    #[test]
+    fn a_compressed_message_is_decoded() {
+        let property = protobuf::message(&[(1, Bytes(b"ce_id")), (2, Bytes(b"e-0001"))]);
+        let metadata = [(4, Bytes(&property)), (8, Number(1)), (9, Number(2))];
+        let (head, body) = decoded(&metadata, &lz4_flex::block::compress(b"{}")).expect("content");
+        assert_eq!(head.properties["ce_id"], "e-0001");
+        assert_eq!(body, b"{}");
+    }
+
+    #[test]
+    fn encrypted_entries_markers_and_chunks_are_left_to_the_admin_api() {
+        for field in [(13, Bytes(b"key")), (20, Number(22)), (27, Number(2))] {
+            assert_eq!(decoded(&[field], b"x"), None);
+        }
+    }
+}
