@@ -55,42 +55,40 @@ impl<'a> Topic<'a> {
         Ok(found.map_or(0, |found| found.partitions))
     }
 
-    /// Physical names of the partitions, none for a topic without.
+    /// Physical names of the partitions, or the topic's own name if it has none.
     async fn parts(&self) -> Result<Vec<String>, BrokerError> {
-        let count = self.partitions().await?;
-        Ok((0..count).map(|part| format!("{}-partition-{part}", self.name)).collect())
+        Ok(match self.partitions().await? {
+            0 => vec![self.name.to_owned()],
+            count => (0..count).map(|part| format!("{}-partition-{part}", self.name)).collect(),
+        })
     }
 
     /// Statistics of every part; empty if the topic is absent.
-    ///
-    /// The topic itself is asked first: mostly it has no partitions, and gates ask often.
     pub async fn stats(&self) -> Result<Vec<Stats>, BrokerError> {
-        let mut all: Vec<Stats> = self.stats_of(self.name).await?.into_iter().collect();
-        if all.is_empty() {
-            for part in self.parts().await? {
-                all.extend(self.stats_of(&part).await?);
-            }
+        let mut all = Vec::new();
+        for part in self.parts().await? {
+            all.extend(self.stats_of(&part).await?);
         }
         Ok(all)
     }
 
     async fn stats_of(&self, part: &str) -> Result<Option<Stats>, BrokerError> {
-        // Without it the backlog is an estimate after acknowledgments out of order.
-        let query = [("getPreciseBacklog", "true")];
+        // Without the first, the backlog is an estimate after acknowledgments out of order.
+        let query = [
+            ("getPreciseBacklog", "true"),
+            ("subscriptionBacklogSize", "false"),
+            ("excludePublishers", "true"),
+        ];
         let stats: Option<Stats> = self.admin.get(&path_of(part, &["stats"]), &query).await?;
         Ok(stats.map(Stats::without_readers))
     }
 
     /// Ledgers and cursors of every part with its physical name; empty if the topic is absent.
     pub async fn internal(&self) -> Result<Vec<(String, Internal)>, BrokerError> {
-        let itself = self.internal_of(self.name).await?;
-        let mut all: Vec<(String, Internal)> =
-            itself.into_iter().map(|internal| (self.name.to_owned(), internal)).collect();
-        if all.is_empty() {
-            for part in self.parts().await? {
-                let internal = self.internal_of(&part).await?;
-                all.extend(internal.map(|internal| (part, internal)));
-            }
+        let mut all = Vec::new();
+        for part in self.parts().await? {
+            let internal = self.internal_of(&part).await?;
+            all.extend(internal.map(|internal| (part, internal)));
         }
         Ok(all)
     }
