@@ -10,7 +10,7 @@ mod kafka;
 mod known;
 mod packed;
 mod postgres;
-mod pulsar;
+pub(crate) mod pulsar;
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -20,9 +20,15 @@ const FORCE: &[(&str, &str)] = &[("force", "true")];
 pub(super) struct Remote {
     gateway: Arc<Gateway>,
     address: Address,
+    bootstrap: Address,
 }
 
 impl Remote {
+    /// The gateway's port for the binary protocol.
+    pub(super) fn service_port(&self) -> io::Result<u16> {
+        self.gateway.port(Route::new(Traffic::Runner, self.bootstrap.clone()))
+    }
+
     /// Sends a request through the gateway, and follows redirects to the topic's broker.
     pub(super) async fn send(&self, mut builder: RequestBuilder) -> io::Result<Response> {
         let cluster = &self.gateway.cluster;
@@ -68,7 +74,7 @@ impl PulsarObserver {
         let address = gateway.cluster.file.admin().map_err(Error::other)?;
         // `Remote` sets the port of each request.
         let mut admin = Admin::new("http://127.0.0.1:0").map_err(Error::other)?;
-        admin.remote = Some(Remote { gateway, address });
+        admin.remote = Some(Remote { gateway, address, bootstrap: session.bootstrap.clone() });
         Ok(Self { admin })
     }
 

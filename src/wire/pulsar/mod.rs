@@ -99,7 +99,7 @@ fn base(frame: &[u8]) -> Option<(u64, Fields<'_>, &[u8])> {
 }
 
 /// Type and fields of a whole frame's own command, and what stands behind them.
-fn command(frame: &[u8]) -> Option<(u64, Fields<'_>, &[u8])> {
+pub(crate) fn command(frame: &[u8]) -> Option<(u64, Fields<'_>, &[u8])> {
     let (kind, base, rest) = base(frame)?;
     // The field of a command has the number of its type.
     let body = fields(pieces(&base, kind).last()?)?;
@@ -107,7 +107,7 @@ fn command(frame: &[u8]) -> Option<(u64, Fields<'_>, &[u8])> {
 }
 
 /// A whole frame with a command and nothing behind it.
-fn said(kind: u64, fields: &[(u64, Value<'_>)]) -> Vec<u8> {
+pub(crate) fn said(kind: u64, fields: &[(u64, Value<'_>)]) -> Vec<u8> {
     let body = protobuf::message(fields);
     let base = protobuf::message(&[(1, Value::Number(kind)), (kind, Value::Bytes(&body))]);
     let size = base.len() as u32;
@@ -222,13 +222,8 @@ fn take_done(batch: &mut [String], left: &[u64]) -> Vec<String> {
     done.map(|(_, event)| std::mem::take(event)).collect()
 }
 
-/// Events of what stands behind a command, in the order of the batch; encrypted ones have none.
-fn message(mut rest: &[u8]) -> Option<Vec<String>> {
-    const PROPERTY: u64 = 4;
-    const COMPRESSION: u64 = 8;
-    const PLAIN_SIZE: u64 = 9;
-    const IN_BATCH: u64 = 11;
-    const ENCRYPTION_KEY: u64 = 13;
+/// Splits what follows a command into `MessageMetadata` and payload.
+pub(crate) fn metadata(mut rest: &[u8]) -> Option<(Fields<'_>, &[u8])> {
     if rest.starts_with(&ENTRY_METADATA) {
         take(&mut rest, 2)?;
         let size = size(&mut rest)?;
@@ -239,17 +234,18 @@ fn message(mut rest: &[u8]) -> Option<Vec<String>> {
     }
     let size = size(&mut rest)?;
     let metadata = fields(take(&mut rest, size)?)?;
-    let Some(count) = number(&metadata, IN_BATCH) else {
-        let properties = pieces(&metadata, PROPERTY).filter_map(key_value);
-        let mut ids = properties.filter(|(name, _)| name == EVENT_ID).map(|(_, id)| id);
-        return Some(vec![event_of(ids.next().as_ref(), &[], rest).unwrap_or_default()]);
-    };
-    if pieces(&metadata, ENCRYPTION_KEY).next().is_some() {
-        return None;
-    }
-    let method = match number(&metadata, COMPRESSION).unwrap_or(0) {
+    Some((metadata, rest))
+}
+
+pub(crate) fn uncompressed<'a>(
+    metadata: &[(u64, Value<'_>)],
+    rest: &'a [u8],
+) -> Option<Cow<'a, [u8]>> {
+    const COMPRESSION: u64 = 8;
+    const PLAIN_SIZE: u64 = 9;
+    let method = match number(metadata, COMPRESSION).unwrap_or(0) {
         0 => None,
-        1 => Some(Method::Lz4Block(usize::try_from(number(&metadata, PLAIN_SIZE)?).ok()?)),
+        1 => Some(Method::Lz4Block(usize::try_from(number(metadata, PLAIN_SIZE)?).ok()?)),
         2 => Some(Method::Zlib),
         3 => Some(Method::Zstd),
         4 => Some(Method::Snappy),
@@ -259,6 +255,24 @@ fn message(mut rest: &[u8]) -> Option<Vec<String>> {
         Some(method) => Cow::from(unpack(method, rest)?),
         None => Cow::from(rest),
     };
+    Some(plain)
+}
+
+/// Events of what stands behind a command, in the order of the batch; encrypted ones have none.
+fn message(rest: &[u8]) -> Option<Vec<String>> {
+    const PROPERTY: u64 = 4;
+    const IN_BATCH: u64 = 11;
+    const ENCRYPTION_KEY: u64 = 13;
+    let (metadata, rest) = metadata(rest)?;
+    let Some(count) = number(&metadata, IN_BATCH) else {
+        let properties = pieces(&metadata, PROPERTY).filter_map(key_value);
+        let mut ids = properties.filter(|(name, _)| name == EVENT_ID).map(|(_, id)| id);
+        return Some(vec![event_of(ids.next().as_ref(), &[], rest).unwrap_or_default()]);
+    };
+    if pieces(&metadata, ENCRYPTION_KEY).next().is_some() {
+        return None;
+    }
+    let plain = uncompressed(&metadata, rest)?;
     let messages = batch(&plain, usize::try_from(count).ok()?)?;
     let id = |message: &batch::InBatch<'_>| {
         event_of(message.properties.get(EVENT_ID), &[], message.payload)
