@@ -6,7 +6,10 @@ use crate::suite::manifest::{ClientManifest, Lack};
 use crate::suite::model::Scenario;
 use crate::suite::vocabulary::{OPTIONAL, concerns};
 
-/// The first such capability. Only `handler_threads` concerns the consumer's client.
+/// The other optional capabilities concern the producer's client.
+const OF_CONSUMER: [&str; 2] = ["batched_handling", "handler_threads"];
+
+/// The first such capability.
 pub(super) fn lacking(
     scenario: &Scenario,
     place: &Place,
@@ -24,7 +27,7 @@ pub(super) fn lacking(
             || scenario.workload.attributes.iter().any(|rule| rule.has.needs() == Some(name))
     };
     OPTIONAL.iter().copied().find_map(|name| {
-        let client = producer.filter(|_| name != "handler_threads").unwrap_or(consumer);
+        let client = producer.filter(|_| !OF_CONSUMER.contains(&name)).unwrap_or(consumer);
         let is_listed = client.capabilities.iter().any(|own| own == name);
         if is_listed || !is_needed(name) || !concerns(name, place.broker) {
             return None;

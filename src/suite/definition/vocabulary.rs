@@ -103,11 +103,20 @@ pub const CAPABILITIES: &[(&str, &[BrokerKind])] = &[
     ("finish_call", BOTH),
     ("handler_threads", BOTH),
     ("null_value", BOTH),
+    ("batched_handling", BOTH),
+    ("streamed_workload", BOTH),
 ];
 
 /// Capabilities that a manifest may leave out, in which case its worker lacks them.
-pub(crate) const OPTIONAL: &[&str] =
-    &["aborted_copy", "delayed_delivery", "finish_call", "handler_threads", "null_value"];
+pub(crate) const OPTIONAL: &[&str] = &[
+    "aborted_copy",
+    "delayed_delivery",
+    "finish_call",
+    "handler_threads",
+    "null_value",
+    "batched_handling",
+    "streamed_workload",
+];
 
 /// Whether a capability is one of this broker's clients; nothing else is asked of them.
 pub fn concerns(capability: &str, broker: BrokerKind) -> bool {
