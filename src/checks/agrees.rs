@@ -2,7 +2,7 @@
 //! Snapshots and the audit trail come in; the events of keys that have drifted come out.
 //! It must never take the last effect for the newest: what came late is older all the same.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -39,6 +39,7 @@ impl Check for AgreesSpec {
                 _ => None,
             })
             .collect();
+        let mut wrong = BTreeSet::new();
         for ((destination, entity), newest) in newest(history, &mut tally) {
             tally.examined();
             let known = read_model.get(&(destination.as_str(), entity.as_str()));
@@ -54,10 +55,11 @@ impl Check for AgreesSpec {
                     None => newest.amount.to_string(),
                 };
                 tally.breach(format!("{entity} is {known} for `{destination}`, expected {right}"));
-                let own = history.planned().filter(|planned| planned.key == entity);
-                own.for_each(|planned| tally.broken(&planned.event));
+                wrong.insert(entity);
             }
         }
+        let own = history.planned().filter(|planned| wrong.contains(&planned.key));
+        own.for_each(|planned| tally.broken(&planned.event));
         tally.decide(counted(read_model.len() as u64, "snapshot"))
     }
 }

@@ -43,11 +43,12 @@ impl Check for AnswersSpec {
                 _ => None,
             })
             .collect();
+        let with_answer: BTreeSet<&str> = stored.iter().map(|(event, _)| *event).collect();
         let publications = publications(history);
         let (mut answered, mut may_exist) = (0, 0);
         for event in history.ids(self.of) {
             // Nobody knows whether there was anything to answer for.
-            let is_answered = stored.iter().any(|(known, _)| *known == event);
+            let is_answered = with_answer.contains(event.as_str());
             if publications.get(&event) == Some(&Publication::Unknown) && !is_answered {
                 may_exist += 1;
                 continue;

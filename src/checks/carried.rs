@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::Scope;
 use super::observed::{HandedOver, entries, handed_over, message, other_roles};
 use crate::evidence::History;
-use crate::evidence::event::{CallResult, Event, LogEntry, PlannedEvent, ReadWhy};
+use crate::evidence::event::{CallResult, Event, LogEntry, PlannedEvent, Process, ReadWhy};
 use crate::names::{CallOutcome, Grade, Operation, Place, Position, TopicRole};
 
 /// The required value of a dead letter's property (header).
@@ -64,8 +64,8 @@ pub(super) struct Origins<'a> {
     listed: bool,
     handed: BTreeMap<&'a str, Vec<HandedOver<'a>>>,
     /// Failed handlings, and letters that were confirmed, with the numbers of their records.
-    failed: Vec<(u64, &'a CallResult)>,
-    written: Vec<(u64, &'a CallResult)>,
+    failed: BTreeMap<(&'a str, &'a Process, Option<u32>), u64>,
+    written: BTreeMap<&'a Position, u64>,
     /// A claim does not say for which of several destinations it is.
     one_destination: bool,
     /// The first and the last moment of the history, in milliseconds since 1970.
@@ -96,8 +96,17 @@ impl<'a> Origins<'a> {
             Event::ClaimResult(result) => Some((record.seq, result)),
             _ => None,
         });
-        let (written, others): (Vec<_>, Vec<_>) =
-            results.partition(|(_, result)| result.operation == Operation::DeadLetter);
+        let (mut failed, mut written) = (BTreeMap::new(), BTreeMap::new());
+        for (seq, result) in results {
+            if is_failed(result) {
+                failed.entry((&*result.event, &result.process, result.delivery)).or_insert(seq);
+            }
+            if (result.operation, result.outcome) == (Operation::DeadLetter, CallOutcome::Ok)
+                && let Some(position) = &result.position
+            {
+                written.entry(position).or_insert(seq);
+            }
+        }
         let listed = listed(history);
         let payloads = entries(history, TopicRole::Source)
             .filter_map(|entry| Some((entry.event.as_deref()?, entry.payload_sha256.as_str())));
@@ -106,7 +115,7 @@ impl<'a> Origins<'a> {
             payloads: payloads.collect(),
             listed: !listed.is_empty(),
             subscriptions: if listed.is_empty() { stated(history) } else { listed },
-            failed: others.into_iter().filter(|(_, result)| is_failed(result)).collect(),
+            failed,
             written,
             one_destination: scope.destinations.len() < 2,
             span_ms: span_ms(history),
@@ -222,10 +231,8 @@ impl<'a> Origins<'a> {
         if !self.one_destination || handed.is_empty() {
             return Answer::Unknown(String::from("worker reports do not give the attempt count"));
         }
-        let written = self.written.iter().find(|(_, result)| {
-            result.outcome == CallOutcome::Ok && result.position.as_ref() == Some(&letter.position)
-        });
-        let until = written.map_or(u64::MAX, |(seq, _)| *seq);
+        let written = self.written.get(&letter.position);
+        let until = written.copied().unwrap_or(u64::MAX);
         let counts = self.attempts_until(event, handed, until);
         if counts.iter().any(|(failed, received)| (*failed..=*received).contains(&stated)) {
             return Answer::Right;
@@ -249,12 +256,8 @@ impl<'a> Origins<'a> {
         let mut all = (0, 0);
         let before = handed.iter().filter(|one| one.seq < until);
         for one in before {
-            let failed = self.failed.iter().any(|(seq, result)| {
-                *seq < until
-                    && result.event == event
-                    && result.process == one.at.process
-                    && result.delivery == Some(one.at.delivery)
-            });
+            let failed = self.failed.get(&(event, &one.at.process, Some(one.at.delivery)));
+            let failed = failed.is_some_and(|seq| *seq < until);
             for counts in [by_message.entry(one.at.position.as_ref()).or_default(), &mut all] {
                 *counts = (counts.0 + u64::from(failed), counts.1 + 1);
             }

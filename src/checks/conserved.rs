@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::disposition::{Account, Fate, accounts};
+use super::disposition::{Account, Fate, shared_accounts};
 use super::finding::{Tally, counted, named};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
@@ -33,12 +33,12 @@ impl Check for ConservedSpec {
             }
         };
         let mut tally = Tally::new(self.name(), expected.to_owned(), Grade::Ledger);
-        let accounts = match accounts(history, scope) {
+        let accounts = match shared_accounts(history, scope) {
             Ok(accounts) => accounts,
             Err(why) => return tally.unknown(why),
         };
         let mut sums = Sums::default();
-        for ((event, destination), account) in &accounts {
+        for ((event, destination), account) in accounts.iter() {
             sums.add(event, account);
             if account.fate == Fate::MayExist {
                 continue;

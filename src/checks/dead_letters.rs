@@ -59,9 +59,11 @@ impl Check for DeadLettersSpec {
             kept.iter().filter_map(|letter| letter.event.clone()).collect();
         let letters = letters(history);
         let planned: BTreeMap<_, _> = history.planned().map(|p| (p.event.as_str(), p)).collect();
+        let by_payload: BTreeMap<&str, &str> =
+            planned.iter().rev().map(|(id, own)| (own.payload_sha256.as_str(), *id)).collect();
         let set = history.ids(self.of);
         let redriven = redriven(history);
-        let origins = Origins::of(history, scope);
+        let origins = (!self.carries.is_empty()).then(|| Origins::of(history, scope));
         let keeps = keeps_acknowledged(history);
         for event in &set {
             let copies = letters.get(event.as_str()).map_or(0, BTreeMap::len) as u64;
@@ -75,7 +77,7 @@ impl Check for DeadLettersSpec {
             }
         }
         for (event, copies) in &letters {
-            match renamed(&planned, event, copies) {
+            match renamed(&by_payload, copies).filter(|_| !planned.contains_key(event)) {
                 Some(own) => tally.broken_because(own, format!("dead-lettered under id {event}")),
                 None if !set.contains(*event) => {
                     tally.broken_because(event, "unexpectedly in the DLQ");
@@ -87,7 +89,9 @@ impl Check for DeadLettersSpec {
                 if let Some(why) = self.altered(planned, letter) {
                     tally.broken_because(event, format!("at {}: {why}", letter.position));
                 }
-                self.carried(&origins, planned, letter, &mut tally);
+                if let Some(origins) = &origins {
+                    self.carried(origins, planned, letter, &mut tally);
+                }
                 self.kept(history, planned, letter, &mut tally);
             }
         }
@@ -203,15 +207,14 @@ fn letters(history: &History) -> BTreeMap<&str, BTreeMap<Position, &LogEntry>> {
 
 /// The event that letters with an id of nobody's are of, by their payload.
 fn renamed<'a>(
-    planned: &BTreeMap<&str, &'a PlannedEvent>,
-    id: &str,
+    by_payload: &BTreeMap<&str, &'a str>,
     copies: &BTreeMap<Position, &LogEntry>,
 ) -> Option<&'a str> {
-    let is_of = |event: &PlannedEvent| {
-        copies.values().any(|letter| letter.payload_sha256 == event.payload_sha256)
-    };
-    let own = planned.values().find(|event| !planned.contains_key(id) && is_of(event));
-    own.map(|event| event.event.as_str())
+    copies
+        .values()
+        .filter_map(|letter| by_payload.get(letter.payload_sha256.as_str()))
+        .min()
+        .copied()
 }
 
 fn redriven(history: &History) -> BTreeSet<&str> {

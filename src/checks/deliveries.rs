@@ -1,14 +1,15 @@
 //! Check `deliveries`: handings-over of each event to a handler, over all incarnations.
 //! Workers' claims come in, with what ledger and broker show beside them; events outside come out.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
 use super::observed::{
-    Publication, changes, is_consumer, message, publications, source_positions, waits,
+    Publication, is_consumer, message, other_roles, publications, source_positions, waits,
+    writers_of,
 };
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
@@ -121,9 +122,9 @@ impl DeliveriesSpec {
 /// Claims of consumers that they received the event; a redriver receives letters, not events. What
 /// went to a program, which claims nothing, was seen on its link.
 pub(super) fn claims(history: &History) -> BTreeMap<String, u64> {
-    let mut claims = on_links(history);
+    let (mut claims, others) = (on_links(history), other_roles(history));
     for at in history.claims_at(Point::Received) {
-        if is_consumer(history, &at.process) {
+        if !others.contains(&at.process) {
             *claims.entry(at.event.clone()).or_default() += 1;
         }
     }
@@ -165,11 +166,7 @@ fn stands_by_offset(history: &History, scope: &Scope) -> bool {
 
 /// Processes whose transactions on this event the database saw: each had it in its hands.
 fn by_ledger(history: &History, event: &str) -> Support {
-    let mut seen: BTreeSet<String> = changes(history)
-        .into_iter()
-        .filter(|((id, _), _)| id == event)
-        .flat_map(|(_, changes)| changes.applications)
-        .collect();
+    let mut seen = writers_of(history, event);
     for (waiter, blocker) in waits(history, event) {
         seen.extend([waiter.to_string(), blocker.to_string()]);
     }
@@ -179,7 +176,7 @@ fn by_ledger(history: &History, event: &str) -> Support {
 /// Publications of the event that every destination has acknowledged: each was handed over once at
 /// least (an event that was redriven, or published twice, has several).
 fn by_log(history: &History, scope: &Scope, event: &str) -> Support {
-    let positions = source_positions(history);
+    let positions = history.cached(source_positions);
     let acknowledged = positions.get(event).into_iter().flatten().filter(|position| {
         scope.destinations.iter().all(|destination| {
             let cursor = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
@@ -187,12 +184,12 @@ fn by_log(history: &History, scope: &Scope, event: &str) -> Support {
         })
     });
     // One publication may stand there as several messages: that is how clients send chunks.
-    let published = [Operation::Publish, Operation::Redrive]
-        .into_iter()
-        .flat_map(|operation| history.results(operation))
-        .filter(|result| result.event == event && result.outcome != CallOutcome::Error)
-        .count()
-        .max(1);
+    let published = history.about(event).filter(|record| {
+        matches!(&record.event, Event::ClaimResult(result)
+            if matches!(result.operation, Operation::Publish | Operation::Redrive)
+                && result.outcome != CallOutcome::Error)
+    });
+    let published = published.count().max(1);
     Support { number: acknowledged.count().min(published) as u64, grade: Grade::Broker }
 }
 
@@ -232,7 +229,7 @@ struct Holder<'a> {
 
 fn open_holders<'a>(history: &'a History, event: &str) -> Vec<Holder<'a>> {
     let mut holders: Vec<Holder<'a>> = Vec::new();
-    for record in history.records() {
+    for record in history.about(event) {
         let Event::Probe(probe) = &record.event else { continue };
         let looked = probe.when == ProbeWhen::Before && probe.event == event;
         if !looked || probe.acked != Some(false) {
@@ -251,7 +248,7 @@ fn open_holders<'a>(history: &'a History, event: &str) -> Vec<Holder<'a>> {
         let killed = steps().any(
             |stage| matches!(stage, FaultStage::Killed { process: dead, .. } if dead == process),
         );
-        let still_open = history.events().any(|other| {
+        let still_open = history.global_events().any(|other| {
             matches!(other, Event::Probe(after) if after.fault == probe.fault
                 && after.when == ProbeWhen::After
                 && after.event == event
@@ -276,7 +273,7 @@ fn open_holders<'a>(history: &'a History, event: &str) -> Vec<Holder<'a>> {
 
 /// The handing-over that a process was in at a record, by its last claim about the event.
 fn delivery_before(history: &History, seq: u64, process: &Process, event: &str) -> Option<u32> {
-    let before = history.records().iter().take_while(|record| record.seq < seq);
+    let before = history.about(event).take_while(|record| record.seq < seq);
     let claims = before.filter_map(|record| match &record.event {
         Event::ClaimAt(at) if at.event == event && at.process == *process => Some(at.delivery),
         _ => None,
@@ -285,7 +282,7 @@ fn delivery_before(history: &History, seq: u64, process: &Process, event: &str) 
 }
 
 fn received_later(history: &History, holder: &Holder<'_>, event: &str) -> bool {
-    history.records().iter().any(|record| {
+    history.about(event).any(|record| {
         record.seq > holder.seq
             && matches!(&record.event, Event::ClaimAt(at) if at.point == Point::Received
                 && at.event == event

@@ -4,6 +4,7 @@
 //! exist.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 
@@ -157,6 +158,17 @@ impl Account {
     }
 }
 
+/// What became of each event for each destination.
+pub(crate) type Accounts = BTreeMap<EventAt, Account>;
+
+/// The [`accounts`], computed once for the first scope that a history is judged with.
+pub(crate) fn shared_accounts(history: &History, scope: &Scope) -> Result<Arc<Accounts>, String> {
+    let build = || accounts(history, scope).map(Arc::new);
+    let slot = history.cached(|_| OnceLock::new());
+    let (first, known) = slot.get_or_init(|| (scope.clone(), build()));
+    if first == scope { known.clone() } else { build() }
+}
+
 /// Accounts of all planned events for all destinations.
 ///
 /// # Errors
@@ -170,20 +182,27 @@ pub fn accounts(history: &History, scope: &Scope) -> Result<BTreeMap<EventAt, Ac
     };
     let cursors = final_cursors(history, &scope.destinations)?;
     let letters = Letters::of(history, scope);
-    let changes = changes(history);
+    let changes = history.cached(changes);
     let (quarantined, rejected) = (quarantined(history), rejections(history));
     let (put_off, rows) = (put_off(history), outbox_rows(history));
     let superseded = superseded(history, &changes);
     let discarded = discarded(history);
+    let payloads = history.planned().filter(|_| !quarantined.is_empty());
     let payloads: BTreeMap<&str, &str> =
-        history.planned().map(|one| (one.event.as_str(), one.payload_sha256.as_str())).collect();
-    let mut accounts = BTreeMap::new();
-    for (event, publication) in publications(history) {
-        let copies: Vec<_> =
-            log.iter().copied().filter(|e| e.event.as_ref() == Some(&event)).collect();
+        payloads.map(|one| (one.event.as_str(), one.payload_sha256.as_str())).collect();
+    let unacknowledged = cursors.iter().flat_map(|(destination, cursor)| {
+        let left = log.iter().filter(move |entry| would_come_again(cursor, entry));
+        left.map(move |entry| (*entry, *destination))
+    });
+    let backlog: BTreeSet<(&str, &str)> = unacknowledged
+        .chain(put_off)
+        .filter_map(|(entry, destination)| Some((entry.event.as_deref()?, destination)))
+        .collect();
+    let mut accounts = Vec::new();
+    for (event, &publication) in history.cached(publications).iter() {
         let row = rows.get(event.as_str()).and_then(|row| row.last()).map(|last| last.status);
-        let mut own = BTreeMap::new();
-        for (destination, cursor) in &cursors {
+        let first = accounts.len();
+        for destination in cursors.keys() {
             let key = (event.clone(), (*destination).to_owned());
             let apart = quarantined.get(&key);
             let seen = Seen {
@@ -196,30 +215,36 @@ pub fn accounts(history: &History, scope: &Scope) -> Result<BTreeMap<EventAt, Ac
                 superseded: superseded.contains(&key),
                 discarded: discarded.contains(event.as_str()),
                 rejected: rejected.contains(&key),
-                backlog: copies.iter().any(|entry| would_come_again(cursor, entry))
-                    || put_off.iter().any(|(entry, to)| {
-                        to == destination && entry.event.as_ref() == Some(&event)
-                    })
+                backlog: backlog.contains(&(event.as_str(), *destination))
                     || row.is_some_and(RowStatus::waits),
                 letter: match row {
                     Some(RowStatus::Dead) => Letter::Kept,
-                    _ => letters.state(&event, apart),
+                    _ => letters.state(event, apart),
                 },
                 destinations: cursors.len(),
             };
-            own.insert(key, seen.account());
+            accounts.push((key, seen.account()));
         }
-        if row != Some(RowStatus::Dead) {
-            letters.divide(&event, &mut own);
+        if row != Some(RowStatus::Dead) && cursors.len() > 1 {
+            letters.divide(event, &mut accounts[first..]);
         }
-        accounts.extend(own);
     }
-    Ok(accounts)
+    Ok(accounts.into_iter().collect())
 }
 
 /// Events that came after a newer one of their key, as the inbox has it and the newer one's effect
 /// shows: the row is the worker's own word.
 fn superseded(history: &History, changes: &BTreeMap<EventAt, Changes>) -> BTreeSet<EventAt> {
+    let rows = history.events().filter_map(|event| match event {
+        Event::InboxRow { event, destination, result: Some(result), .. } => {
+            (result == SUPERSEDED).then(|| (event.clone(), destination.clone()))
+        }
+        _ => None,
+    });
+    let mut rows: BTreeSet<EventAt> = rows.collect();
+    if rows.is_empty() {
+        return rows;
+    }
     let places = history.planned().enumerate();
     let places: BTreeMap<&str, (&str, usize)> =
         places.map(|(nth, one)| (one.event.as_str(), (one.key.as_str(), nth))).collect();
@@ -234,20 +259,14 @@ fn superseded(history: &History, changes: &BTreeMap<EventAt, Changes>) -> BTreeS
         let (key, nth) = places.get(event)?;
         newest.get(&(*key, destination)).map(|newest| nth < newest)
     };
-    let rows = history.events().filter_map(|event| match event {
-        Event::InboxRow { event, destination, result: Some(result), .. } => {
-            let is_one = result == SUPERSEDED && is_behind(event, destination) == Some(true);
-            is_one.then(|| (event.clone(), destination.clone()))
-        }
-        _ => None,
-    });
-    rows.collect()
+    rows.retain(|(event, destination)| is_behind(event, destination) == Some(true));
+    rows
 }
 
 /// Events that have made way for newer ones of their key before anybody received them.
 fn discarded(history: &History) -> BTreeSet<String> {
     let Some(newest) = Newest::of_keys(history) else { return BTreeSet::new() };
-    let received = claims(history);
+    let received = history.cached(claims);
     let read: BTreeSet<_> =
         entries(history, TopicRole::Source).filter_map(|entry| entry.event.as_deref()).collect();
     let confirmed = history.confirmed().into_iter().filter(|(event, positions)| {
@@ -368,7 +387,8 @@ impl Letter {
 
 /// The dead letter topic at the end.
 struct Letters<'a> {
-    log: Option<Vec<&'a LogEntry>>,
+    /// By event.
+    log: Option<BTreeMap<&'a str, Vec<&'a LogEntry>>>,
     redriver: Option<&'a Cursor>,
     redriver_unread: bool,
     subscribed: bool,
@@ -391,7 +411,7 @@ impl<'a> Letters<'a> {
         let concerned =
             scope.redriver.is_some() || claimed || history.events().any(is_about_letters);
         Self {
-            log: history.log(TopicRole::DeadLetter, ReadWhy::Final),
+            log: history.log(TopicRole::DeadLetter, ReadWhy::Final).map(by_event),
             redriver,
             redriver_unread: scope.redriver.is_some() && redriver.is_none(),
             subscribed,
@@ -407,8 +427,7 @@ impl<'a> Letters<'a> {
         };
         let is_apart =
             |entry: &LogEntry| apart.is_some_and(|a| a.contains(entry.payload_sha256.as_str()));
-        let copies =
-            log.iter().filter(|entry| entry.event.as_deref() == Some(event) && !is_apart(entry));
+        let copies = log.get(event).into_iter().flatten().filter(|entry| !is_apart(entry));
         // The best of its copies counts: one that is kept is enough.
         copies
             .map(|entry| self.copy(entry))
@@ -419,11 +438,12 @@ impl<'a> Letters<'a> {
     /// A letter is one destination's, and does not say whose: with fewer of them than destinations
     /// that have nothing else, one of these has lost the event. What one worker has written twice
     /// is one destination's all the same.
-    fn divide(&self, event: &str, accounts: &mut BTreeMap<EventAt, Account>) {
+    fn divide(&self, event: &str, accounts: &mut [(EventAt, Account)]) {
         let only = BTreeSet::from([Disposition::DeadLettered]);
-        let dead = accounts.values_mut().filter(|account| account.dispositions == only);
+        let dead =
+            accounts.iter_mut().map(|(_, own)| own).filter(|account| account.dispositions == only);
         let dead: Vec<&mut Account> = dead.collect();
-        let letters = self.log.iter().flatten().filter(|one| one.event.as_deref() == Some(event));
+        let letters = self.log.iter().filter_map(|log| log.get(event)).flatten();
         let whose = letters.map(|letter| {
             let position = message(&letter.position);
             self.writers.get(&position).map_or(position.to_string(), |&worker| worker.to_owned())
@@ -448,6 +468,16 @@ impl<'a> Letters<'a> {
             (false, false) => Letter::Kept,
         }
     }
+}
+
+fn by_event(log: Vec<&LogEntry>) -> BTreeMap<&str, Vec<&LogEntry>> {
+    let mut copies: BTreeMap<&str, Vec<&LogEntry>> = BTreeMap::new();
+    for entry in log {
+        if let Some(event) = &entry.event {
+            copies.entry(event).or_default().push(entry);
+        }
+    }
+    copies
 }
 
 fn is_about_letters(event: &Event) -> bool {

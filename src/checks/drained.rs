@@ -4,6 +4,7 @@
 //! It must never take an estimate of a backlog for a backlog of none.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -46,14 +47,14 @@ impl Check for DrainedSpec {
                 "`{destination}` committed offsets totalling {next}, past the end of the topic"
             ));
         }
-        let mut positions = source_positions(history);
+        let mut positions = history.cached(source_positions);
         for entry in log.iter().filter(|entry| entry.event.is_none()) {
             // A message without an event id is named by its position: it can be left over as well.
             let position = message(&entry.position);
-            positions.entry(position.to_string()).or_default().insert(position);
+            Arc::make_mut(&mut positions).entry(position.to_string()).or_default().insert(position);
         }
         let mut left = Vec::new();
-        for (event, positions) in &positions {
+        for (event, positions) in positions.iter() {
             if positions.is_empty() {
                 tally.undecided(event, "the producer acknowledgment has no position");
             }

@@ -42,15 +42,15 @@ impl Check for EffectsSpec {
             return tally.unknown("the audit table was not fully read");
         }
         let changes = match &self.after {
-            None => changes(history),
+            None => history.cached(changes),
             Some(phase) => match changes_after(history, phase) {
-                Some(changes) => changes,
+                Some(changes) => changes.into(),
                 None => {
                     return tally.unknown(format!("the audit table was not read after {phase}"));
                 }
             },
         };
-        let publications = publications(history);
+        let publications = history.cached(publications);
         let mut by_count: BTreeMap<u64, u64> = BTreeMap::new();
         let mut may_exist = 0;
         for event in history.ids(self.of) {

@@ -9,11 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use super::carried::{Answer, Carried, Origins};
 use super::finding::{Tally, counted, named};
-use super::observed::entries;
+use super::observed::source_entries;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::LogEntry;
-use crate::names::{EventSet, Grade, TopicRole};
+use crate::names::{EventSet, Grade};
 
 /// Requires each message to carry the workload's payload byte for byte. Double-encoded JSON does
 /// not match.
@@ -43,9 +42,8 @@ impl Check for EnvelopeSpec {
         let mut read = 0;
         for planned in history.planned().filter(|planned| set.contains(&planned.event)) {
             let event = planned.event.as_str();
-            let own = |entry: &&LogEntry| entry.event.as_deref() == Some(event);
             let mut seen = false;
-            for message in entries(history, TopicRole::Source).filter(own) {
+            for message in source_entries(history, event) {
                 seen = true;
                 if message.payload_sha256 != planned.payload_sha256 {
                     let bytes = message.payload_bytes;

@@ -3,13 +3,15 @@
 //! waited for, come out.
 //! It must never take a worker that was ended for one that gave up.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{At, Event, Process};
+use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, Grade, ID_PATTERN, Point};
 
 /// What a worker says that cannot go on (`docs/worker-protocol.md`, section 4).
@@ -46,13 +48,11 @@ impl Check for GivesUpSpec {
             return tally.unknown(format!("{worker} was never started"));
         };
         let reason = last.filter(|_| reasons.iter().all(Option::is_some));
-        let was_handed = |event: &str| {
-            let is_it = |at: &At| at.process.is_of(worker) && at.event == event;
-            history.claims_at(Point::Received).any(is_it)
-        };
+        let received = history.claims_at(Point::Received).filter(|at| at.process.is_of(worker));
+        let received: BTreeSet<&String> = received.map(|at| &at.event).collect();
         for event in history.ids(*of) {
             tally.examined();
-            if was_handed(&event) {
+            if received.contains(&event) {
                 tally.broken_because(&event, format!("delivered to {worker}"));
             } else if reason.is_none() {
                 tally.broken(&event);
@@ -67,7 +67,7 @@ impl Check for GivesUpSpec {
 
 /// Why a process ended itself. One that was asked to stop has not given up, whatever it says.
 fn gave_up<'h>(history: &'h History, who: &'h Process) -> Option<&'h str> {
-    let by_itself = history.events().any(|event| match event {
+    let by_itself = history.global_events().any(|event| match event {
         Event::WorkerExited { process, signalled_by_us: None, .. } => process == who,
         _ => false,
     });

@@ -21,7 +21,7 @@ impl Check for HotLoop {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("at most {} in total", counted(scope.delivery_cap, "delivery"));
         let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
-        let claims = claims(history);
+        let claims = history.cached(claims);
         for _ in 0..claims.len() {
             tally.examined();
         }

@@ -8,10 +8,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::carried::Answer;
-use super::observed::entries;
+use super::observed::source_entries;
 use crate::evidence::History;
 use crate::evidence::event::{LogEntry, PlannedEvent};
-use crate::names::{TopicRole, wire_name};
+use crate::names::wire_name;
 
 /// A message field that a dead letter can preserve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -37,10 +37,7 @@ impl Kept {
         planned: &PlannedEvent,
         letter: &LogEntry,
     ) -> Answer {
-        let source = || {
-            let read = entries(history, TopicRole::Source);
-            read.filter(|entry| entry.event.as_deref() == Some(&planned.event))
-        };
+        let source = || source_entries(history, &planned.event).into_iter();
         match self {
             Self::Key => {
                 let is_planned = letter.key.as_deref() == Some(&planned.key);

@@ -73,7 +73,7 @@ impl Check for MessagesSpec {
                 tally.broken_because(event, "not in the workload");
             }
         }
-        let read = counted(copies.read_in_all(), "message");
+        let read = counted(copies.read_in_all, "message");
         tally.decide(format!("{read} read: {}", spread(&by_count, "copy", may_exist)))
     }
 }
@@ -98,6 +98,8 @@ struct Copies<'a> {
     kept: bool,
     /// The broker's own count of what came in, where it counted from the first message on.
     came_in: Option<u64>,
+    read_in_all: u64,
+    trimmed_in_all: u64,
 }
 
 impl<'a> Copies<'a> {
@@ -115,17 +117,19 @@ impl<'a> Copies<'a> {
         let deleted = counts
             .and_then(|counts| counts.retained.zip(counts.messages_in))
             .is_some_and(|(retained, came_in)| retained < came_in);
+        let trimmed = trimmed(history, scope, topic, &read);
+        let total = |by: &BTreeMap<&str, BTreeSet<&Position>>| {
+            by.values().map(|copies| copies.len() as u64).sum::<u64>()
+        };
         Self {
-            trimmed: trimmed(history, scope, topic, &read),
+            read_in_all: total(&read) + nameless.len() as u64,
+            trimmed_in_all: total(&trimmed),
+            trimmed,
             read,
             nameless: nameless.len() as u64,
             kept: keeps_acknowledged(history) && !deleted,
             came_in: counts.filter(|_| counts_on(history)).and_then(|counts| counts.messages_in),
         }
-    }
-
-    fn read_in_all(&self) -> u64 {
-        self.read.values().map(|copies| copies.len() as u64).sum::<u64>() + self.nameless
     }
 
     /// Why there may be more copies than were read.
@@ -145,8 +149,7 @@ impl<'a> Copies<'a> {
         if self.kept {
             return (read, read + self.nameless);
         }
-        let in_all = self.read_in_all();
-        let trimmed_in_all = self.trimmed.values().map(|copies| copies.len() as u64).sum::<u64>();
+        let (in_all, trimmed_in_all) = (self.read_in_all, self.trimmed_in_all);
         match self.came_in {
             // The broker counted as many as are known by their names: there is no other.
             Some(came_in) if came_in == in_all + trimmed_in_all => {

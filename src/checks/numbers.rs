@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::disposition::accounts;
+use super::disposition::shared_accounts;
 use super::finding::Tally;
 use super::observed::{changes, is_consumer};
 use super::unavailable::unavailable;
@@ -85,7 +85,7 @@ impl Check for NumbersSpec {
         let expected: Vec<String> =
             bounds.iter().map(|(name, bound)| format!("{name}: {bound}")).collect();
         let mut tally = Tally::new(self.name(), expected.join(", "), Grade::Ledger);
-        let accounts = match accounts(history, scope) {
+        let accounts = match shared_accounts(history, scope) {
             Ok(accounts) => accounts,
             Err(why) => return tally.unknown(why),
         };
@@ -100,7 +100,9 @@ impl Check for NumbersSpec {
         for (name, bound) in bounds {
             let (number, of): (Option<u64>, Vec<&String>) = match name {
                 "deliveries" => (Some(deliveries(history)), Vec::new()),
-                "effects" => (Some(changes(history).values().map(|c| c.made).sum()), Vec::new()),
+                "effects" => {
+                    (Some(history.cached(changes).values().map(|c| c.made).sum()), Vec::new())
+                }
                 "unresolved" => (Some(unresolved.len() as u64), unresolved.clone()),
                 "dead_letters_unresolved" => {
                     (Some(waiting.len() as u64), waiting.iter().copied().collect())
@@ -136,7 +138,7 @@ impl Check for NumbersSpec {
 
 /// Handings-over to consumers, as their workers claim them or as links show them.
 pub fn deliveries(history: &History) -> u64 {
-    super::deliveries::claims(history).values().sum()
+    history.cached(super::deliveries::claims).values().sum()
 }
 
 /// Longest ages by the runner's clock; absent where nothing of the kind happened.

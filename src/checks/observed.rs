@@ -2,7 +2,8 @@
 //! A sealed history comes in; facts of the ledger and the broker come out, with no rule applied.
 //! It must never decide anything, and never take a worker's word where an outside record exists.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use serde::Deserialize;
 
@@ -18,13 +19,10 @@ pub type EventAt = (String, String);
 
 /// Whether a step of settle was done; `None` if it was never recorded.
 pub fn settle_step(history: &History, step: SettleStep) -> Option<bool> {
-    history
-        .events()
-        .filter_map(|event| match event {
-            Event::Settle { step: s, done, .. } if *s == step => Some(*done),
-            _ => None,
-        })
-        .last()
+    history.global_events().rev().find_map(|event| match event {
+        Event::Settle { step: s, done, .. } if *s == step => Some(*done),
+        _ => None,
+    })
 }
 
 /// Whether ledger and broker were read to their ends after everything had stopped.
@@ -44,6 +42,15 @@ pub fn written(history: &History, topic: TopicRole) -> impl Iterator<Item = &Log
         Event::LogEntry(entry) if entry.topic == topic => Some(entry),
         _ => None,
     })
+}
+
+/// The [`entries`] of one event in the source topic.
+pub(super) fn source_entries<'a>(history: &'a History, event: &str) -> Vec<&'a LogEntry> {
+    let entries = history.about(event).filter_map(|record| match &record.event {
+        Event::LogEntry(entry) if entry.topic == TopicRole::Source => Some(entry),
+        _ => None,
+    });
+    entries.filter(|entry| !entry.aborted).collect()
 }
 
 /// Whether this broker keeps what was acknowledged (Kafka's log does; Pulsar with retention 0
@@ -100,7 +107,7 @@ pub fn final_cursors<'a>(
 /// Messages on a client's retry topic that it would still be handed, each with its destination.
 pub fn put_off(history: &History) -> Vec<(&LogEntry, &str)> {
     let log = history.log(TopicRole::Retry, ReadWhy::Final).unwrap_or_default();
-    let cursors = history.events().filter_map(|event| match event {
+    let cursors = history.global_events().filter_map(|event| match event {
         Event::Stands { topic: TopicRole::Retry, destination, why: ReadWhy::Final, cursor } => {
             Some((destination.as_str(), cursor))
         }
@@ -129,34 +136,35 @@ pub enum Publication {
 
 /// What is known about the publication of every planned event.
 pub fn publications(history: &History) -> BTreeMap<String, Publication> {
-    let confirmed: BTreeSet<_> = history
-        .results(Operation::Publish)
-        .filter(|result| result.outcome == CallOutcome::Ok)
-        .map(|result| result.event.as_str())
-        .collect();
-    let read = entries(history, TopicRole::Source).chain(entries(history, TopicRole::DeadLetter));
-    let found: BTreeSet<_> = read
-        .filter_map(|entry| entry.event.as_deref())
-        .chain(history.audit(ReadWhy::Final).map(|row| row.event.as_str()))
-        .chain(ordered(history).into_keys())
-        .chain(outbox_rows(history).into_keys())
-        .collect();
+    let published = history.results(Operation::Publish);
+    let (confirmed, failed): (Vec<_>, Vec<_>) =
+        published.partition(|result| result.outcome == CallOutcome::Ok);
+    let confirmed: HashSet<_> = confirmed.iter().map(|result| result.event.as_str()).collect();
+    let found: LazyCell<HashSet<_>, _> = LazyCell::new(|| {
+        let read =
+            entries(history, TopicRole::Source).chain(entries(history, TopicRole::DeadLetter));
+        read.filter_map(|entry| entry.event.as_deref())
+            .chain(history.audit(ReadWhy::Final).map(|row| row.event.as_str()))
+            .chain(ordered(history).into_keys())
+            .chain(outbox_rows(history).into_keys())
+            .collect()
+    });
     let mut refused: BTreeMap<&str, bool> = BTreeMap::new();
-    for result in history.results(Operation::Publish) {
+    for result in failed {
         *refused.entry(&result.event).or_insert(true) &= result.outcome == CallOutcome::Error;
     }
-    let publication = |event: &str| match (confirmed.contains(event), found.contains(event)) {
-        (true, _) => Publication::Confirmed,
-        (false, true) => Publication::Found,
-        (false, false) if refused.get(event) == Some(&true) => Publication::Refused,
-        (false, false) => Publication::Unknown,
+    let publication = |event: &str| match confirmed.contains(event) {
+        true => Publication::Confirmed,
+        false if found.contains(event) => Publication::Found,
+        false if refused.get(event) == Some(&true) => Publication::Refused,
+        false => Publication::Unknown,
     };
     history.planned().map(|p| (p.event.clone(), publication(&p.event))).collect()
 }
 
 /// Events by their key, in the order of the workload; those that may not exist are left out.
 pub fn published_by_key(history: &History) -> BTreeMap<&str, Vec<&PlannedEvent>> {
-    let publications = publications(history);
+    let publications = history.cached(publications);
     let mut keys: BTreeMap<&str, Vec<&PlannedEvent>> = BTreeMap::new();
     for planned in history.planned() {
         if matches!(publications[&planned.event], Publication::Confirmed | Publication::Found) {
@@ -237,7 +245,19 @@ pub fn changes(history: &History) -> BTreeMap<EventAt, Changes> {
     changed_by(history.audit(ReadWhy::Final).collect())
 }
 
-/// The same when a phase had ended; none if the audit trail was not read then.
+/// The changes of one event, for each destination.
+pub(super) fn changes_of(history: &History, event: &str) -> Vec<Changes> {
+    let all = history.cached(changes);
+    let own = all.range((event.to_owned(), String::new())..);
+    own.take_while(|((id, _), _)| id == event).map(|(_, changes)| changes.clone()).collect()
+}
+
+/// The processes that changed the database for an event, as their connections named themselves.
+pub(super) fn writers_of(history: &History, event: &str) -> BTreeSet<String> {
+    changes_of(history, event).into_iter().flat_map(|changes| changes.applications).collect()
+}
+
+/// The [`changes`] when a phase had ended; none if the audit trail was not read then.
 pub fn changes_after(history: &History, phase: &str) -> Option<BTreeMap<EventAt, Changes>> {
     let mut rows = Vec::new();
     for event in history.events() {
@@ -298,8 +318,8 @@ pub fn is_consumer(history: &History, process: &Process) -> bool {
 /// received it by then: others wait for each other over something else.
 pub fn waits<'a>(history: &'a History, event: &str) -> Vec<(&'a Process, &'a Process)> {
     let (mut holders, mut waits) = (BTreeSet::new(), Vec::new());
-    for record in history.events() {
-        match record {
+    for record in history.about(event) {
+        match &record.event {
             Event::ClaimAt(at) if at.point == Point::Received && at.event == event => {
                 holders.insert(&at.process);
             }
@@ -319,16 +339,21 @@ pub fn waits<'a>(history: &'a History, event: &str) -> Vec<(&'a Process, &'a Pro
 /// Whether the runner started anybody in this role.
 pub fn has_played(history: &History, role: Role) -> bool {
     history
-        .events()
+        .global_events()
         .any(|event| matches!(event, Event::WorkerStarted { role: own, .. } if *own == role))
 }
 
 /// The role in which the runner started a process.
 pub fn role_of(history: &History, process: &Process) -> Option<Role> {
-    history.events().find_map(|event| match event {
-        Event::WorkerStarted { process: started, role, .. } if started == process => Some(*role),
+    history.cached(roles).get(process).copied()
+}
+
+fn roles(history: &History) -> BTreeMap<Process, Role> {
+    let started = history.global_events().rev().filter_map(|event| match event {
+        Event::WorkerStarted { process, role, .. } => Some((process.clone(), *role)),
         _ => None,
-    })
+    });
+    started.collect()
 }
 
 /// One handing-over of an event to the handler of a consumer, as its worker claims it.
@@ -359,7 +384,7 @@ pub fn handed_over(history: &History) -> BTreeMap<&str, Vec<HandedOver<'_>>> {
 
 /// Processes that the runner started as something else than a consumer.
 pub fn other_roles(history: &History) -> BTreeSet<&Process> {
-    let others = history.events().filter_map(|event| match event {
+    let others = history.global_events().filter_map(|event| match event {
         Event::WorkerStarted { process, role, .. } if *role != Role::Consumer => Some(process),
         _ => None,
     });

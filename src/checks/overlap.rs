@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted};
-use super::observed::{changes, is_consumer, waits};
+use super::observed::{is_consumer, waits, writers_of};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
@@ -55,20 +55,18 @@ impl Check for OverlapSpec {
 }
 
 fn receivers<'a>(history: &'a History, event: &str) -> BTreeSet<&'a Process> {
-    let received = history.claims_at(Point::Received);
-    let received = received.filter(|at| at.event == event && is_consumer(history, &at.process));
-    received.map(|at| &at.process).collect()
+    let received = history.about(event).filter_map(|record| match &record.event {
+        Event::ClaimAt(at) if at.point == Point::Received => Some(&at.process),
+        _ => None,
+    });
+    received.filter(|process| is_consumer(history, process)).collect()
 }
 
 /// Without a lock nobody waits. Then it takes both: while one process was held before its effect,
 /// the runner saw more effects than when that began (so they are another's), and in the end both
 /// have made one.
 fn worked_meanwhile(history: &History, event: &str) -> bool {
-    let made: BTreeSet<String> = changes(history)
-        .into_iter()
-        .filter(|((id, _), _)| id == event)
-        .flat_map(|(_, changes)| changes.applications)
-        .collect();
+    let made = writers_of(history, event);
     holds(history, event).into_iter().any(|hold| {
         let another = made.iter().any(|application| *application != hold.process.to_string());
         let seen = hold.effects(history, event).is_some_and(|(first, most)| most > first);
@@ -87,7 +85,7 @@ impl Hold<'_> {
     /// Effects of the event when the runner first looked during the hold, and the most that it saw
     /// then; older ones say nothing of who was in the event meanwhile.
     fn effects(&self, history: &History, event: &str) -> Option<(u64, u64)> {
-        let inside = history.records().iter();
+        let inside = history.about(event);
         let inside = inside.filter(|record| self.from < record.seq && record.seq < self.to);
         let (mut first, mut most) = (None, 0);
         let mut rows = BTreeSet::new();
@@ -110,7 +108,7 @@ impl Hold<'_> {
 fn holds<'a>(history: &'a History, event: &str) -> Vec<Hold<'a>> {
     let mut holds = Vec::new();
     let mut open: Option<(&'a str, &'a Process, u64)> = None;
-    for record in history.records() {
+    for record in history.global() {
         let Event::Fault(step) = &record.event else { continue };
         match &step.stage {
             FaultStage::Triggered {

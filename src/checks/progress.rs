@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted};
-use super::observed::{changes, is_consumer};
+use super::observed::{is_consumer, writers_of};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
@@ -47,11 +47,8 @@ impl Check for ProgressSpec {
         let Some((from, to)) = self.window(history) else {
             return tally.unknown(format!("the start or end of fault {} is missing", self.during));
         };
-        let changes = changes(history);
-        let is_shown = |event: &String, who: &Process| {
-            let who = who.to_string();
-            changes.iter().any(|((of, _), made)| of == event && made.applications.contains(&who))
-        };
+        let is_shown =
+            |event: &str, who: &Process| writers_of(history, event).contains(&who.to_string());
         let mut meanwhile = 0;
         for event in history.ids(self.of) {
             match self.first_effect(history, &event) {
@@ -108,7 +105,7 @@ impl ProgressSpec {
             is_consumer(history, process)
                 && self.worker.as_ref().is_none_or(|worker| process.is_of(worker))
         };
-        history.records().iter().find_map(|record| match &record.event {
+        history.about(event).find_map(|record| match &record.event {
             Event::ClaimAt(at) if at.point == Point::EffectCommitted && at.event == event => {
                 counts(&at.process).then_some((record.seq, &at.process))
             }

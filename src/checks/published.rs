@@ -96,15 +96,18 @@ impl Check for Published {
 
 /// Confirmations without a place need a message each, beside those that others have a place of.
 fn more_than_there_are(history: &History, at: &Places<'_>, tally: &mut Tally) {
-    let mut messages: BTreeMap<&str, usize> = BTreeMap::new();
-    for event in at.iter().filter_map(|(event, _)| *event) {
-        *messages.entry(event).or_default() += 1;
-    }
     let mut placeless: BTreeMap<&str, usize> = BTreeMap::new();
     for result in history.results(Operation::Publish) {
         if result.outcome == CallOutcome::Ok && result.position.is_none() {
             *placeless.entry(&result.event).or_default() += 1;
         }
+    }
+    if placeless.is_empty() {
+        return;
+    }
+    let mut messages: BTreeMap<&str, usize> = BTreeMap::new();
+    for event in at.iter().filter_map(|(event, _)| *event) {
+        *messages.entry(event).or_default() += 1;
     }
     let confirmed = history.confirmed();
     for (event, without) in placeless {

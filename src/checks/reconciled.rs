@@ -51,9 +51,10 @@ impl Check for ReconciledSpec {
                 tally.broken_because(event, format!("{key} is missing from the drift list"));
             }
         }
+        let keys: BTreeSet<&str> = drifted.into_values().collect();
         for planned in history.planned() {
             let key = planned.key.as_str();
-            if listed.contains(key) && !drifted.values().any(|own| *own == key) {
+            if listed.contains(key) && !keys.contains(key) {
                 tally.broken_because(&planned.event, format!("{key} is wrongly listed as drifted"));
             }
         }

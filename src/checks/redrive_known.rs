@@ -10,11 +10,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted};
-use super::observed::{changes, entries, message, role_of};
+use super::observed::{changes_of, message, role_of, source_entries};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Probe, ProbeWhen};
-use crate::names::{EventSet, Grade, Role, TopicRole};
+use crate::names::{EventSet, Grade, Role};
 
 /// Requires each of these dead letters to be recorded as redriven.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -120,13 +120,11 @@ impl Growth {
 /// More copies in the source topic than were published, or an effect: either is outside of the
 /// redriver's word.
 fn came_back(history: &History, event: &str) -> bool {
-    let copies: BTreeSet<_> = entries(history, TopicRole::Source)
-        .filter(|entry| entry.event.as_deref() == Some(event))
-        .map(|entry| message(&entry.position))
-        .collect();
-    let effect = changes(history).iter().any(|((id, _), c)| id == event && c.standing > 0);
-    let confirmed: BTreeSet<_> =
-        history.confirmed().remove(event).unwrap_or_default().iter().map(message).collect();
+    let copies: BTreeSet<_> =
+        source_entries(history, event).into_iter().map(|entry| message(&entry.position)).collect();
+    let effect = changes_of(history, event).iter().any(|changes| changes.standing > 0);
+    let confirmed = history.cached(History::confirmed);
+    let confirmed: BTreeSet<_> = confirmed.get(event).into_iter().flatten().map(message).collect();
     copies.len() > confirmed.len().max(1) || effect
 }
 

@@ -76,7 +76,7 @@ struct Handling {
 
 fn handlings(history: &History, event: &str) -> Vec<Handling> {
     let at = |point: Point| {
-        history.records().iter().filter_map(move |record| match &record.event {
+        history.about(event).filter_map(move |record| match &record.event {
             Event::ClaimAt(at) if at.point == point && at.event == event => {
                 Some((record.at_us, at))
             }

@@ -10,12 +10,14 @@ use super::event::{
     At, AuditRow, CallResult, Event, FaultStage, HISTORY_VERSION, LogEntry, PlannedEvent, Process,
     ReadWhy, Record, TopicCounts,
 };
+use super::index::Index;
 use crate::names::{CallOutcome, EventSet, Operation, Point, Position, TopicRole};
 
 /// An append-only record of one plan unit, complete and in order.
 #[derive(Debug, Clone, Default)]
 pub struct History {
     records: Vec<Record>,
+    pub(super) index: Index,
 }
 
 /// Why a history cannot be used as evidence.
@@ -80,7 +82,7 @@ impl History {
             }
             records.push(record);
         }
-        Ok(Self { records })
+        Ok(Self { records, index: Index::default() })
     }
 
     /// All records, in order.
@@ -124,7 +126,7 @@ impl History {
     /// Events that a fault struck (its trigger fired on them), with the faults' ids.
     pub fn struck(&self) -> BTreeMap<String, Vec<String>> {
         let mut struck: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for event in self.events() {
+        for event in self.global_events() {
             if let Event::Fault(step) = event
                 && let FaultStage::Triggered { event: Some(id), .. } = &step.stage
             {
@@ -155,7 +157,7 @@ impl History {
         &'a self,
         who: &'a Process,
     ) -> impl Iterator<Item = (&'a str, Option<&'a str>)> {
-        self.events().filter_map(move |event| match event {
+        self.global_events().filter_map(move |event| match event {
             Event::ClaimBye { process, reason, error } if process == who => {
                 Some((reason.as_str(), error.as_deref()))
             }
@@ -187,7 +189,7 @@ impl History {
 
     /// Messages that the observer read, if that read was completed; none of an aborted transaction.
     pub fn log(&self, topic: TopicRole, why: ReadWhy) -> Option<Vec<&LogEntry>> {
-        let complete = self.events().any(|event| {
+        let complete = self.global_events().any(|event| {
             matches!(event, Event::LogRead { topic: t, why: w, .. } if *t == topic && *w == why)
         });
         complete.then(|| {
@@ -206,28 +208,24 @@ impl History {
 
     /// The last reading of where a destination stands in a topic.
     pub fn cursor(&self, topic: TopicRole, destination: &str, why: ReadWhy) -> Option<&Cursor> {
-        self.events()
-            .filter_map(|event| match event {
-                Event::Stands { topic: t, destination: d, why: w, cursor }
-                    if *t == topic && d == destination && *w == why =>
-                {
-                    Some(cursor)
-                }
-                _ => None,
-            })
-            .last()
+        self.global_events().rev().find_map(|event| match event {
+            Event::Stands { topic: t, destination: d, why: w, cursor }
+                if *t == topic && d == destination && *w == why =>
+            {
+                Some(cursor)
+            }
+            _ => None,
+        })
     }
 
     /// The last counts of a topic of the given read.
     pub fn counts(&self, topic: TopicRole, why: ReadWhy) -> Option<&TopicCounts> {
-        self.events()
-            .filter_map(|event| match event {
-                Event::TopicCounts(counts) if counts.topic == topic && counts.why == why => {
-                    Some(counts)
-                }
-                _ => None,
-            })
-            .last()
+        self.global_events().rev().find_map(|event| match event {
+            Event::TopicCounts(counts) if counts.topic == topic && counts.why == why => {
+                Some(counts)
+            }
+            _ => None,
+        })
     }
 
     /// Positions that the broker confirmed to a producer, by event id.
@@ -247,7 +245,7 @@ impl History {
         &'a self,
         fault: &'a str,
     ) -> impl Iterator<Item = (u64, &'a FaultStage)> {
-        self.records.iter().filter_map(move |record| match &record.event {
+        self.global().filter_map(move |record| match &record.event {
             Event::Fault(step) if step.fault == fault => Some((record.at_us, &step.stage)),
             _ => None,
         })
@@ -255,7 +253,7 @@ impl History {
 
     /// Incarnations of workers that were started, in order.
     pub fn processes(&self) -> impl Iterator<Item = &Process> {
-        self.events().filter_map(|event| match event {
+        self.global_events().filter_map(|event| match event {
             Event::WorkerStarted { process, .. } => Some(process),
             _ => None,
         })

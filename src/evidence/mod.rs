@@ -5,6 +5,7 @@
 pub mod cursor;
 pub mod event;
 pub mod history;
+mod index;
 pub mod recorder;
 pub mod seal;
 pub mod secrets;

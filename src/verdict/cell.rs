@@ -13,7 +13,7 @@ use super::numbers::{ages, counts, marks};
 use super::rate::Runs;
 use super::validity::Problem;
 use super::{Ages, CellReport, ControlReport, Counts, HistoryRef, Marks, RateReport, RunRecord};
-use crate::checks::disposition::accounts;
+use crate::checks::disposition::shared_accounts;
 use crate::checks::observed::{Publication, publications};
 use crate::checks::{Finding, counted};
 use crate::evidence::History;
@@ -133,7 +133,7 @@ fn uncovered(cell: &Cell, units: &JudgedUnits<'_>) -> Option<Problem> {
 
 /// Names the events that are not known to be in the topic, so that none drops out unnoticed.
 fn unpublished(history: &History) -> String {
-    let publications = publications(history);
+    let publications = history.cached(publications);
     let kinds = [
         (Publication::Refused, "publish refused"),
         (Publication::Unknown, "left out of the checks because no publish was confirmed or found"),
@@ -158,9 +158,9 @@ struct Shown {
 fn shown(subject: &Judged<'_>) -> Shown {
     let Some(history) = subject.history else { return Shown::default() };
     let (scope, findings) = (&subject.unit.scope, &subject.findings);
-    let mut accounts = accounts(history, scope).ok();
-    let mut marks = marks(history, accounts.as_ref());
-    let mut counts = counts(history, accounts.as_ref(), findings);
+    let mut accounts = shared_accounts(history, scope).ok();
+    let mut marks = marks(history, accounts.as_deref());
+    let mut counts = counts(history, accounts.as_deref(), findings);
     if let Some(found) = &subject.state {
         super::state::recount(found, &mut marks, &mut counts);
         accounts = None;

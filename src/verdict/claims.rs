@@ -13,7 +13,7 @@ use crate::evidence::event::{At, Event, Exit, Process, ReadWhy};
 use crate::names::{CallOutcome, Cause, Operation, Point, Position, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::share::{has_copies, has_first};
-use crate::suite::workload::{Again, AgainPayload};
+use crate::suite::workload::AgainPayload;
 
 /// The first contradiction of each process.
 pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
@@ -122,11 +122,11 @@ struct Known<'a> {
 impl<'a> Known<'a> {
     fn of(unit: &Unit, history: &'a History) -> Self {
         let mut payloads: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        let altered = unit.workload.again.iter().filter(|own| own.payload == AgainPayload::Other);
+        let altered: BTreeSet<u32> = altered.map(|again| again.event).collect();
         for (ordinal, planned) in (1_u32..).zip(history.planned()) {
-            let has_other =
-                |again: &Again| again.event == ordinal && again.payload == AgainPayload::Other;
             // Its other contents may have been trimmed before anybody read them.
-            if !unit.workload.again.iter().any(has_other) {
+            if !altered.contains(&ordinal) {
                 payloads.entry(&planned.event).or_default().insert(&planned.payload_sha256);
             }
         }

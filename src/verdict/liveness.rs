@@ -5,11 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::timers;
-use crate::checks::disposition::{Account, Disposition, Fate, accounts};
+use crate::checks::disposition::{Account, Disposition, Fate, shared_accounts};
 use crate::checks::named;
-use crate::checks::observed::{Publication, outbox_rows};
+use crate::checks::observed::{Publication, final_cursors, outbox_rows};
 use crate::evidence::History;
-use crate::evidence::event::{Event, Exit, LogEntry, Process, ReadWhy, Record, SettleStep};
+use crate::evidence::cursor::Cursor;
+use crate::evidence::event::{Event, Exit, Process, ReadWhy, Record, SettleStep};
 use crate::names::{CallOutcome, Operation, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
@@ -49,18 +50,17 @@ pub(super) fn unfinished(unit: &Unit, history: &History) -> Option<Unfinished> {
     // The delivery cap is a finding of its own.
     let is_capped = history.events().any(|event| matches!(event, Event::CapReached { .. }));
     let timeline = Timeline::until_timeout(history)?;
-    let accounts = accounts(history, &unit.scope).ok()?;
+    let accounts = shared_accounts(history, &unit.scope).ok()?;
     let outbox = outbox_rows(history);
     let (mut events, mut worst) = (BTreeSet::new(), None::<(State, String)>);
     // In log order, so that the reason names the message at the head of the backlog.
-    let log = history.log(TopicRole::Source, ReadWhy::Final)?;
+    let cursors = final_cursors(history, &unit.scope.destinations).ok()?;
     let mut ordered: Vec<_> = accounts.iter().collect();
     ordered.sort_by_cached_key(|((event, destination), _)| {
-        let cursor = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
-        let is_open = |own: &LogEntry| cursor.is_none_or(|c| !c.acknowledges(&own.position));
-        let at = log.iter().position(|own| own.event.as_ref() == Some(event) && is_open(own));
-        at.unwrap_or(usize::MAX)
+        first_open(history, event, cursors[destination.as_str()])
     });
+    let done = accounts.iter().filter(|(_, account)| responsible(unit, account).is_none());
+    let last_done: BTreeMap<_, _> = done.map(|((event, to), _)| (to, event)).collect();
     for ((event, destination), account) in ordered {
         let row = outbox.get(event.as_str()).and_then(|steps| steps.last());
         let role = match row.is_some_and(|row| row.status.waits()) {
@@ -69,10 +69,7 @@ pub(super) fn unfinished(unit: &Unit, history: &History) -> Option<Unfinished> {
         };
         let Some(role) = role else { continue };
         events.insert(event.clone());
-        let is_overtaken = || {
-            let mut later = accounts.range((event.clone(), destination.clone())..);
-            later.any(|((_, own), later)| own == destination && responsible(unit, later).is_none())
-        };
+        let is_overtaken = || last_done.get(destination).is_some_and(|last| *last >= event);
         let may_be_nacked = unit.broker.semantics().has_per_message_acks
             && account.effects == 0
             && (is_overtaken() || accounts.keys().next_back().is_some_and(|last| last.0 == *event));
@@ -92,6 +89,16 @@ pub(super) fn unfinished(unit: &Unit, history: &History) -> Option<Unfinished> {
         State::CrashLoop => why,
     };
     Some(Unfinished { events, state, why })
+}
+
+/// The sequence number at which the final read found the event's first unacknowledged message.
+fn first_open(history: &History, event: &str, cursor: &Cursor) -> u64 {
+    let open = history.about(event).find(|record| {
+        let Event::LogEntry(entry) = &record.event else { return false };
+        (entry.topic, entry.why, entry.aborted) == (TopicRole::Source, ReadWhy::Final, false)
+            && !cursor.acknowledges(&entry.position)
+    });
+    open.map_or(u64::MAX, |record| record.seq)
 }
 
 /// The role that has to act next on an event; none if the event is done or lost.

@@ -6,28 +6,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Ages, Counts, Graded, Marks};
-use crate::checks::disposition::{Account, Disposition, Fate};
+pub(super) use crate::checks::disposition::Accounts;
+use crate::checks::disposition::{Disposition, Fate};
 use crate::checks::numbers::{self, Longest, longest};
-use crate::checks::observed::{
-    EventAt, Publication, changes, entries, final_reads_done, publications,
-};
+use crate::checks::observed::{Publication, changes, entries, final_reads_done, publications};
 use crate::checks::unavailable::{Unavailable, unavailable};
 use crate::checks::{AlwaysOn, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadWhy};
 use crate::names::{Grade, TopicRole};
 
-/// What became of each event for each destination.
-pub(super) type Accounts = BTreeMap<EventAt, Account>;
-
 /// Lost, doubled, reordered: the events that were.
 pub(super) fn marks(history: &History, accounts: Option<&Accounts>) -> Marks {
     let accounts = accounts.into_iter().flatten();
     let lost = accounts.filter(|(_, account)| matches!(account.fate, Fate::Lost(_)));
-    let doubled = changes(history).into_iter().filter(|(_, changes)| changes.made > 1);
+    let changes = history.cached(changes);
+    let doubled = changes.iter().filter(|(_, changes)| changes.made > 1);
     Marks {
         lost: lost.map(|((event, _), _)| event.clone()).collect(),
-        doubled: doubled.map(|((event, _), _)| event).collect(),
+        doubled: doubled.map(|((event, _), _)| event.clone()).collect(),
         reordered: reordered(history),
     }
 }
@@ -71,7 +68,7 @@ pub(super) fn counts(
     let mut counts = published(history, findings);
     counts.deliveries = deliveries(history);
     if final_reads_done(history) {
-        let made: Vec<u64> = changes(history).into_values().map(|changes| changes.made).collect();
+        let made: Vec<u64> = history.cached(changes).values().map(|changes| changes.made).collect();
         let beyond = made.iter().map(|made| made.saturating_sub(1)).sum();
         let set_apart =
             history.events().filter(|event| matches!(event, Event::QuarantineRow { .. })).count();
@@ -91,7 +88,7 @@ fn graded(value: u64, grade: Grade) -> Option<Graded> {
 }
 
 fn published(history: &History, findings: &[Finding]) -> Counts {
-    let publications = publications(history);
+    let publications = history.cached(publications);
     let count = |wanted: Publication| {
         publications.values().filter(|publication| **publication == wanted).count() as u64
     };

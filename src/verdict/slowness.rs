@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::numbers::marks;
 use super::validity::Problem;
-use crate::checks::disposition::accounts;
+use crate::checks::disposition::shared_accounts;
 use crate::checks::{Finding, FindingResult, named};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -36,7 +36,7 @@ pub(super) fn withdraw(
     // Row counts prove nothing about a service that is judged by its final state.
     let marks = match unit.state() {
         Some(_) => super::Marks::default(),
-        None => marks(history, accounts(history, &unit.scope).ok().as_ref()),
+        None => marks(history, shared_accounts(history, &unit.scope).ok().as_deref()),
     };
     for finding in findings {
         let check = finding.check.as_str();

@@ -127,7 +127,14 @@ impl Mask {
             return Err(format!("{label} differs between two fault-free runs; ignore it"));
         }
         expected.values_mut().zip(again.values()).for_each(|(a, b)| a.truncate(b.len()));
-        let mut extra: Vec<_> = found.iter().filter(|(v, _)| !expected.contains_key(v)).collect();
+        let mut extra: BTreeMap<_, _> =
+            found.iter().filter(|(v, _)| !expected.contains_key(v)).collect();
+        let mut by_identity: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (&values, &rows) in extra.iter().rev() {
+            if let Some(key) = identity(first, values, rows[0]) {
+                by_identity.entry((key, rows.len())).or_default().push((values, rows));
+            }
+        }
         let mut differences = Vec::new();
         for (values, wanted) in &expected {
             let there = found.get(values).map_or(&[][..], Vec::as_slice);
@@ -135,12 +142,10 @@ impl Mask {
                 continue;
             }
             let key = identity(first, values, wanted[0]).filter(|_| there.is_empty() && !is_topic);
-            let is_same = |(v, rows): &(&Values<'_>, &Vec<&Row>)| {
-                key.is_some() && identity(first, v, rows[0]) == key && rows.len() == wanted.len()
-            };
-            match (extra.iter().position(is_same), &key) {
-                (Some(at), Some(key)) => {
-                    let (now, rows) = extra.remove(at);
+            let same = key.clone().and_then(|key| by_identity.get_mut(&(key, wanted.len()))?.pop());
+            match (same, &key) {
+                (Some((now, rows)), Some(key)) => {
+                    extra.remove(now);
                     differences.extend(changed(&label, key, [now, values], rows, history));
                 }
                 _ => differences.push(miscounted(first, values, there, wanted)),
@@ -202,13 +207,24 @@ fn changed(
         let text = format!("{label}.{column} for {key} is {now}, expected {expected}");
         let mut events = Attribution::default();
         let amount = now.parse().ok().zip(expected.parse().ok()).map(|(a, b)| i64::abs_diff(a, b));
-        let mut planned = history.planned().filter(|_| amount.is_some());
-        let event = planned.find(|own| own.amount.map(i64::unsigned_abs) == amount);
-        events.changed.extend(event.map(|own| own.event.clone()));
-        let cause = event.map(|own| format!(", off by the amount of {}", own.event));
+        let by_amount = history.cached(events_by_amount);
+        let event = amount.and_then(|amount| by_amount.get(&amount));
+        events.changed.extend(event.cloned());
+        let cause = event.map(|event| format!(", off by the amount of {event}"));
         Difference { text: text + &cause.unwrap_or_default() + &writers(rows), events }
     };
     columns.map(difference).collect()
+}
+
+/// The first event with each absolute amount.
+fn events_by_amount(history: &History) -> BTreeMap<u64, String> {
+    let mut events = BTreeMap::new();
+    for planned in history.planned() {
+        if let Some(amount) = planned.amount {
+            events.entry(amount.unsigned_abs()).or_insert_with(|| planned.event.clone());
+        }
+    }
+    events
 }
 
 /// Whether another order alone explains the differences: the same number of rows, changed the same

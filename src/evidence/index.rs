@@ -1,0 +1,92 @@
+//! Indexes of a history, each built on first use and shared by all checks.
+
+use std::any::{Any, TypeId};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+use super::History;
+use super::event::{Event, Record};
+
+#[derive(Debug, Default)]
+pub(super) struct Index {
+    global: OnceLock<Vec<usize>>,
+    by_event: OnceLock<HashMap<String, Vec<usize>>>,
+    cached: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
+}
+
+impl Clone for Index {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
+}
+
+/// The event of a per-event record, empty for a message without an id. Other records are global.
+pub(super) fn event_of(record: &Record) -> Option<&str> {
+    match &record.event {
+        Event::Planned(planned) | Event::PlannedAgain(planned) => Some(&planned.event),
+        Event::ClaimAt(at) => Some(&at.event),
+        Event::ClaimResult(result) => Some(&result.event),
+        Event::AuditRow(row) => Some(&row.event),
+        Event::LogEntry(entry) => Some(entry.event.as_deref().unwrap_or_default()),
+        Event::Delivered { event, .. }
+        | Event::InboxRow { event, .. }
+        | Event::QuarantineRow { event, .. }
+        | Event::RejectionRow { event, .. }
+        | Event::RedriveRow { event, .. }
+        | Event::Ordered { event, .. }
+        | Event::OutboxRow { event, .. }
+        | Event::ChargeAsked { event, .. } => Some(event),
+        _ => None,
+    }
+}
+
+impl History {
+    /// The records that do not belong to one event, in order.
+    pub(crate) fn global(&self) -> impl DoubleEndedIterator<Item = &Record> {
+        let records = self.records();
+        let build = || (0..records.len()).filter(|at| event_of(&records[*at]).is_none()).collect();
+        self.index.global.get_or_init(build).iter().map(move |at| &records[*at])
+    }
+
+    /// The same without their times.
+    pub(crate) fn global_events(&self) -> impl DoubleEndedIterator<Item = &Event> {
+        self.global().map(|record| &record.event)
+    }
+
+    /// The records of one event, with its probes and lock waits, in order.
+    pub(crate) fn about<'a>(&'a self, event: &str) -> impl Iterator<Item = &'a Record> + use<'a> {
+        let records = self.records();
+        let by_event = self.index.by_event.get_or_init(|| {
+            let mut by_event: HashMap<String, Vec<usize>> = HashMap::new();
+            for (at, record) in records.iter().enumerate() {
+                let id = match &record.event {
+                    Event::Probe(probe) => Some(probe.event.as_str()),
+                    Event::Blocked { event, .. } => Some(event.as_str()),
+                    _ => event_of(record),
+                };
+                if let Some(id) = id {
+                    by_event.entry(id.to_owned()).or_default().push(at);
+                }
+            }
+            by_event
+        });
+        by_event.get(event).into_iter().flatten().map(move |at| &records[*at])
+    }
+
+    /// The result of `build` for this history, computed once.
+    pub(crate) fn cached<T, F>(&self, build: F) -> Arc<T>
+    where
+        T: Any + Send + Sync,
+        F: FnOnce(&Self) -> T + 'static,
+    {
+        // The function's type is the key, so it must not be a pointer or capture anything.
+        const { assert!(size_of::<F>() == 0) };
+        let lock = || self.index.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = lock().get(&TypeId::of::<F>()).cloned();
+        known.and_then(|known| known.downcast().ok()).unwrap_or_else(|| {
+            let built = Arc::new(build(self));
+            lock().insert(TypeId::of::<F>(), built.clone());
+            built
+        })
+    }
+}
