@@ -16,6 +16,7 @@ use self::limit::Limit;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::seal::{root_hash, sha256_of_file};
+use crate::evidence::store::history_path;
 use crate::plan::{PLAN_VERSION, Plan};
 use crate::verdict::{REVISION, RunRecord, RunReport, UnitRun};
 
@@ -138,7 +139,7 @@ pub(crate) fn record_and_revision(dir: &Path) -> Result<(RunRecord, u32), Eviden
     if is_unfinished {
         for unit in plan(dir)?.units {
             if let Entry::Vacant(entry) = record.units.entry(unit.id)
-                && let Some(ran) = sealed(dir, &record.id, entry.key())
+                && let Some(ran) = sealed(dir, &record.id, entry.key(), unit.workload.events)
             {
                 entry.insert(ran);
             }
@@ -148,10 +149,10 @@ pub(crate) fn record_and_revision(dir: &Path) -> Result<(RunRecord, u32), Eviden
 }
 
 /// A unit whose history was sealed after the last checkpoint of a killed run.
-fn sealed(dir: &Path, run_id: &str, unit_id: &str) -> Option<UnitRun> {
-    let history = format!("histories/{unit_id}.ndjson");
+fn sealed(dir: &Path, run_id: &str, unit_id: &str, events: u32) -> Option<UnitRun> {
+    let history = history_path(unit_id, events);
     let path = part(dir, &history).ok()?;
-    let found = History::read(&path).ok()?;
+    let found = History::read_global(&path).ok()?;
     let (first, last) = (found.records().first()?, found.records().last()?);
     let Event::Unit { run, unit, .. } = &first.event else { return None };
     if run != run_id || unit != unit_id {

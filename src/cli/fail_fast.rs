@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::run::OnFailure;
 use crate::evidence::History;
+use crate::evidence::store::history_path;
 use crate::plan::Plan;
 use crate::run::execute::{AfterUnit, Onward};
 use crate::verdict::{self, RunRecord};
@@ -65,7 +66,9 @@ impl FirstFailure {
             let failed = decided.into_iter().find(|cell| {
                 for unit in cell.subjects().cloned().chain(cell.baselines()) {
                     let read = || {
-                        let path = self.out.join(format!("histories/{unit}.ndjson"));
+                        let own = self.plan.units.iter().find(|own| own.id == unit);
+                        let events = own.map_or(0, |own| own.workload.events);
+                        let path = self.out.join(history_path(&unit, events));
                         History::read(&path).map_err(|error| error.to_string())
                     };
                     histories.entry(unit.clone()).or_insert_with(read);

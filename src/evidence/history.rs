@@ -11,6 +11,7 @@ use super::event::{
     ReadWhy, Record, TopicCounts,
 };
 use super::index::Index;
+use super::store::{each_line, scan};
 use crate::names::{CallOutcome, EventSet, Operation, Point, Position, TopicRole};
 
 /// An append-only record of one plan unit, complete and in order.
@@ -39,17 +40,75 @@ pub enum HistoryError {
     NotSealed,
 }
 
+/// Checks that records are consecutive and in the order of time.
+#[derive(Default)]
+pub(super) struct Sequence {
+    next: u64,
+    at_us: u64,
+}
+
+impl Sequence {
+    /// The number of the next line, from 1.
+    pub(super) fn line(&self) -> usize {
+        self.next as usize + 1
+    }
+
+    pub(super) fn advance(&mut self, seq: u64, at_us: u64) -> Result<(), HistoryError> {
+        if seq != self.next {
+            return Err(HistoryError::Gap { line: self.line(), found: seq, expected: self.next });
+        }
+        if at_us < self.at_us {
+            return Err(HistoryError::Backwards { line: self.line() });
+        }
+        *self = Self { next: seq + 1, at_us };
+        Ok(())
+    }
+
+    fn parse(&mut self, text: &str) -> Result<Record, HistoryError> {
+        let record = parse_record(text, self.line())?;
+        self.advance(record.seq, record.at_us)?;
+        Ok(record)
+    }
+}
+
+pub(super) fn parse_record(text: &str, line: usize) -> Result<Record, HistoryError> {
+    let record: Record =
+        serde_json::from_str(text).map_err(|source| HistoryError::Malformed { line, source })?;
+    match record.event {
+        Event::Unit { version, .. } if version != HISTORY_VERSION => {
+            Err(HistoryError::ForeignVersion { found: version })
+        }
+        _ => Ok(record),
+    }
+}
+
 impl History {
-    /// Reads a sealed history from disk.
+    pub(super) fn of(records: Vec<Record>) -> Self {
+        Self { records, ..Self::default() }
+    }
+
+    /// Reads only the global records of a sealed history, which are few however large it is.
+    pub(crate) fn read_global(path: &Path) -> Result<Self, HistoryError> {
+        let mut records = Vec::new();
+        scan(path, |line| {
+            if line.event.is_none() {
+                records.push(line.parse()?);
+            }
+            Ok(())
+        })?;
+        Ok(Self::of(records))
+    }
+
+    /// Reads a sealed history from disk. A file that ends in `.zst` is decompressed.
     ///
     /// # Errors
     /// When it cannot be read, is damaged, of another version, or not sealed.
     pub fn read(path: &Path) -> Result<Self, HistoryError> {
-        let text = std::fs::read_to_string(path).map_err(|source| HistoryError::Unreadable {
-            path: path.display().to_string(),
-            source,
+        let (mut history, mut sequence) = (Self::default(), Sequence::default());
+        each_line(path, |text| {
+            history.records.push(sequence.parse(text)?);
+            Ok(())
         })?;
-        let history = Self::parse(&text)?;
         match history.records.last().map(|record| &record.event) {
             Some(Event::Sealed { .. }) => Ok(history),
             _ => Err(HistoryError::NotSealed),
@@ -61,28 +120,8 @@ impl History {
     /// # Errors
     /// When a line is no record, is missing, or is of another version.
     pub fn parse(text: &str) -> Result<Self, HistoryError> {
-        let mut records = Vec::new();
-        for (index, line) in text.lines().enumerate() {
-            let line_number = index + 1;
-            let record: Record = serde_json::from_str(line)
-                .map_err(|source| HistoryError::Malformed { line: line_number, source })?;
-            let expected = records.len() as u64;
-            if record.seq != expected {
-                return Err(HistoryError::Gap { line: line_number, found: record.seq, expected });
-            }
-            if let Some(before) = records.last().map(|before: &Record| before.at_us)
-                && record.at_us < before
-            {
-                return Err(HistoryError::Backwards { line: line_number });
-            }
-            if let Event::Unit { version, .. } = record.event
-                && version != HISTORY_VERSION
-            {
-                return Err(HistoryError::ForeignVersion { found: version });
-            }
-            records.push(record);
-        }
-        Ok(Self { records, index: Index::default() })
+        let mut sequence = Sequence::default();
+        text.lines().map(|line| sequence.parse(line)).collect::<Result<_, _>>().map(Self::of)
     }
 
     /// All records, in order.

@@ -40,6 +40,27 @@ pub(super) fn event_of(record: &Record) -> Option<&str> {
     }
 }
 
+/// Whether [`event_of`] gives an event for records of this kind.
+pub(super) fn is_per_event(kind: &str) -> bool {
+    matches!(
+        kind,
+        "planned"
+            | "planned_again"
+            | "claim_at"
+            | "claim_result"
+            | "audit_row"
+            | "log_entry"
+            | "delivered"
+            | "inbox_row"
+            | "quarantine_row"
+            | "rejection_row"
+            | "redrive_row"
+            | "ordered"
+            | "outbox_row"
+            | "charge_asked"
+    )
+}
+
 impl History {
     /// The records that do not belong to one event, in order.
     pub(crate) fn global(&self) -> impl DoubleEndedIterator<Item = &Record> {

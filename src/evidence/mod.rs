@@ -9,6 +9,7 @@ mod index;
 pub mod recorder;
 pub mod seal;
 pub mod secrets;
+pub(crate) mod store;
 
 pub use history::{History, HistoryError};
 pub use recorder::Recorder;

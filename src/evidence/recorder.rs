@@ -1,15 +1,15 @@
-//! The one writer of a history: a record gets its number and time here and goes to disk at once.
-//! Events come in from any task of the run; NDJSON lines come out in the order of their arrival.
-//! It must never lose a line silently: a failed write is kept and makes `seal` fail.
+//! Writes a history: gives each record its number and time, and redacts it.
+//! A failed write makes `seal` fail.
 
-use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use super::event::{Event, FaultStage, FaultStep, Record};
+use super::index::event_of;
 use super::secrets::hide_in_json;
+use super::store::{BUFFER_BYTES, Sink};
 
 /// A handle to the writer; clones write into the same history.
 #[derive(Debug, Clone)]
@@ -26,7 +26,7 @@ struct Shared {
 
 #[derive(Debug)]
 struct State {
-    out: BufWriter<File>,
+    out: BufWriter<Sink>,
     next: u64,
     failure: Option<std::io::Error>,
     sealed: bool,
@@ -42,11 +42,12 @@ pub struct Triggered {
 
 impl Recorder {
     /// Opens a new history file; `epoch` is the start of the run, shared by all its histories.
+    /// A file that ends in `.zst` is compressed.
     ///
     /// # Errors
     /// When the file cannot be created.
     pub fn create(path: &Path, epoch: Instant) -> std::io::Result<Self> {
-        let out = BufWriter::new(File::create(path)?);
+        let out = BufWriter::with_capacity(BUFFER_BYTES, Sink::create(path)?);
         let state = State { out, next: 0, failure: None, sealed: false, triggered: Vec::new() };
         let shared = Shared { path: path.to_owned(), epoch, state: Mutex::new(state) };
         Ok(Self { shared: Arc::new(shared) })
@@ -98,8 +99,7 @@ impl Recorder {
         if let Some(error) = state.failure.take() {
             return Err(error);
         }
-        state.out.flush()?;
-        state.out.get_ref().sync_all()
+        state.out.get_mut().finish()
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -108,10 +108,39 @@ impl Recorder {
     }
 }
 
-fn write_line(out: &mut BufWriter<File>, record: &Record) -> std::io::Result<()> {
+fn write_line(out: &mut BufWriter<Sink>, record: &Record) -> std::io::Result<()> {
     let line = hide_in_json(serde_json::to_string(record)?);
     out.write_all(line.as_bytes())?;
     out.write_all(b"\n")?;
-    // A killed runner must leave what it saw: one system call a record is cheap beside a network.
-    out.flush()
+    // A killed runner leaves everything up to the last global record, such as a fault or the seal.
+    if event_of(record).is_none() { out.flush() } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use crate::evidence::History;
+
+    #[test]
+    fn a_history_is_readable_only_once_it_is_sealed() {
+        let dir = tempfile::tempdir().unwrap();
+        for (name, start) in [("a.ndjson", b'{'), ("a.ndjson.zst", 0x28)] {
+            let path = dir.path().join(name);
+            let recorder = Recorder::create(&path, Instant::now()).unwrap();
+            let ordered = Event::Ordered { event: "e-0001".into(), transaction: 7 };
+            recorder.record(ordered.clone());
+            recorder.record(Event::Phase { name: "password=abc".into() });
+            assert_eq!(std::fs::read(&path).unwrap()[0], start);
+            assert!(History::read(&path).is_err() && History::read_global(&path).is_err());
+            recorder.seal().unwrap();
+            let all = [
+                ordered,
+                Event::Phase { name: "password=***".into() },
+                Event::Sealed { records: 2 },
+            ];
+            assert!(History::read(&path).unwrap().events().eq(&all));
+            assert!(History::read_global(&path).unwrap().events().eq(&all[1..]));
+        }
+    }
 }

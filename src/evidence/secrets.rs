@@ -129,7 +129,9 @@ fn masked(text: &str, ranges: Vec<Range<usize>>) -> Cow<'_, str> {
 
 /// Redacts one record of a history.
 pub(super) fn hide_in_json(line: String) -> String {
-    if own().is_empty() && !detect::has_hint(&line) && !known::has_hint(&line) {
+    // Every message has a field `key`, which is not a secret name.
+    let has_name = line.split(r#","key":"#).any(detect::has_hint);
+    if own().is_empty() && !has_name && !known::has_hint(&line) {
         return line;
     }
     let Ok(original) = serde_json::from_str::<Value>(&line) else { return line };
@@ -246,5 +248,7 @@ mod tests {
         let hidden =
             r#"{"effective":{"client.id":"c","sasl.password":"***"},"error":"x://u:***@h"}"#;
         assert_eq!(hide_in_json(line.to_owned()), hidden);
+        let line = r#"{"a":1,"key":"k-1","x-api-key":"abc"}"#;
+        assert_eq!(hide_in_json(line.to_owned()), line.replace("abc", "***"));
     }
 }

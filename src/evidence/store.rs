@@ -1,0 +1,204 @@
+//! History files: their names, their compression, and reading them one line at a time.
+
+#![cfg_attr(not(feature = "servers"), allow(dead_code))]
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::path::Path;
+
+use super::HistoryError;
+use super::event::Record;
+use super::history::{Sequence, parse_record};
+use super::index::is_per_event;
+
+/// The history of a workload with at least this many events is compressed.
+const LARGE: u32 = 10_000;
+pub(super) const BUFFER_BYTES: usize = 128 * 1024;
+
+/// The path of a unit's history below the output directory.
+pub(crate) fn history_path(unit: &str, events: u32) -> String {
+    format!("histories/{unit}.ndjson{}", if events < LARGE { "" } else { ".zst" })
+}
+
+/// The unit that a file in `histories/` is named after.
+pub(crate) fn unit_of(file: &str) -> Option<&str> {
+    file.strip_suffix(".zst").unwrap_or(file).strip_suffix(".ndjson")
+}
+
+pub(crate) fn is_compressed(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "zst")
+}
+
+/// A history file that is being written.
+pub(super) enum Sink {
+    Plain(File),
+    Compressed(zstd::Encoder<'static, File>),
+}
+
+impl Sink {
+    pub(super) fn create(path: &Path) -> io::Result<Self> {
+        let file = File::create(path)?;
+        match is_compressed(path) {
+            true => zstd::Encoder::new(file, zstd::DEFAULT_COMPRESSION_LEVEL).map(Self::Compressed),
+            false => Ok(Self::Plain(file)),
+        }
+    }
+
+    /// Completes the file and forces it to disk.
+    pub(super) fn finish(&mut self) -> io::Result<()> {
+        match self {
+            Self::Plain(file) => file.sync_all(),
+            Self::Compressed(encoder) => {
+                encoder.do_finish()?;
+                encoder.get_ref().sync_all()
+            }
+        }
+    }
+
+    fn writer(&mut self) -> &mut dyn Write {
+        match self {
+            Self::Plain(file) => file,
+            Self::Compressed(encoder) => encoder,
+        }
+    }
+}
+
+impl Write for Sink {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.writer().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.writer().flush()
+    }
+}
+
+impl std::fmt::Debug for Sink {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Sink").finish_non_exhaustive()
+    }
+}
+
+/// A record of which only the first fields have been parsed.
+pub(crate) struct Line<'a> {
+    pub seq: u64,
+    pub at_us: u64,
+    /// The name of the record's kind, such as `claim_at`.
+    pub kind: &'a str,
+    /// The event of a per-event record, up to its first quote and with JSON escapes.
+    pub event: Option<&'a str>,
+    pub(super) text: &'a str,
+}
+
+impl<'a> Line<'a> {
+    /// Accepts only the layout that serialising a `Record` produces.
+    pub(super) fn of(text: &'a str) -> Option<Self> {
+        let (seq, rest) = text.strip_prefix(r#"{"seq":"#)?.split_once(',')?;
+        let (at_us, rest) = rest.strip_prefix(r#""at_us":"#)?.split_once(',')?;
+        let rest = rest.strip_prefix(r#""event":"#)?.trim_start_matches('{');
+        let (kind, rest) = rest.strip_prefix('"')?.split_once('"')?;
+        let event = if is_per_event(kind) { Some(field(rest, r#""event":"#)?) } else { None };
+        Some(Self { seq: seq.parse().ok()?, at_us: at_us.parse().ok()?, kind, event, text })
+    }
+
+    pub(crate) fn parse(&self) -> Result<Record, HistoryError> {
+        parse_record(self.text, self.seq as usize + 1)
+    }
+}
+
+/// The string that follows the first `label`; empty for null.
+pub(super) fn field<'a>(text: &'a str, label: &str) -> Option<&'a str> {
+    let (_, value) = text.split_once(label)?;
+    match value.strip_prefix('"') {
+        Some(value) => value.split('"').next(),
+        None => value.starts_with("null").then_some(""),
+    }
+}
+
+pub(super) fn unreadable(path: &Path, source: io::Error) -> HistoryError {
+    HistoryError::Unreadable { path: path.display().to_string(), source }
+}
+
+pub(super) fn each_line(
+    path: &Path,
+    mut visit: impl FnMut(&str) -> Result<(), HistoryError>,
+) -> Result<(), HistoryError> {
+    let failed = |source| unreadable(path, source);
+    let file = File::open(path).map_err(failed)?;
+    let source: Box<dyn Read> = match is_compressed(path) {
+        true => Box::new(zstd::Decoder::new(file).map_err(failed)?),
+        false => Box::new(file),
+    };
+    let (mut reader, mut text) = (BufReader::with_capacity(BUFFER_BYTES, source), String::new());
+    while reader.read_line(&mut text).map_err(failed)? > 0 {
+        visit(text.trim_end_matches(['\r', '\n']))?;
+        text.clear();
+    }
+    Ok(())
+}
+
+/// Visits each record of a history in constant memory. Checks the order and the seal.
+pub(crate) fn scan(
+    path: &Path,
+    mut visit: impl FnMut(&Line<'_>) -> Result<(), HistoryError>,
+) -> Result<(), HistoryError> {
+    let (mut sequence, mut is_sealed) = (Sequence::default(), false);
+    each_line(path, |text| {
+        let number = sequence.line();
+        let rewritten;
+        let line = match Line::of(text) {
+            Some(line) => line,
+            // Redaction can change the order of the fields.
+            None => {
+                let malformed = |source| HistoryError::Malformed { line: number, source };
+                rewritten =
+                    serde_json::to_string(&parse_record(text, number)?).map_err(malformed)?;
+                let unknown = || malformed(serde::de::Error::custom("unknown record layout"));
+                Line::of(&rewritten).ok_or_else(unknown)?
+            }
+        };
+        sequence.advance(line.seq, line.at_us)?;
+        is_sealed = line.kind == "sealed";
+        visit(&line)
+    })?;
+    if is_sealed { Ok(()) } else { Err(HistoryError::NotSealed) }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use crate::evidence::index::event_of;
+
+    fn compare_below(path: &Path) -> usize {
+        if path.is_dir() {
+            return path.read_dir().unwrap().map(|own| compare_below(&own.unwrap().path())).sum();
+        }
+        if unit_of(path.to_str().unwrap()).is_none() {
+            return 0;
+        }
+        let text = std::fs::read_to_string(path).unwrap();
+        for text in text.lines() {
+            let line = Line::of(text).unwrap();
+            let record = line.parse().unwrap();
+            let expected = (record.seq, record.at_us, event_of(&record));
+            assert_eq!((line.seq, line.at_us, line.event), expected, "{text}");
+        }
+        text.lines().count()
+    }
+
+    #[test]
+    fn the_first_fields_agree_with_the_parsed_record() {
+        assert!(compare_below(Path::new("fixtures/histories")) > 1000);
+    }
+
+    #[test]
+    fn only_large_histories_are_compressed() {
+        assert_eq!(history_path("a.zst", 9_999), "histories/a.zst.ndjson");
+        assert_eq!(history_path("a", 10_000), "histories/a.ndjson.zst");
+        assert_eq!(
+            ["a.ndjson", "a.ndjson.zst", "a.zst"].map(unit_of),
+            [Some("a"), Some("a"), None]
+        );
+    }
+}
