@@ -16,6 +16,7 @@ use self::limit::Limit;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::seal::{root_hash, sha256_of_file};
+use crate::evidence::source::Files;
 use crate::evidence::store::history_path;
 use crate::plan::{PLAN_VERSION, Plan};
 use crate::verdict::{REVISION, RunRecord, RunReport, UnitRun};
@@ -68,6 +69,21 @@ pub fn judge(dir: &Path) -> Result<RunReport, EvidenceError> {
 /// # Errors
 /// When plan or run record cannot be read; a damaged history affects only its own unit.
 pub fn gather(dir: &Path) -> Result<Evidence, EvidenceError> {
+    let Verified { plan, run, files, root_hash } = verified(dir)?;
+    let read = |path: PathBuf| History::read(&path).map_err(|e| e.to_string());
+    let histories = files.into_iter().map(|(unit, path)| (unit, path.and_then(read))).collect();
+    Ok(Evidence { plan, run, histories, root_hash })
+}
+
+/// The evidence of a run, with its histories hashed but not loaded.
+pub(crate) struct Verified {
+    pub plan: Plan,
+    pub run: RunRecord,
+    pub files: Files,
+    pub root_hash: String,
+}
+
+fn verified(dir: &Path) -> Result<Verified, EvidenceError> {
     let (plan, run) = (plan(dir)?, record(dir)?);
     let mut hashes = Vec::new();
     for name in [PLAN, RUN] {
@@ -78,20 +94,20 @@ pub fn gather(dir: &Path) -> Result<Evidence, EvidenceError> {
     if hashes[0].1 != run.plan_sha256 {
         return Err(error(&dir.join(PLAN), altered("it", &hashes[0].1)));
     }
-    let mut histories = BTreeMap::new();
+    let mut files = BTreeMap::new();
     for (unit, ran) in &run.units {
         let path = part(dir, &ran.history);
         let found = path.as_ref().ok().and_then(|path| sha256_of_file(path).ok());
         let found = found.unwrap_or_default();
         let history = match path {
-            Ok(path) if found == ran.sha256 => History::read(&path).map_err(|e| e.to_string()),
+            Ok(path) if found == ran.sha256 => Ok(path),
             Err(error) if error.why == NOT_HERE => Err(format!("{} is {NOT_HERE}", ran.history)),
             _ => Err(altered(&ran.history, &found)),
         };
         hashes.push((ran.history.clone(), found));
-        histories.insert(unit.clone(), history);
+        files.insert(unit.clone(), history);
     }
-    Ok(Evidence { plan, run, histories, root_hash: root_hash(&hashes) })
+    Ok(Verified { plan, run, files, root_hash: root_hash(&hashes) })
 }
 
 /// The path of an evidence file, which must be a regular file inside the directory: the target of

@@ -28,6 +28,7 @@ pub(crate) mod corrections;
 pub mod course;
 mod coverage;
 pub mod crash_map;
+mod facts;
 mod judged;
 mod judgement;
 mod known;
@@ -44,8 +45,10 @@ mod timers;
 mod validity;
 mod wire;
 
-pub(crate) use judgement::summary;
+#[cfg(feature = "servers")]
+pub(crate) use judgement::fails_from;
 pub use judgement::{fails, judge};
+pub(crate) use judgement::{judge_from, summary};
 
 /// Version of the report document.
 pub const REPORT_VERSION: u32 = 2;

@@ -121,7 +121,7 @@ impl DeliveriesSpec {
 
 /// Claims of consumers that they received the event; a redriver receives letters, not events. What
 /// went to a program, which claims nothing, was seen on its link.
-pub(super) fn claims(history: &History) -> BTreeMap<String, u64> {
+pub(crate) fn claims(history: &History) -> BTreeMap<String, u64> {
     let (mut claims, others) = (on_links(history), other_roles(history));
     for at in history.claims_at(Point::Received) {
         if !others.contains(&at.process) {

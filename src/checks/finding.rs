@@ -9,6 +9,8 @@ use crate::names::Grade;
 
 /// Events that a sentence names before it only counts the rest; `Finding::events` has them all.
 const NAMED: usize = 10;
+/// Ends a finding that has neither items nor anything to report.
+const NO_ITEMS: &str = "; no items were checked";
 
 /// What a check has gathered while it looked at one thing after the other.
 #[derive(Debug)]
@@ -104,7 +106,7 @@ impl Tally {
         };
         let mut observed = observed.to_string();
         if self.examined == 0 {
-            observed.push_str("; no items were checked");
+            observed.push_str(NO_ITEMS);
         }
         for why in self.why.iter().take(NAMED) {
             observed.push_str("; ");
@@ -123,6 +125,34 @@ impl Tally {
             grade: self.grade,
         }
     }
+}
+
+/// One finding from those of all slices. `base` is the finding for the global records alone.
+pub(crate) fn merged(base: Finding, mut slices: Vec<Finding>) -> Finding {
+    if slices.iter().all(|own| *own == base) {
+        return base;
+    }
+    let total = slices.len();
+    let own: u64 = slices.iter().map(|own| own.examined.saturating_sub(base.examined)).sum();
+    let grade = slices.iter().map(|own| own.grade).min().unwrap_or(base.grade);
+    // A slice without any of the events that the check is about decides nothing.
+    slices.retain(|own| {
+        !(own.result == FindingResult::Indeterminate
+            && own.examined == 0
+            && own.observed.ends_with(NO_ITEMS))
+    });
+    let Some(result) = slices.iter().map(|own| own.result).min() else { return base };
+    slices.retain(|own| own.result == result);
+    let (count, first) = (slices.len(), slices[0].observed.clone());
+    let events: BTreeSet<String> = slices.into_iter().flat_map(|own| own.events).collect();
+    let (examined, listed) = (base.examined + own, counted(events.len() as u64, "event"));
+    let what = match result {
+        FindingResult::Holds => format!("{} passed", counted(examined, "item")),
+        FindingResult::Violated => format!("{listed} failed"),
+        FindingResult::Indeterminate => format!("{listed} undecided"),
+    };
+    let observed = format!("{what} in {count} of {total} key slices; first such slice: {first}");
+    Finding { result, examined, observed, events, grade, ..base }
 }
 
 /// `e-0001, e-0002 and 3 more`, or `none`.

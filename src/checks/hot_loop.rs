@@ -2,6 +2,8 @@
 //! Claims of handings-over and the runner's stop come in; the events that went round come out.
 //! It must never hold on a unit in which no handler ran.
 
+use std::collections::BTreeSet;
+
 use super::deliveries::claims;
 use super::finding::{Tally, counted};
 use super::{Check, Finding, Scope};
@@ -19,28 +21,71 @@ impl Check for HotLoop {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
+        self.decide(&Deliveries::of(history), history, scope)
+    }
+}
+
+/// The deliveries of a history, or of some of its slices.
+#[derive(Default)]
+pub(crate) struct Deliveries {
+    events: u64,
+    total: u64,
+    /// The highest count for one event, and the events that have it.
+    most: u64,
+    most_delivered: BTreeSet<String>,
+}
+
+impl Deliveries {
+    pub(crate) fn of(history: &History) -> Self {
+        let claims = history.cached(claims);
+        let most = claims.values().max().copied().unwrap_or(0);
+        // Otherwise a healthy large run would list all of its events.
+        let is_listed = most > 1 || !history.is_slice() || stopped_at(history).is_some();
+        let listed = claims.iter().filter(|(_, times)| is_listed && **times == most);
+        let most_delivered = listed.map(|(event, _)| event.clone()).collect();
+        Self { events: claims.len() as u64, total: claims.values().sum(), most, most_delivered }
+    }
+
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.events += other.events;
+        self.total += other.total;
+        if other.most > self.most {
+            self.most = other.most;
+            self.most_delivered.clear();
+        }
+        if other.most == self.most {
+            self.most_delivered.extend(other.most_delivered);
+        }
+    }
+}
+
+fn stopped_at(history: &History) -> Option<u64> {
+    history.global_events().find_map(|event| match event {
+        Event::CapReached { deliveries, .. } => Some(*deliveries),
+        _ => None,
+    })
+}
+
+impl HotLoop {
+    pub(crate) fn decide(self, seen: &Deliveries, history: &History, scope: &Scope) -> Finding {
         let expected = format!("at most {} in total", counted(scope.delivery_cap, "delivery"));
         let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
-        let claims = history.cached(claims);
-        for _ in 0..claims.len() {
+        for _ in 0..seen.events {
             tally.examined();
         }
-        let claimed: u64 = claims.values().sum();
-        let stopped = history.events().find_map(|event| match event {
-            Event::CapReached { deliveries, .. } => Some(*deliveries),
-            _ => None,
-        });
+        let (claimed, stopped) = (seen.total, stopped_at(history));
         if stopped.is_some() || claimed > scope.delivery_cap {
             // Those that went round are those that were handed over most often.
-            let most = claims.values().max().copied().unwrap_or(0);
-            for event in claims.iter().filter(|(_, times)| **times == most).map(|(id, _)| id) {
-                tally.broken_because(event, format!("delivered {}", counted(most, "time")));
+            for event in &seen.most_delivered {
+                tally.broken_because(event, format!("delivered {}", counted(seen.most, "time")));
             }
-            if claims.is_empty() {
+            if seen.events == 0 {
                 tally.breach("stopped at the delivery cap, but no worker reported an event");
+            } else if seen.most_delivered.is_empty() {
+                tally.breach("the workload has more events than the delivery cap");
             }
         }
         let total = counted(stopped.unwrap_or(claimed).max(claimed), "delivery");
-        tally.decide(format!("{total} of {}", counted(claims.len() as u64, "event")))
+        tally.decide(format!("{total} of {}", counted(seen.events, "event")))
     }
 }

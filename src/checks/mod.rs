@@ -66,7 +66,7 @@ pub mod unretained;
 pub mod within_limit;
 
 pub use bound::Bound;
-pub(crate) use finding::{counted, named};
+pub(crate) use finding::{counted, merged, named};
 
 /// What a check says about a history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::disposition::shared_accounts;
+use super::disposition::{Account, shared_accounts};
 use super::finding::Tally;
-use super::observed::{changes, is_consumer};
-use super::unavailable::unavailable;
+use super::observed::{changes, other_roles};
+use super::unavailable::{Unavailable, unavailable};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{At, Event, SettleStep};
@@ -81,32 +81,72 @@ impl Check for NumbersSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
+        self.decide(&Metrics::of(history, scope), unavailable(history))
+    }
+}
+
+/// The metrics of a history, or of some of its slices.
+#[derive(Default)]
+pub(crate) struct Metrics {
+    /// Why the final state of the events is unknown.
+    pub unread: Option<String>,
+    pub deliveries: u64,
+    pub effects: u64,
+    /// An event is listed once for each destination.
+    pub unresolved: Vec<String>,
+    /// Events whose dead letter still waits.
+    pub waiting: BTreeSet<String>,
+    pub longest: Longest,
+}
+
+impl Metrics {
+    pub(crate) fn of(history: &History, scope: &Scope) -> Self {
+        let accounts = shared_accounts(history, scope);
+        let events = |is: fn(&Account) -> bool| -> Vec<String> {
+            let all = accounts.iter().flat_map(|all| all.iter());
+            all.filter(|(_, own)| is(own)).map(|((event, _), _)| event.clone()).collect()
+        };
+        Self {
+            deliveries: deliveries(history),
+            effects: history.cached(changes).values().map(|own| own.made).sum(),
+            unresolved: events(Account::is_unresolved),
+            waiting: events(Account::waits_dead).into_iter().collect(),
+            longest: longest(history),
+            unread: accounts.err(),
+        }
+    }
+
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.unread = self.unread.take().or(other.unread);
+        self.deliveries += other.deliveries;
+        self.effects += other.effects;
+        self.unresolved.extend(other.unresolved);
+        self.waiting.extend(other.waiting);
+        self.longest = Longest {
+            retry_ms: self.longest.retry_ms.max(other.longest.retry_ms),
+            dlq_ms: self.longest.dlq_ms.max(other.longest.dlq_ms),
+            ack_latency_ms: self.longest.ack_latency_ms.max(other.longest.ack_latency_ms),
+        };
+    }
+}
+
+impl NumbersSpec {
+    pub(crate) fn decide(&self, metrics: &Metrics, outages: Unavailable) -> Finding {
         let bounds = self.bounds();
         let expected: Vec<String> =
             bounds.iter().map(|(name, bound)| format!("{name}: {bound}")).collect();
         let mut tally = Tally::new(self.name(), expected.join(", "), Grade::Ledger);
-        let accounts = match shared_accounts(history, scope) {
-            Ok(accounts) => accounts,
-            Err(why) => return tally.unknown(why),
-        };
-        let events = |is: &dyn Fn(&super::disposition::Account) -> bool| -> Vec<&String> {
-            accounts.iter().filter(|(_, own)| is(own)).map(|((event, _), _)| event).collect()
-        };
-        let unresolved = events(&|account| account.is_unresolved());
-        let waiting: BTreeSet<&String> =
-            events(&|account| account.waits_dead()).into_iter().collect();
-        let (longest, outages) = (longest(history), unavailable(history));
+        let Metrics { unread, unresolved, waiting, longest, .. } = metrics;
+        if let Some(why) = unread {
+            return tally.unknown(why);
+        }
         let mut observed = Vec::new();
         for (name, bound) in bounds {
             let (number, of): (Option<u64>, Vec<&String>) = match name {
-                "deliveries" => (Some(deliveries(history)), Vec::new()),
-                "effects" => {
-                    (Some(history.cached(changes).values().map(|c| c.made).sum()), Vec::new())
-                }
-                "unresolved" => (Some(unresolved.len() as u64), unresolved.clone()),
-                "dead_letters_unresolved" => {
-                    (Some(waiting.len() as u64), waiting.iter().copied().collect())
-                }
+                "deliveries" => (Some(metrics.deliveries), Vec::new()),
+                "effects" => (Some(metrics.effects), Vec::new()),
+                "unresolved" => (Some(unresolved.len() as u64), unresolved.iter().collect()),
+                "dead_letters_unresolved" => (Some(waiting.len() as u64), waiting.iter().collect()),
                 "retry_ms" => (longest.retry_ms, Vec::new()),
                 "dlq_ms" => (longest.dlq_ms, Vec::new()),
                 "ack_latency_ms" => (longest.ack_latency_ms, Vec::new()),
@@ -155,10 +195,10 @@ pub struct Longest {
 
 /// The longest ages of a history.
 pub fn longest(history: &History) -> Longest {
-    let mut stretches = Stretches::default();
+    let (mut stretches, others) = (Stretches::default(), other_roles(history));
     for record in history.records() {
         match &record.event {
-            Event::ClaimAt(at) if is_consumer(history, &at.process) => {
+            Event::ClaimAt(at) if !others.contains(&at.process) => {
                 stretches.point(record.at_us, at);
             }
             Event::ClaimResult(result) if result.outcome == CallOutcome::Ok => {

@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::numbers::longer;
-use super::observed::is_consumer;
+use super::observed::other_roles;
 use crate::evidence::History;
-use crate::evidence::event::{Event, FaultStage, Process};
+use crate::evidence::event::{Event, FaultStage, Process, Record};
 use crate::names::{CallOutcome, Operation, Point, Role};
 
 /// Longest stretches around outages of servers, in milliseconds; absent where there was none, or
@@ -82,14 +82,58 @@ impl<'a> Successes<'a> {
 
 /// The longest stretches of a history.
 pub fn unavailable(history: &History) -> Unavailable {
-    let mut course = Course::default();
+    around_outages(history, successes(history))
+}
+
+/// A confirmed publish, or a delivery to a consumer.
+pub(crate) struct Success {
+    seq: u64,
+    at_us: u64,
+    /// For a delivery, since when it was possible. The publish can be reported later or not at all.
+    possible_us: Option<u64>,
+    is_delivery: bool,
+}
+
+/// The successes of a history; none unless a server was down.
+pub(crate) fn successes(history: &History) -> Vec<Success> {
+    let is_outage = |event: &Event| match event {
+        Event::Fault(step) => matches!(step.stage, FaultStage::ServerDown { .. }),
+        _ => false,
+    };
+    if !history.global_events().any(is_outage) {
+        return Vec::new();
+    }
+    let (mut there_us, others) = (BTreeMap::new(), other_roles(history));
     for record in history.records() {
         if let Some(event) = confirmed(&record.event) {
-            course.there_us.entry(event).or_insert(record.at_us);
+            there_us.entry(event).or_insert(record.at_us);
         }
     }
-    for record in history.records() {
-        course.take(history, &record.event, record.at_us);
+    let success = |record: &Record| {
+        let (seq, at_us) = (record.seq, record.at_us);
+        let (possible_us, is_delivery) = match &record.event {
+            Event::ClaimAt(at) if at.point == Point::Received && !others.contains(&at.process) => {
+                (there_us.get(at.event.as_str()).map(|there| at_us.min(*there)), true)
+            }
+            other if confirmed(other).is_some() => (None, false),
+            _ => return None,
+        };
+        Some(Success { seq, at_us, possible_us, is_delivery })
+    };
+    history.records().iter().filter_map(success).collect()
+}
+
+/// The same as [`unavailable`], from the global records and the successes of all slices.
+pub(crate) fn around_outages(history: &History, mut successes: Vec<Success>) -> Unavailable {
+    successes.sort_unstable_by_key(|success| success.seq);
+    let (mut course, mut global) = (Course::default(), history.global().peekable());
+    for Success { seq, at_us, possible_us, is_delivery } in successes {
+        while let Some(record) = global.next_if(|record| record.seq < seq) {
+            course.take(&record.event, record.at_us);
+        }
+        let side = if is_delivery { &mut course.delivered } else { &mut course.confirmed };
+        let since_us = side.comes(at_us, possible_us);
+        course.recovers(since_us, at_us);
     }
     Unavailable {
         unconfirmed_ms: course.confirmed.longest_ms,
@@ -114,32 +158,19 @@ fn confirmed(event: &Event) -> Option<&str> {
 struct Course<'a> {
     confirmed: Successes<'a>,
     delivered: Successes<'a>,
-    /// Since when each event could be handed over; some are before their confirmation is told.
-    there_us: BTreeMap<&'a str, u64>,
     /// When a server was ready again after which nothing has succeeded yet.
     ready_us: Option<u64>,
     recovery_ms: Option<u64>,
 }
 
 impl<'a> Course<'a> {
-    fn take(&mut self, history: &History, event: &'a Event, at_us: u64) {
+    fn take(&mut self, event: &'a Event, at_us: u64) {
         match event {
             Event::Fault(step) => self.server(&step.stage, at_us),
             Event::WorkerStarted { process, role, .. } => self.begins(process, *role, at_us),
             Event::WorkerExited { process, .. } => {
                 self.confirmed.ends(process);
                 self.delivered.ends(process);
-            }
-            _ if confirmed(event).is_some() => {
-                let since_us = self.confirmed.comes(at_us, None);
-                self.recovers(since_us, at_us);
-            }
-            Event::ClaimAt(at)
-                if at.point == Point::Received && is_consumer(history, &at.process) =>
-            {
-                let there_us = self.there_us.get(at.event.as_str()).map(|there| at_us.min(*there));
-                let since_us = self.delivered.comes(at_us, there_us);
-                self.recovers(since_us, at_us);
             }
             _ => {}
         }

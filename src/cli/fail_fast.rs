@@ -2,12 +2,12 @@
 //! Ids of units come in as their histories are sealed; whether to go on comes out.
 //! It must never stand in for the verdicts: they are made afterwards, from all that is on disk.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::run::OnFailure;
-use crate::evidence::History;
+use crate::evidence::source::{Files, Source};
 use crate::evidence::store::history_path;
 use crate::plan::Plan;
 use crate::run::execute::{AfterUnit, Onward};
@@ -17,7 +17,7 @@ use crate::verdict::{self, RunRecord};
 #[derive(Debug)]
 pub struct FirstFailure {
     plan: Plan,
-    out: PathBuf,
+    files: Files,
     /// What is recorded of the run before its units.
     run: RunRecord,
     seen: Mutex<Seen>,
@@ -41,7 +41,10 @@ pub fn after_unit(first: &Arc<FirstFailure>, on_failure: OnFailure) -> AfterUnit
 impl FirstFailure {
     /// For a run that writes its histories below `out`.
     pub fn of(plan: &Plan, out: &Path, run: RunRecord) -> Self {
-        Self { plan: plan.clone(), out: out.to_owned(), run, seen: Mutex::default() }
+        let files = plan.units.iter().map(|unit| {
+            (unit.id.clone(), Ok(out.join(history_path(&unit.id, unit.workload.events))))
+        });
+        Self { plan: plan.clone(), files: files.collect(), run, seen: Mutex::default() }
     }
 
     fn seen(&self) -> MutexGuard<'_, Seen> {
@@ -62,19 +65,10 @@ impl FirstFailure {
                 let mut needed = cell.subjects().cloned().chain(cell.baselines());
                 needed.clone().any(|id| id == unit) && needed.all(|id| seen.ended.contains(&id))
             });
-            let mut histories = BTreeMap::new();
-            let failed = decided.into_iter().find(|cell| {
-                for unit in cell.subjects().cloned().chain(cell.baselines()) {
-                    let read = || {
-                        let own = self.plan.units.iter().find(|own| own.id == unit);
-                        let events = own.map_or(0, |own| own.workload.events);
-                        let path = self.out.join(history_path(&unit, events));
-                        History::read(&path).map_err(|error| error.to_string())
-                    };
-                    histories.entry(unit.clone()).or_insert_with(read);
-                }
-                verdict::fails(&self.plan, cell, &self.run, &histories)
-            });
+            let source = Source::Disk(&self.files);
+            let failed = decided
+                .into_iter()
+                .find(|cell| verdict::fails_from(&self.plan, cell, &self.run, source));
             seen.failed = failed.map(|cell| cell.id.clone());
         }
         if seen.failed.is_some() { Onward::StartNoMore } else { Onward::Continue }

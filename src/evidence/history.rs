@@ -11,6 +11,7 @@ use super::event::{
     ReadWhy, Record, TopicCounts,
 };
 use super::index::Index;
+use super::slices::Share;
 use super::store::{each_line, scan};
 use crate::names::{CallOutcome, EventSet, Operation, Point, Position, TopicRole};
 
@@ -19,6 +20,8 @@ use crate::names::{CallOutcome, EventSet, Operation, Point, Position, TopicRole}
 pub struct History {
     records: Vec<Record>,
     pub(super) index: Index,
+    /// Set if this is a slice of a larger history.
+    pub(super) share: Option<Share>,
 }
 
 /// Why a history cannot be used as evidence.
@@ -124,6 +127,12 @@ impl History {
         text.lines().map(|line| sequence.parse(line)).collect::<Result<_, _>>().map(Self::of)
     }
 
+    /// A copy of the global records, without the contents of tables.
+    pub(crate) fn outline(&self) -> Self {
+        let kept = self.global().filter(|record| !matches!(record.event, Event::Table(_)));
+        Self::of(kept.cloned().collect())
+    }
+
     /// All records, in order.
     pub fn records(&self) -> &[Record] {
         &self.records
@@ -144,7 +153,8 @@ impl History {
 
     /// Ids of the events that a set means in this history.
     pub fn ids(&self, set: EventSet) -> BTreeSet<String> {
-        let struck = || self.struck().keys().cloned().collect::<BTreeSet<_>>();
+        let is_own = |id: &String| self.share.as_ref().is_none_or(|own| !own.foreign.contains(id));
+        let struck = || self.struck().into_keys().filter(is_own).collect::<BTreeSet<_>>();
         let planned = |keep: &dyn Fn(&PlannedEvent) -> bool| {
             self.planned().filter(|p| keep(p)).map(|p| p.event.clone()).collect()
         };

@@ -9,6 +9,8 @@ mod index;
 pub mod recorder;
 pub mod seal;
 pub mod secrets;
+mod slices;
+pub(crate) mod source;
 pub(crate) mod store;
 
 pub use history::{History, HistoryError};

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Evidence, EvidenceError, PLAN, RUN, combine, error};
+use super::{EvidenceError, PLAN, RUN, Verified, combine, error};
 use crate::evidence::seal::{root_hash, sha256_of_file};
+use crate::evidence::source::Source;
 use crate::plan::Plan;
 use crate::plan::fingerprint::{Fingerprints, Key};
 use crate::verdict::{self, REVISION, RunReport};
@@ -48,19 +49,19 @@ pub(crate) struct Part {
     pub(crate) dir: PathBuf,
     /// The root hash as recorded. A damaged history changes only the actual one.
     pub(crate) name: String,
-    pub(crate) evidence: Evidence,
+    pub(crate) evidence: Verified,
     pub(crate) revision: u32,
     pub(crate) report: RunReport,
 }
 
 impl Part {
     fn load(dir: &Path) -> Result<Self, EvidenceError> {
-        let evidence = super::gather(dir)?;
+        let evidence = super::verified(dir)?;
         let (_, revision) = super::record_and_revision(dir)?;
-        let Evidence { plan, run, histories, root_hash: actual } = &evidence;
+        let Verified { plan, run, files, root_hash: actual } = &evidence;
         let mut hashes = vec![(PLAN.to_owned(), run.plan_sha256.clone()), hashed(dir, RUN)?];
         hashes.extend(run.units.values().map(|ran| (ran.history.clone(), ran.sha256.clone())));
-        let report = verdict::judge(plan, run, histories, actual);
+        let report = verdict::judge_from(plan, run, Source::Disk(files), actual);
         Ok(Self { dir: dir.to_owned(), name: root_hash(&hashes), evidence, revision, report })
     }
 

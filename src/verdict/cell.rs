@@ -6,15 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::command::{quoted, unchosen};
 use super::control::control;
-use super::course::{Course, course};
-use super::judged::{Judged, Standing};
+use super::judged::{Judged, Shown, Standing};
 use super::known::{Known, expectations};
-use super::numbers::{ages, counts, marks};
 use super::rate::Runs;
 use super::validity::Problem;
-use super::{Ages, CellReport, ControlReport, Counts, HistoryRef, Marks, RateReport, RunRecord};
-use crate::checks::disposition::shared_accounts;
-use crate::checks::observed::{Publication, publications};
+use super::{CellReport, ControlReport, HistoryRef, Marks, RateReport, RunRecord};
 use crate::checks::{Finding, counted};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedSubject, Event};
@@ -63,8 +59,9 @@ impl Decision {
 pub(super) fn report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> CellReport {
     let runs = Runs::of(cell, units);
     let subject = runs.shown();
-    let history = subject.and_then(|subject| subject.history);
-    let Shown { marks, counts, ages, course } = subject.map(shown).unwrap_or_default();
+    let history = subject.and_then(|subject| subject.history.as_ref());
+    let Shown { marks, counts, ages, course, unpublished, .. } =
+        subject.map(|own| own.shown.clone()).unwrap_or_default();
     let (controls, missing) = controls(cell, units, run);
     let known = Known::of(cell, subject, run);
     let missing = uncovered(cell, units).or(missing);
@@ -73,7 +70,7 @@ pub(super) fn report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> C
         if decision.outcome == Outcome::Fail && subject.is_some_and(|own| own.state.is_some()) {
             decision.reason.push_str(&format!("; scenario: {}", cell.title));
         }
-        decision.reason.extend(history.map(unpublished));
+        decision.reason.push_str(&unpublished);
         decision.reason.extend(history.map(super::state::forced));
     }
     let rate = known.as_ref().ok().and_then(|known| runs.report(&known.excused()));
@@ -127,49 +124,27 @@ pub(super) fn report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> C
 
 fn uncovered(cell: &Cell, units: &JudgedUnits<'_>) -> Option<Problem> {
     cell.crash_point.as_ref()?;
-    let recording = units.get(cell.baseline.as_str())?.history?;
+    let recording = units.get(cell.baseline.as_str())?.history.as_ref()?;
     super::coverage::missed(units.get(cell.subject.as_str())?.unit, recording)
 }
 
-/// Names the events that are not known to be in the topic, so that none drops out unnoticed.
-fn unpublished(history: &History) -> String {
-    let publications = history.cached(publications);
-    let kinds = [
-        (Publication::Refused, "publish refused"),
-        (Publication::Unknown, "left out of the checks because no publish was confirmed or found"),
-    ];
-    let notes = kinds.into_iter().filter_map(|(kind, what)| {
-        let events = publications.iter().filter(|(_, own)| **own == kind);
-        let events: Vec<_> = events.map(|(event, _)| event).collect();
-        (!events.is_empty()).then(|| format!("; {what}: {}", crate::checks::named(events)))
-    });
-    notes.collect()
-}
-
-/// What a subject's history shows beside its findings.
-#[derive(Default)]
-struct Shown {
-    marks: Marks,
-    counts: Counts,
-    ages: Ages,
-    course: Course,
-}
-
-fn shown(subject: &Judged<'_>) -> Shown {
-    let Some(history) = subject.history else { return Shown::default() };
-    let (scope, findings) = (&subject.unit.scope, &subject.findings);
-    let mut accounts = shared_accounts(history, scope).ok();
-    let mut marks = marks(history, accounts.as_deref());
-    let mut counts = counts(history, accounts.as_deref(), findings);
-    if let Some(found) = &subject.state {
-        super::state::recount(found, &mut marks, &mut counts);
-        accounts = None;
+/// Shortens the event lists of a cell with a large workload. Its counts stay exact.
+pub(super) fn shorten(cell: &mut CellReport) {
+    const LISTED: usize = 1000;
+    let Marks { lost, doubled, reordered } = &mut cell.marks;
+    let marks = [("lost", lost), ("duplicated", doubled), ("reordered", reordered)];
+    let controls = cell.controls.iter_mut().filter_map(|control| control.finding.as_mut());
+    let cut = |events: &mut BTreeSet<String>, what: &str, text: &mut String| {
+        if events.len() > LISTED {
+            text.push_str(&format!("; listing {LISTED} of {} {what} events", events.len()));
+            *events = events.iter().take(LISTED).cloned().collect();
+        }
+    };
+    for (what, events) in marks {
+        cut(events, what, &mut cell.reason);
     }
-    Shown {
-        counts,
-        ages: ages(history),
-        course: course(history, &accounts.unwrap_or_default(), findings, &marks),
-        marks,
+    for finding in cell.findings.iter_mut().chain(controls) {
+        cut(&mut finding.events, "affected", &mut finding.observed);
     }
 }
 

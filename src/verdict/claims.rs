@@ -10,7 +10,7 @@ use crate::checks::observed::{
 };
 use crate::evidence::History;
 use crate::evidence::event::{At, Event, Exit, Process, ReadWhy};
-use crate::names::{CallOutcome, Cause, Operation, Point, Position, Role, TopicRole};
+use crate::names::{CallOutcome, Cause, Operation, Place, Point, Position, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::share::{has_copies, has_first};
 use crate::suite::workload::AgainPayload;
@@ -78,6 +78,61 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
     wrong.into_iter().map(problem).collect()
 }
 
+type ByTopic = BTreeMap<String, Vec<Place>>;
+
+fn by_topic(positions: &BTreeSet<&Position>) -> ByTopic {
+    let mut topics: BTreeMap<&str, Vec<Place>> = BTreeMap::new();
+    for position in positions {
+        topics.entry(&position.topic).or_default().push(position.place);
+    }
+    topics.into_iter().map(|(topic, places)| (topic.to_owned(), places)).collect()
+}
+
+/// Used to find a report that only the messages of another slice contradict.
+#[derive(Default)]
+pub(super) struct Places {
+    read: ByTopic,
+    /// Reported by a consumer, and not read in that event's slice.
+    unmatched: ByTopic,
+}
+
+impl Places {
+    pub(super) fn of(history: &History) -> Self {
+        if !history.is_slice() {
+            return Self::default();
+        }
+        let read = entries(history, TopicRole::Source).filter(|entry| entry.event.is_some());
+        let is_single = |own: &&Position| !matches!(own.place, Place::Entry { batch: Some(_), .. });
+        let read: BTreeSet<_> = read.map(|entry| &entry.position).filter(is_single).collect();
+        let others = other_roles(history);
+        let reported = history.events().filter_map(|event| match event {
+            Event::ClaimAt(at) if !others.contains(&at.process) => at.position.as_ref(),
+            _ => None,
+        });
+        let unmatched = reported.filter(|own| is_single(own) && !read.contains(own)).collect();
+        Self { read: by_topic(&read), unmatched: by_topic(&unmatched) }
+    }
+
+    pub(super) fn merge(&mut self, other: Self) {
+        for (own, other) in [(&mut self.read, other.read), (&mut self.unmatched, other.unmatched)] {
+            for (topic, places) in other {
+                own.entry(topic).or_default().extend(places);
+            }
+        }
+    }
+
+    pub(super) fn contradicted(self) -> Option<Problem> {
+        let Self { read, unmatched } = self;
+        unmatched.into_iter().find_map(|(topic, mut places)| {
+            places.sort_unstable();
+            let place = *read.get(&topic)?.iter().find(|own| places.binary_search(own).is_ok())?;
+            let at = Position { topic, place };
+            let why = format!("inconsistent consumer report: the broker has another event at {at}");
+            Some(Problem::new(Cause::RunnerError, why))
+        })
+    }
+}
+
 /// Producers that came to their end by themselves, and have said nothing of a message that they had
 /// to publish: nobody knows what became of it. Programs of others say nothing at all.
 fn silent<'a>(unit: &'a Unit, history: &'a History) -> impl Iterator<Item = (&'a Process, String)> {
@@ -103,7 +158,7 @@ fn silent<'a>(unit: &'a Unit, history: &'a History) -> impl Iterator<Item = (&'a
             usize::from(!is_withheld && has_first(share, ordinal, &unit.workload)) + copies
         };
         let has_told = |event: &str| told.get(&(process, event)).copied().unwrap_or_default();
-        let mut planned = (1_u32..).zip(history.planned());
+        let mut planned = history.numbered();
         let (_, event) = planned.find(|(n, planned)| has_told(&planned.event) < owes(*n))?;
         Some((process, format!("it finished without a publish result for {}", event.event)))
     })
@@ -124,7 +179,7 @@ impl<'a> Known<'a> {
         let mut payloads: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         let altered = unit.workload.again.iter().filter(|own| own.payload == AgainPayload::Other);
         let altered: BTreeSet<u32> = altered.map(|again| again.event).collect();
-        for (ordinal, planned) in (1_u32..).zip(history.planned()) {
+        for (ordinal, planned) in history.numbered() {
             // Its other contents may have been trimmed before anybody read them.
             if !altered.contains(&ordinal) {
                 payloads.entry(&planned.event).or_default().insert(&planned.payload_sha256);

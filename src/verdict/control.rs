@@ -71,10 +71,9 @@ fn caught(reference: &ControlRef, judged: &Judged<'_>) -> Result<String, Problem
             }
         };
     }
-    let strikes = judged.history.map(|history| history.ids(reference.strikes)).unwrap_or_default();
-    if strikes.is_empty() {
+    let Some(strikes) = judged.strikes.get(&reference.strikes).filter(|ids| !ids.is_empty()) else {
         return Err(not(format!("its defect affects no events (set `{}`)", reference.strikes)));
-    }
+    };
     let check = &reference.caught_by;
     let failed: BTreeSet<&String> =
         named(reference, judged).flat_map(|finding| &finding.events).collect();
@@ -89,7 +88,7 @@ fn caught(reference: &ControlRef, judged: &Judged<'_>) -> Result<String, Problem
     }
     // The same events may break other rules as well; any other event is another failure.
     for finding in judged.violated() {
-        let others: Vec<_> = finding.events.difference(&strikes).collect();
+        let others: Vec<_> = finding.events.difference(strikes).collect();
         if finding.events.is_empty() {
             return Err(not(format!("a check failed without naming an event: {}", said(finding))));
         }

@@ -2,29 +2,33 @@
 
 use std::collections::BTreeSet;
 
-use super::judged::{Histories, is_lost_during_cut};
+use super::judged::is_lost_during_cut;
+use super::landing::receipts;
+use super::numbers::Sums;
 use super::{black_box, coverage, liveness};
 use crate::checks::aborted::aborted_reads;
 use crate::checks::observed::{Publication, publications};
 use crate::checks::{CheckSpec, FindingResult};
 use crate::evidence::History;
+use crate::evidence::source::Source;
 use crate::plan::{Cell, Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
 
 /// The corrected rules whose preconditions the evidence of a cell meets.
-pub(crate) fn applied(plan: &Plan, cell: &Cell, histories: &Histories) -> Vec<&'static str> {
-    let history = |id: &String| histories.get(id)?.as_ref().ok();
+pub(crate) fn applied(plan: &Plan, cell: &Cell, source: Source<'_>) -> Vec<&'static str> {
+    let history = |id: &String| source.whole(id)?.ok();
     let controls = cell.controls.iter().map(|control| &control.unit);
     let ids: BTreeSet<_> = cell.subjects().chain(controls).chain([&cell.baseline]).collect();
     let mut rules = BTreeSet::new();
     for unit in plan.units.iter().filter(|unit| ids.contains(&unit.id)) {
-        rules.extend(history(&unit.id).into_iter().flat_map(|history| of_unit(unit, history)));
+        let own = history(&unit.id);
+        rules.extend(own.iter().flat_map(|history| of_unit(unit, history)));
         let is_swept = cell.crash_point.is_some() && unit.id == cell.subject;
-        if is_swept && history(&unit.id).is_some_and(super::crash_map::is_redelivered_to_program) {
+        if is_swept && own.as_deref().is_some_and(super::crash_map::is_redelivered_to_program) {
             rules.insert("a sweep shows redeliveries to a program");
         }
-        let recording = history(&cell.baseline).filter(|_| is_swept);
-        if recording.and_then(|recording| coverage::missed(unit, recording)).is_some() {
+        let recording = is_swept.then_some(&cell.baseline).and_then(history);
+        if recording.and_then(|recording| coverage::missed(unit, &recording)).is_some() {
             rules.insert("a sweep must reach the commit and the ACK");
         }
     }
@@ -45,11 +49,13 @@ fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str>
         CheckSpec::Deliveries(spec) => spec.lacks_support(history, &unit.scope),
         _ => false,
     };
+    let marks = Sums::of(history, &unit.scope).marks;
+    let is_lost = is_lost_during_cut(unit, &receipts(history, &unit.scope), &marks);
     let is_refused = publications(history).values().any(|own| *own == Publication::Refused);
     [
         (liveness::unfinished(unit, history).is_some(), "a missed deadline alone is not a failure"),
         (unit.checks.iter().any(is_late), "an overloaded machine does not fail `within_limit`"),
-        (is_lost_during_cut(unit, history), "a loss during a network fault is a failure"),
+        (is_lost, "a loss during a network fault is a failure"),
         (is_refused, "a refused publish is not unknown"),
         (!aborted_reads(history).is_empty(), "reading an aborted record is a failure"),
         (unit.faults.iter().any(is_unconfirmed), "the kill of a program must be confirmed"),

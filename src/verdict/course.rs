@@ -9,11 +9,12 @@ use serde::{Deserialize, Serialize};
 use self::moments::moments;
 use super::numbers::Accounts;
 use super::{Graded, Marks};
-use crate::checks::disposition::{Account, Disposition, Fate};
-use crate::checks::observed::handed_over;
-use crate::checks::{Finding, FindingResult};
+use crate::checks::deliveries::claims;
+use crate::checks::disposition::{Account, Disposition, Fate, shared_accounts};
+use crate::checks::{Finding, FindingResult, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::evidence::source::Loaded;
 use crate::names::{Grade, Operation, wire_name};
 
 mod frames;
@@ -91,54 +92,133 @@ pub struct Balance {
     pub parts: Vec<(String, Graded)>,
 }
 
-/// The course of a unit.
+/// What the course shows of all events of a history, or of some of its slices.
+#[derive(Default)]
+pub(super) struct Totals {
+    redelivered: BTreeSet<String>,
+    /// Dead-lettered events, by the sequence number of the report.
+    letters: BTreeMap<u64, String>,
+    /// The first events, by ordinal.
+    examples: BTreeMap<u32, String>,
+    attempts: BTreeMap<u64, u64>,
+    /// By destination and final state.
+    places: BTreeMap<String, BTreeMap<String, Graded>>,
+    /// Accounts that depend on other events of the key, which an excerpt lacks.
+    replaced: Accounts,
+}
+
+impl Totals {
+    pub(super) fn of(history: &History, scope: &Scope) -> Self {
+        let deliveries = history.cached(claims);
+        let again = deliveries.iter().filter(|(_, times)| **times > 1);
+        let letters = history.records().iter().filter_map(|record| match &record.event {
+            Event::ClaimResult(result) if result.operation == Operation::DeadLetter => {
+                Some((record.seq, result.event.clone()))
+            }
+            _ => None,
+        });
+        let examples = history.numbered().take(EXAMPLES);
+        let mut totals = Self {
+            redelivered: again.map(|(event, _)| event.clone()).collect(),
+            letters: letters.collect(),
+            examples: examples.map(|(ordinal, own)| (ordinal, own.event.clone())).collect(),
+            ..Self::default()
+        };
+        for planned in history.planned() {
+            let times = deliveries.get(&planned.event).copied().unwrap_or(0);
+            *totals.attempts.entry(times).or_default() += 1;
+        }
+        for (key, account) in shared_accounts(history, scope).unwrap_or_default().iter() {
+            let parts = totals.places.entry(key.1.clone()).or_default();
+            if let Some((what, grade)) = place(account) {
+                add(parts, what, Graded { value: 1, grade });
+            }
+            let by_key = [Disposition::Superseded, Disposition::DeclaredDiscard];
+            if by_key.iter().any(|own| account.dispositions.contains(own)) {
+                totals.replaced.insert(key.clone(), account.clone());
+            }
+        }
+        totals
+    }
+
+    pub(super) fn merge(&mut self, other: Self) {
+        self.redelivered.extend(other.redelivered);
+        self.letters.extend(other.letters);
+        self.examples.extend(other.examples);
+        self.replaced.extend(other.replaced);
+        for (times, events) in other.attempts {
+            *self.attempts.entry(times).or_default() += events;
+        }
+        for (destination, parts) in other.places {
+            let own = self.places.entry(destination).or_default();
+            parts.into_iter().for_each(|(what, events)| add(own, what, events));
+        }
+    }
+}
+
+fn add(parts: &mut BTreeMap<String, Graded>, what: String, events: Graded) {
+    parts.entry(what).or_insert(Graded { value: 0, ..events }).value += events.value;
+}
+
+/// The course of a unit. Without a scope, the final states of the events are left out.
 pub(super) fn course(
-    history: &History,
-    accounts: &Accounts,
+    loaded: &Loaded<'_>,
+    scope: Option<&Scope>,
+    totals: Totals,
     findings: &[Finding],
     marks: &Marks,
-) -> Course {
-    let matter = that_matter(history, findings, marks);
-    let mut told: Vec<String> = matter.iter().take(TOLD).cloned().collect();
+) -> Result<Course, String> {
+    let (mut told, notable) = that_matter(loaded.global(), &totals, findings, marks);
+    let excerpt = loaded.excerpt(&told)?;
+    let history: &History = &excerpt;
+    let known = scope.and_then(|scope| shared_accounts(history, scope).ok()).unwrap_or_default();
+    let own = known.iter().filter(|((event, _), _)| told.contains(event));
+    let own = own.map(|(key, own)| (key.clone(), totals.replaced.get(key).unwrap_or(own).clone()));
+    let accounts = &own.collect::<Accounts>();
     let (mut lanes, mut all) = moments(history, &told, accounts);
     while all.len() > MOMENTS && told.len() > 1 {
         told.truncate(told.len().div_ceil(2));
         (lanes, all) = moments(history, &told, accounts);
     }
-    Course {
+    Ok(Course {
         frames: frames::frames(history, &lanes, &all),
         lanes,
         moments: without_the_middle(all),
-        untold: (matter.len() - told.len()) as u64,
+        untold: (notable - told.len()) as u64,
         told,
-        attempts: attempts(history),
-        balances: balances(accounts),
-    }
+        attempts: totals.attempts,
+        balances: scope.map(|_| balances(totals.places)).unwrap_or_default(),
+    })
 }
 
 /// Events that something is wrong with, then those that were struck, came again or became letters.
-fn that_matter(history: &History, findings: &[Finding], marks: &Marks) -> Vec<String> {
+/// Returns the first few, and how many there are.
+fn that_matter(
+    history: &History,
+    totals: &Totals,
+    findings: &[Finding],
+    marks: &Marks,
+) -> (Vec<String>, usize) {
     let found = |result: FindingResult| {
         let findings = findings.iter().filter(move |finding| finding.result == result);
-        findings.flat_map(|finding| finding.events.iter().cloned())
+        findings.flat_map(|finding| &finding.events)
     };
-    let marked = marks.lost.iter().chain(&marks.doubled).cloned();
-    let again = deliveries(history).into_iter().filter(|(_, times)| *times > 1);
-    let letters = history.results(Operation::DeadLetter).map(|result| result.event.clone());
+    let struck = history.struck();
     let mut seen = BTreeSet::new();
-    let mut matter: Vec<String> = found(FindingResult::Violated)
-        .chain(marked)
+    let mut matter: Vec<&String> = found(FindingResult::Violated)
+        .chain(&marks.lost)
+        .chain(&marks.doubled)
         .chain(found(FindingResult::Indeterminate))
-        .chain(history.struck().into_keys())
-        .chain(marks.reordered.iter().cloned())
-        .chain(again.map(|(event, _)| event.to_owned()))
-        .chain(letters)
-        .filter(|event| seen.insert(event.clone()))
+        .chain(struck.keys())
+        .chain(&marks.reordered)
+        .chain(&totals.redelivered)
+        .chain(totals.letters.values())
+        .filter(|event| seen.insert(*event))
         .collect();
     if matter.is_empty() {
-        matter.extend(history.planned().take(EXAMPLES).map(|planned| planned.event.clone()));
+        matter.extend(totals.examples.values().take(EXAMPLES));
     }
-    matter
+    (matter.iter().take(TOLD).copied().cloned().collect(), matter.len())
 }
 
 /// An event that comes again and again says the same each time: its beginning and end are enough.
@@ -159,42 +239,12 @@ fn without_the_middle(mut moments: Vec<Moment>) -> Vec<Moment> {
     moments
 }
 
-/// Deliveries by event: those that workers reported, and those to programs, seen at the proxy.
-fn deliveries(history: &History) -> BTreeMap<&str, u64> {
-    let reported = handed_over(history).into_iter();
-    let mut counts: BTreeMap<&str, u64> =
-        reported.map(|(event, times)| (event, times.len() as u64)).collect();
-    for event in history.events() {
-        if let Event::Delivered { event, .. } = event {
-            *counts.entry(event.as_str()).or_default() += 1;
-        }
-    }
-    counts
-}
-
-fn attempts(history: &History) -> BTreeMap<u64, u64> {
-    let handed = deliveries(history);
-    let mut attempts = BTreeMap::new();
-    for planned in history.planned() {
-        let times = handed.get(planned.event.as_str()).copied().unwrap_or(0);
-        *attempts.entry(times).or_default() += 1;
-    }
-    attempts
-}
-
-fn balances(accounts: &Accounts) -> Vec<Balance> {
-    let mut destinations: BTreeMap<&str, BTreeMap<String, Graded>> = BTreeMap::new();
-    for ((_, destination), account) in accounts {
-        let parts = destinations.entry(destination).or_default();
-        if let Some((what, grade)) = place(account) {
-            parts.entry(what).or_insert(Graded { value: 0, grade }).value += 1;
-        }
-    }
-    let balance = |(destination, parts): (&str, BTreeMap<String, Graded>)| {
+fn balances(destinations: BTreeMap<String, BTreeMap<String, Graded>>) -> Vec<Balance> {
+    let balance = |(destination, parts): (String, BTreeMap<String, Graded>)| {
         let mut parts: Vec<_> = parts.into_iter().collect();
         parts.sort_by_key(|(_, events)| std::cmp::Reverse(events.value));
         let published = parts.iter().map(|(_, events)| events.value).sum();
-        Balance { destination: destination.to_owned(), published, parts }
+        Balance { destination, published, parts }
     };
     destinations.into_iter().map(balance).collect()
 }

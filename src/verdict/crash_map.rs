@@ -2,7 +2,7 @@
 //! Cells with their crash points and outcomes come in; rows and the windows that hurt come out.
 //! It must never call a moment harmless that was not decided.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,7 @@ use super::cell::JudgedUnits;
 use crate::checks::observed::settle_step;
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
-use crate::names::Outcome;
+use crate::names::{Outcome, Point};
 use crate::plan::{Cell, CrashPoint, Moment};
 
 /// What can become of events, the worst first.
@@ -70,10 +70,14 @@ pub(super) fn is_redelivered_to_program(history: &History) -> bool {
     crate::checks::deliveries::on_links(history).values().any(|times| *times > 1)
 }
 
+pub(super) fn is_redelivered(history: &History) -> bool {
+    let mut seen = HashSet::new();
+    history.claims_at(Point::Received).any(|at| !seen.insert(&at.event))
+        || is_redelivered_to_program(history)
+}
+
 /// What a history shows of its events beside the marks.
-fn harms(history: &History, report: &CellReport) -> BTreeSet<Harm> {
-    let comes_again =
-        history.deliveries().values().any(|times| *times > 1) || is_redelivered_to_program(history);
+fn harms(history: &History, comes_again: bool, report: &CellReport) -> BTreeSet<Harm> {
     let is_late = settle_step(history, SettleStep::Expected) == Some(false);
     let conflicts = report.counts.conflicts.is_some_and(|number| number.value > 0);
     let found = [
@@ -94,13 +98,14 @@ pub(super) fn crash_map(
 ) -> Option<CrashMap> {
     let row = |(cell, report): (&Cell, &CellReport)| {
         let is_open = matches!(report.outcome, Outcome::Inconclusive | Outcome::Unsupported);
-        let history = units.get(cell.subject.as_str()).and_then(|judged| judged.history);
-        let history = history.filter(|_| !is_open);
+        let subject = units.get(cell.subject.as_str()).filter(|_| !is_open);
+        let harms = subject
+            .and_then(|own| Some(harms(own.history.as_ref()?, own.shown.is_redelivered, report)));
         Some(CrashRow {
             cell: cell.id.clone(),
             point: cell.crash_point.clone()?,
             outcome: report.outcome,
-            harms: history.map(|history| harms(history, report)).unwrap_or_default(),
+            harms: harms.unwrap_or_default(),
         })
     };
     let mut rows: Vec<CrashRow> = cells.iter().zip(reports).filter_map(row).collect();

@@ -4,19 +4,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::landing::receipts;
-use super::liveness::{State, Unfinished, unfinished};
+use super::course::{Course, course};
+use super::facts::{Facts, can_slice};
+use super::liveness::{State, Unfinished};
+use super::numbers::{ages, counts};
 use super::slowness::{overload, withdraw};
-use super::validity::{Problem, problems};
-use super::{FaultReport, RunRecord};
-use crate::checks::disposition::{Fate, accounts};
+use super::validity::Problem;
+use super::{Ages, Counts, FaultReport, Marks, RunRecord};
 use crate::checks::observed::settle_step;
 use crate::checks::state::Attribution;
 use crate::checks::{AlwaysOn, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
-use crate::names::Cause;
-use crate::plan::{Unit, UnitKind};
+use crate::evidence::source::{Loaded, Source};
+use crate::names::{Cause, EventSet};
+use crate::plan::{Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
 
 /// Histories by unit id, each readable or with the reason why not.
@@ -26,7 +28,11 @@ pub(super) type Histories = BTreeMap<String, Result<History, String>>;
 #[derive(Debug)]
 pub(super) struct Judged<'a> {
     pub unit: &'a Unit,
-    pub history: Option<&'a History>,
+    /// Only its global records.
+    pub history: Option<History>,
+    pub shown: Shown,
+    /// For a negative control, the events of each set that its defect is said to affect.
+    pub strikes: BTreeMap<EventSet, BTreeSet<String>>,
     pub findings: Vec<Finding>,
     pub faults: Vec<FaultReport>,
     pub problems: Vec<Problem>,
@@ -36,6 +42,18 @@ pub(super) struct Judged<'a> {
     late: Option<Problem>,
     /// Work that a running worker demonstrably did not do.
     stuck: Option<Unfinished>,
+}
+
+/// What a history shows beside its findings.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Shown {
+    pub marks: Marks,
+    pub counts: Counts,
+    pub ages: Ages,
+    pub course: Course,
+    /// A note on the events that are not known to be in the topic.
+    pub unpublished: String,
+    pub is_redelivered: bool,
 }
 
 /// What a unit comes to, by itself.
@@ -52,10 +70,11 @@ pub(super) enum Standing {
 }
 
 impl<'a> Judged<'a> {
-    pub(super) fn of(unit: &'a Unit, run: &RunRecord, histories: &'a Histories) -> Self {
-        match histories.get(&unit.id) {
-            Some(Ok(history)) => Self::examined(unit, run, history, histories),
-            Some(Err(why)) => Self::without(unit, torso(run, why)),
+    pub(super) fn of(plan: &Plan, unit: &'a Unit, run: &RunRecord, source: Source<'_>) -> Self {
+        let loaded = source.load(&unit.id, can_slice(unit));
+        match loaded.map(|loaded| Self::examined(plan, unit, run, &loaded?, source)) {
+            Some(Ok(judged)) => judged,
+            Some(Err(why)) => Self::without(unit, torso(run, &why)),
             None => Self::without(unit, absent(unit, run)),
         }
     }
@@ -65,6 +84,8 @@ impl<'a> Judged<'a> {
         Self {
             unit,
             history: None,
+            shown: Shown::default(),
+            strikes: BTreeMap::new(),
             findings,
             faults,
             problems: vec![problem],
@@ -74,36 +95,67 @@ impl<'a> Judged<'a> {
         }
     }
 
-    fn examined(unit: &'a Unit, run: &RunRecord, history: &'a History, all: &Histories) -> Self {
-        let faults = receipts(history, &unit.scope);
-        let mut problems = problems(unit, &run.id, history, &faults);
-        let asked = unit.checks.iter().map(|check| check.examine(history, &unit.scope));
-        let always = AlwaysOn::ALL.iter().map(|rule| rule.examine(history, &unit.scope));
-        let mut findings: Vec<_> = asked.chain(always).collect();
-        let state = super::state::compare(unit, history, all, &mut findings);
+    fn examined(
+        plan: &Plan,
+        unit: &'a Unit,
+        run: &RunRecord,
+        loaded: &Loaded<'_>,
+        source: Source<'_>,
+    ) -> Result<Self, String> {
+        let controls = plan.cells.iter().flat_map(|cell| &cell.controls);
+        let sets = controls.filter(|own| own.unit == unit.id).map(|own| own.strikes).collect();
+        let facts = Facts::of(unit, &run.id, loaded, &sets)?;
+        let Facts { faults, mut problems, mut findings, sums, .. } = facts;
+        let history = loaded.global();
+        let state = super::state::compare(unit, history, source, &mut findings);
         // A worker that went past its link is no broken guarantee: nothing about links is proven.
         let past = findings.iter().find(|finding| {
             finding.check == AlwaysOn::LinksOnly.name() && finding.result == FindingResult::Violated
         });
         problems.extend(past.map(|finding| Problem::new(Cause::Environment, said(finding))));
-        if is_lost_during_cut(unit, history)
+        if is_lost_during_cut(unit, &faults, &sums.marks)
             && findings.iter().any(|own| own.result == FindingResult::Violated)
         {
             problems.retain(|problem| problem.cause != Cause::HealNotVerified);
         }
-        let (late, stuck) = (None, None);
-        let mut judged =
-            Self { unit, history: Some(history), findings, faults, problems, state, late, stuck };
-        judged.allow_for_slowness(history, run.host.cpus);
-        judged
+        let mut judged = Self {
+            unit,
+            history: Some(history.outline()),
+            shown: Shown::default(),
+            strikes: facts.sets,
+            findings,
+            faults,
+            problems,
+            state,
+            late: None,
+            stuck: None,
+        };
+        let left = facts.backlog.unfinished(unit, history);
+        judged.allow_for_slowness(history, run.host.cpus, left, &sums.marks);
+        let mut counts = counts(history, &sums, &judged.findings);
+        let (unpublished, mut marks) = (sums.unpublished(), sums.marks);
+        if let Some(found) = &judged.state {
+            super::state::recount(found, &mut marks, &mut counts);
+        }
+        let scope = judged.state.is_none().then_some(&unit.scope);
+        let course = course(loaded, scope, facts.totals, &judged.findings, &marks)?;
+        let ages = ages(sums.metrics.longest, facts.outages);
+        let is_redelivered = facts.is_redelivered;
+        judged.shown = Shown { marks, counts, ages, course, unpublished, is_redelivered };
+        Ok(judged)
     }
 
-    fn allow_for_slowness(&mut self, history: &History, cpus: u32) {
+    fn allow_for_slowness(
+        &mut self,
+        history: &History,
+        cpus: u32,
+        left: Option<Unfinished>,
+        marks: &Marks,
+    ) {
         // A negative control only has to show that the check notices work that was left undone.
         let is_control = matches!(self.unit.kind, UnitKind::Control(_));
         let enough = if is_control { State::NotDue } else { State::Stalled };
         let mut late = overload(self.unit, history, cpus, &self.findings).filter(|_| !is_control);
-        let left = unfinished(self.unit, history);
         let was_cut_short = left.as_ref().is_some_and(|left| left.state == State::Advancing);
         match left {
             Some(Unfinished { mut events, state, why }) if state < enough => {
@@ -113,7 +165,7 @@ impl<'a> Judged<'a> {
             stuck => self.stuck = stuck.filter(|stuck| stuck.state >= State::Stalled),
         }
         let Some((events, problem)) = late else { return };
-        withdraw(self.unit, history, &events, &mut self.findings);
+        withdraw(self.unit, marks, &events, &mut self.findings);
         // A phase may be meant to time out, with checks that expect the backlog.
         let is_shown = self.findings.iter().all(|finding| finding.result == FindingResult::Holds);
         self.late = (was_cut_short || self.unit.scope.drained || !is_shown).then_some(problem);
@@ -176,7 +228,7 @@ impl<'a> Judged<'a> {
         let open = self.findings.iter().find(|f| f.result == FindingResult::Indeterminate);
         if let Some(finding) = open {
             let settled = |history| settle_step(history, SettleStep::Expected);
-            let cause = match self.history.and_then(settled) {
+            let cause = match self.history.as_ref().and_then(settled) {
                 Some(false) => Cause::Deadline,
                 _ => Cause::NothingExamined,
             };
@@ -194,16 +246,12 @@ impl<'a> Judged<'a> {
 
 /// Whether events were lost, and only network faults are not shown to have healed. A consumer
 /// that drops its work never reconnects, so no traffic can show the heal.
-pub(super) fn is_lost_during_cut(unit: &Unit, history: &History) -> bool {
-    if !unit.scope.faults.iter().any(|fault| matches!(fault, FaultSpec::Cut(_))) {
-        return false;
-    }
-    let faults = unit.scope.faults.iter().zip(receipts(history, &unit.scope));
+pub(super) fn is_lost_during_cut(unit: &Unit, faults: &[FaultReport], marks: &Marks) -> bool {
+    let faults = unit.scope.faults.iter().zip(faults);
     let mut unhealed = faults.filter(|(_, report)| report.healed == Some(false)).peekable();
     unhealed.peek().is_some()
         && unhealed.all(|(fault, _)| matches!(fault, FaultSpec::Cut(_)))
-        && accounts(history, &unit.scope)
-            .is_ok_and(|all| all.values().any(|own| matches!(own.fate, Fate::Lost(_))))
+        && !marks.lost.is_empty()
 }
 
 /// A finding as a sentence.

@@ -4,22 +4,53 @@
 
 use std::collections::BTreeMap;
 
-use super::cell::{JudgedUnits, report};
+use rayon::prelude::*;
+
+use super::cell::{JudgedUnits, report, shorten};
 use super::crash_map::crash_map;
 use super::judged::{Histories, Judged};
 use super::{CellReport, REPORT_VERSION, RunInfo, RunRecord, RunReport, Summary};
+use crate::evidence::source::Source;
 use crate::names::Outcome;
 use crate::plan::{Cell, Plan, Unit};
 
 /// Gives every cell of the plan its outcome. A history that could not be read is given as the
 /// reason why not; a unit without an entry never ran.
 pub fn judge(plan: &Plan, run: &RunRecord, histories: &Histories, root_hash: &str) -> RunReport {
-    let units: JudgedUnits<'_> = plan
-        .units
-        .iter()
-        .map(|unit| (unit.id.as_str(), Judged::of(unit, run, histories)))
-        .collect();
-    let cells: Vec<_> = plan.cells.iter().map(|cell| report(cell, &units, run)).collect();
+    judge_from(plan, run, Source::Memory(histories), root_hash)
+}
+
+/// Judges small units in parallel, and large ones one at a time to bound memory.
+fn judged<'a>(
+    plan: &'a Plan,
+    run: &RunRecord,
+    source: Source<'_>,
+    is_wanted: impl Fn(&Unit) -> bool,
+) -> JudgedUnits<'a> {
+    let wanted = plan.units.iter().filter(|unit| is_wanted(unit));
+    let (large, small): (Vec<&Unit>, Vec<&Unit>) =
+        wanted.partition(|unit| source.large(&unit.id).is_some());
+    let one = |unit: &'a Unit| (unit.id.as_str(), Judged::of(plan, unit, run, source));
+    let mut units: JudgedUnits<'a> = small.into_par_iter().map(one).collect();
+    units.extend(large.into_iter().map(one));
+    units
+}
+
+pub(crate) fn judge_from(
+    plan: &Plan,
+    run: &RunRecord,
+    source: Source<'_>,
+    root_hash: &str,
+) -> RunReport {
+    let units = judged(plan, run, source, |_| true);
+    let cell = |cell: &Cell| {
+        let mut cell = report(cell, &units, run);
+        if cell.histories.iter().any(|own| source.large(&own.unit).is_some()) {
+            shorten(&mut cell);
+        }
+        cell
+    };
+    let cells: Vec<_> = plan.cells.iter().map(cell).collect();
     let summary = summary(plan, &cells);
     let crash_map = crash_map(&plan.cells, &cells, &units);
     RunReport {
@@ -51,14 +82,13 @@ pub fn judge(plan: &Plan, run: &RunRecord, histories: &Histories, root_hash: &st
 /// Whether a cell fails already, while other units still run: its subject and its baseline have
 /// left their histories, and no control can change what they say.
 pub fn fails(plan: &Plan, cell: &Cell, run: &RunRecord, histories: &Histories) -> bool {
-    let recorded = |unit: &'_ Unit| histories.get(&unit.id)?.as_ref().ok();
-    let units: JudgedUnits<'_> = plan
-        .units
-        .iter()
-        .filter(|unit| cell.subjects().cloned().chain(cell.baselines()).any(|id| id == unit.id))
-        .filter(|unit| recorded(unit).is_some())
-        .map(|unit| (unit.id.as_str(), Judged::of(unit, run, histories)))
-        .collect();
+    fails_from(plan, cell, run, Source::Memory(histories))
+}
+
+pub(crate) fn fails_from(plan: &Plan, cell: &Cell, run: &RunRecord, source: Source<'_>) -> bool {
+    let needed: Vec<String> = cell.subjects().cloned().chain(cell.baselines()).collect();
+    let mut units = judged(plan, run, source, |unit| needed.contains(&unit.id));
+    units.retain(|_, unit| unit.history.is_some());
     units.contains_key(cell.subject.as_str()) && super::cell::fails(cell, &units, run)
 }
 

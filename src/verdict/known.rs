@@ -42,7 +42,7 @@ impl Known {
             Problem::new(Cause::RunnerError, why)
         })?;
         let report = |issue: &KnownIssue| {
-            let history = subject.and_then(|subject| subject.history);
+            let history = subject.and_then(|subject| subject.history.as_ref());
             let version = inside(issue, cell, history)?;
             Some(KnownReport {
                 check: issue.check.clone(),

@@ -2,15 +2,17 @@
 //! A message that is still in the broker is not lost. It counts against the subject only if a
 //! running worker made no progress on it although it was due.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::timers;
 use crate::checks::disposition::{Account, Disposition, Fate, shared_accounts};
 use crate::checks::named;
-use crate::checks::observed::{Publication, final_cursors, outbox_rows};
+use crate::checks::observed::{EventAt, Publication, final_cursors, outbox_rows};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, Exit, Process, ReadWhy, Record, SettleStep};
+use crate::evidence::source::Loaded;
 use crate::names::{CallOutcome, Operation, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
@@ -47,48 +49,146 @@ pub(super) enum State {
 
 /// The unfinished work of a unit, if one of its waits timed out.
 pub(super) fn unfinished(unit: &Unit, history: &History) -> Option<Unfinished> {
-    // The delivery cap is a finding of its own.
-    let is_capped = history.events().any(|event| matches!(event, Event::CapReached { .. }));
-    let timeline = Timeline::until_timeout(history)?;
-    let accounts = shared_accounts(history, &unit.scope).ok()?;
-    let outbox = outbox_rows(history);
-    let (mut events, mut worst) = (BTreeSet::new(), None::<(State, String)>);
-    // In log order, so that the reason names the message at the head of the backlog.
-    let cursors = final_cursors(history, &unit.scope.destinations).ok()?;
-    let mut ordered: Vec<_> = accounts.iter().collect();
-    ordered.sort_by_cached_key(|((event, destination), _)| {
-        first_open(history, event, cursors[destination.as_str()])
-    });
-    let done = accounts.iter().filter(|(_, account)| responsible(unit, account).is_none());
-    let last_done: BTreeMap<_, _> = done.map(|((event, to), _)| (to, event)).collect();
-    for ((event, destination), account) in ordered {
-        let row = outbox.get(event.as_str()).and_then(|steps| steps.last());
-        let role = match row.is_some_and(|row| row.status.waits()) {
-            true => Some(Role::Relay),
-            false => responsible(unit, account),
-        };
-        let Some(role) = role else { continue };
-        events.insert(event.clone());
-        let is_overtaken = || last_done.get(destination).is_some_and(|last| *last >= event);
-        let may_be_nacked = unit.broker.semantics().has_per_message_acks
-            && account.effects == 0
-            && (is_overtaken() || accounts.keys().next_back().is_some_and(|last| last.0 == *event));
-        let found = timeline.state(unit, &Pending { event, destination, role, may_be_nacked });
-        if worst.as_ref().is_none_or(|(state, _)| *state < found.0) {
-            worst = Some(found);
+    let pace = Pace::of_slice(unit, history)?;
+    Backlog::of(unit, history, &pace)?.unfinished(unit, history)
+}
+
+/// An event id that sorts in workload order, also beyond `e-9999`.
+type Ranked = (usize, String);
+
+fn ranked(event: &str) -> Ranked {
+    (event.len(), event.to_owned())
+}
+
+fn is_timeout(event: &Event) -> bool {
+    matches!(
+        event,
+        Event::Waited { met: false, .. }
+            | Event::Settle { step: SettleStep::Expected, done: false, .. }
+    )
+}
+
+/// The progress on all events of a unit until its first timeout.
+pub(super) struct Pace {
+    last_us: u64,
+    steps_ms: Vec<u64>,
+    /// By destination, the last event that needs no more work.
+    last_done: BTreeMap<String, Ranked>,
+    last_event: Option<Ranked>,
+}
+
+impl Pace {
+    pub(super) fn of(unit: &Unit, loaded: &Loaded<'_>) -> Result<Option<Self>, String> {
+        if !loaded.global().global_events().any(is_timeout) {
+            return Ok(None);
+        }
+        let slices = loaded.map(|history| Self::of_slice(unit, history))?;
+        Ok(slices.into_iter().flatten().reduce(Self::merged))
+    }
+
+    fn of_slice(unit: &Unit, history: &History) -> Option<Self> {
+        let Timeline { last_us, steps_ms, .. } = Timeline::until_timeout(history)?;
+        let accounts = shared_accounts(history, &unit.scope).ok()?;
+        let last_event = accounts.keys().map(|(event, _)| ranked(event)).max();
+        let mut pace = Self { last_us, steps_ms, last_done: BTreeMap::new(), last_event };
+        for ((event, destination), account) in accounts.iter() {
+            if responsible(unit, account).is_none() {
+                pace.done(destination.clone(), ranked(event));
+            }
+        }
+        Some(pace)
+    }
+
+    fn done(&mut self, destination: String, event: Ranked) {
+        let last = self.last_done.entry(destination).or_default();
+        if *last < event {
+            *last = event;
         }
     }
-    let (state, why) = worst.filter(|(state, _)| !is_capped || *state == State::CrashLoop)?;
-    let why = match state {
-        State::Advancing | State::NotDue => format!(
-            "time ran out with {} unfinished, but {why}; raise `limits.deadline_s` (now {})",
-            named(&events),
-            unit.limits.deadline_s
-        ),
-        State::Stalled => format!("{why} (raise `limits.deadline_s` if such a pause is expected)"),
-        State::CrashLoop => why,
-    };
-    Some(Unfinished { events, state, why })
+
+    fn merged(mut self, other: Self) -> Self {
+        self.last_us = self.last_us.max(other.last_us);
+        self.last_event = self.last_event.max(other.last_event);
+        for (own, other) in self.steps_ms.iter_mut().zip(other.steps_ms) {
+            *own = other.min(*own);
+        }
+        other.last_done.into_iter().for_each(|(destination, event)| self.done(destination, event));
+        self
+    }
+
+    fn is_overtaken_or_last(&self, event: &str, destination: &str) -> bool {
+        let event = Some(ranked(event));
+        self.last_done.get(destination) >= event.as_ref() || self.last_event == event
+    }
+}
+
+/// The events that a timeout left in a history, or in some of its slices.
+#[derive(Default)]
+pub(super) struct Backlog {
+    events: BTreeSet<String>,
+    worst: Option<Left>,
+}
+
+/// One such event. The greatest has the strongest evidence and is at the head of the backlog.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Left {
+    state: State,
+    place: Reverse<(u64, EventAt)>,
+    why: String,
+}
+
+impl Backlog {
+    pub(super) fn of(unit: &Unit, history: &History, pace: &Pace) -> Option<Self> {
+        let timeline = Timeline::until_timeout(history)?.paced(history, pace);
+        let accounts = shared_accounts(history, &unit.scope).ok()?;
+        let cursors = final_cursors(history, &unit.scope.destinations).ok()?;
+        let outbox = outbox_rows(history);
+        let mut backlog = Self::default();
+        for (key, account) in accounts.iter() {
+            let (event, destination) = key;
+            let row = outbox.get(event.as_str()).and_then(|steps| steps.last());
+            let role = match row.is_some_and(|row| row.status.waits()) {
+                true => Some(Role::Relay),
+                false => responsible(unit, account),
+            };
+            let Some(role) = role else { continue };
+            let may_be_nacked = unit.broker.semantics().has_per_message_acks
+                && account.effects == 0
+                && pace.is_overtaken_or_last(event, destination);
+            let (state, why) =
+                timeline.state(unit, &Pending { event, destination, role, may_be_nacked });
+            let open = first_open(history, event, cursors[destination.as_str()]);
+            let left = Left { state, place: Reverse((open, key.clone())), why };
+            backlog.events.insert(event.clone());
+            backlog.worst = backlog.worst.max(Some(left));
+        }
+        Some(backlog)
+    }
+
+    pub(super) fn merge(&mut self, other: Self) {
+        self.events.extend(other.events);
+        self.worst = self.worst.take().max(other.worst);
+    }
+
+    pub(super) fn unfinished(self, unit: &Unit, history: &History) -> Option<Unfinished> {
+        // The delivery cap is a finding of its own.
+        let is_capped = history.global_events().any(|own| matches!(own, Event::CapReached { .. }));
+        let Self { events, worst } = self;
+        let Left { state, why, .. } =
+            worst.filter(|left| !is_capped || left.state == State::CrashLoop)?;
+        let why = match state {
+            State::Advancing | State::NotDue => format!(
+                "time ran out with {} unfinished, but {why}; raise `limits.deadline_s` (now {})",
+                named(&events),
+                unit.limits.deadline_s
+            ),
+            State::Stalled => {
+                format!("{why} (raise `limits.deadline_s` if such a pause is expected)")
+            }
+            State::CrashLoop => why,
+        };
+        Some(Unfinished { events, state, why })
+    }
 }
 
 /// The sequence number at which the final read found the event's first unacknowledged message.
@@ -125,6 +225,11 @@ struct Pending<'a> {
 /// The state of a unit's workers at its first timeout.
 #[derive(Default)]
 struct Timeline<'a> {
+    /// The times of the last progress and of the timeout.
+    last_us: u64,
+    end_us: u64,
+    /// The wait for each step of a program.
+    steps_ms: Vec<u64>,
     /// Time without any progress, less the time in which the runner itself was suspended.
     quiet_ms: u64,
     /// The longest wait for one step of a program.
@@ -141,13 +246,7 @@ struct Timeline<'a> {
 impl<'a> Timeline<'a> {
     fn until_timeout(history: &'a History) -> Option<Self> {
         let records = history.records();
-        let end = records.iter().position(|record| {
-            matches!(
-                record.event,
-                Event::Waited { met: false, .. }
-                    | Event::Settle { step: SettleStep::Expected, done: false, .. }
-            )
-        })?;
+        let end = records.iter().position(|record| is_timeout(&record.event))?;
         let (mut timeline, mut reached) = (Self::default(), BTreeSet::new());
         let (mut last_us, mut steps) = (records.first()?.at_us, HashSet::new());
         for Record { at_us, event, .. } in &records[..end] {
@@ -164,7 +263,12 @@ impl<'a> Timeline<'a> {
                 last_us = *at_us;
             }
         }
-        let end_us = records[end].at_us;
+        Some(Self { last_us, end_us: records[end].at_us, ..timeline })
+    }
+
+    /// Measures the pauses against the progress on all events, not only those of one slice.
+    fn paced(self, history: &History, pace: &Pace) -> Self {
+        let (last_us, end_us) = (pace.last_us, self.end_us);
         let suspended = history.events().filter_map(|event| match event {
             Event::Gap { gap_us, ended_us } if (last_us..=end_us).contains(ended_us) => {
                 Some(gap_us)
@@ -172,8 +276,8 @@ impl<'a> Timeline<'a> {
             _ => None,
         });
         let quiet_us = end_us.saturating_sub(last_us);
-        timeline.quiet_ms = suspended.fold(quiet_us, |left, gap| left.saturating_sub(*gap)) / 1000;
-        Some(timeline)
+        let quiet_ms = suspended.fold(quiet_us, |left, gap| left.saturating_sub(*gap)) / 1000;
+        Self { quiet_ms, slowest_ms: pace.steps_ms.iter().copied().max(), ..self }
     }
 
     /// Returns whether the record is progress.
@@ -189,7 +293,7 @@ impl<'a> Timeline<'a> {
                 return self.published.insert(&result.event);
             }
             Event::Progressed { .. } => {
-                self.slowest_ms = self.slowest_ms.max(Some(since_ms));
+                self.steps_ms.push(since_ms);
                 self.exits.clear();
                 return true;
             }

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::numbers::marks;
+use super::Marks;
 use super::validity::Problem;
-use crate::checks::disposition::shared_accounts;
 use crate::checks::{Finding, FindingResult, named};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -29,14 +28,13 @@ const TOTALS: [&str; 5] = ["agrees", "issued", "numbers", "reconciled", "sums"];
 /// Takes `late` events out of the violated findings; one with nothing left is indeterminate.
 pub(super) fn withdraw(
     unit: &Unit,
-    history: &History,
+    marks: &Marks,
     late: &BTreeSet<String>,
     findings: &mut [Finding],
 ) {
     // Row counts prove nothing about a service that is judged by its final state.
-    let marks = match unit.state() {
-        Some(_) => super::Marks::default(),
-        None => marks(history, shared_accounts(history, &unit.scope).ok().as_deref()),
+    let is_marked = |event: &String| {
+        unit.state().is_none() && (marks.lost.contains(event) || marks.doubled.contains(event))
     };
     for finding in findings {
         let check = finding.check.as_str();
@@ -46,7 +44,7 @@ pub(super) fn withdraw(
         let mut proven = finding.events.clone();
         proven.retain(|event| {
             let is_explained = late.contains(event) || TOTALS.contains(&check);
-            !is_explained || marks.lost.contains(event) || marks.doubled.contains(event)
+            !is_explained || is_marked(event)
         });
         match proven.is_empty() {
             true => finding.result = FindingResult::Indeterminate,

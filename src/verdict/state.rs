@@ -1,11 +1,13 @@
 //! Judges units by their final state: finds their references, and reports the comparison.
 
-use super::judged::Histories;
+use std::borrow::Cow;
+
 use super::{Counts, Graded, Marks};
 use crate::checks::state::Attribution;
 use crate::checks::{AlwaysOn, Finding};
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::evidence::source::Source;
 use crate::names::{Grade, Role};
 use crate::plan::{Unit, UnitKind};
 use crate::suite::model::SubscriptionType;
@@ -14,7 +16,7 @@ use crate::suite::model::SubscriptionType;
 pub(super) fn compare(
     unit: &Unit,
     history: &History,
-    histories: &Histories,
+    source: Source<'_>,
     findings: &mut Vec<Finding>,
 ) -> Option<Attribution> {
     let spec = unit.state()?;
@@ -24,13 +26,14 @@ pub(super) fn compare(
         findings.retain(|finding| finding.check != AlwaysOn::Published.name());
     }
     let reference = |nth: usize| match spec.references.get(nth) {
-        Some(id) => histories.get(id)?.as_ref().ok(),
-        None => (unit.kind == UnitKind::Baseline).then_some(history),
+        Some(id) => source.whole(id)?.ok(),
+        None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),
     };
     let (Some(first), Some(second)) = (reference(0), reference(1)) else {
         return Some(Attribution::default());
     };
-    let (finding, attribution) = spec.compare(history, [first, second], is_ordered(unit));
+    let (finding, attribution) =
+        spec.compare(history, [first.as_ref(), second.as_ref()], is_ordered(unit));
     *findings.iter_mut().find(|own| own.check == "state")? = finding;
     Some(attribution)
 }

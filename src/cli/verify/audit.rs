@@ -8,12 +8,13 @@ use serde_json::{Value, json};
 
 use super::fields::{self, Prose};
 use crate::cli::report::measured;
+use crate::evidence::source::Source;
 use crate::names::{Outcome, wire_name};
 use crate::reports::conformance::Conformance;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::Document;
 use crate::saved::parts::SavedRun;
-use crate::saved::{Evidence, EvidenceError, combine};
+use crate::saved::{EvidenceError, Verified, combine};
 use crate::verdict::{self, CellReport, REVISION, RunReport};
 
 /// The fields of a cell that verdict rules decide. No correction explains a change in another one.
@@ -49,9 +50,9 @@ impl Audit {
         let run = SavedRun::load(dir)?;
         let mut corrections = BTreeMap::new();
         for part in run.parts.iter().filter(|_| run.revision < REVISION) {
-            let Evidence { plan, histories, .. } = &part.evidence;
+            let Verified { plan, files, .. } = &part.evidence;
             for cell in &plan.cells {
-                let rules = verdict::corrections::applied(plan, cell, histories);
+                let rules = verdict::corrections::applied(plan, cell, Source::Disk(files));
                 if !rules.is_empty() {
                     corrections.insert(cell.id.clone(), rules);
                 }

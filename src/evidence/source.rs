@@ -1,0 +1,81 @@
+//! Gives the judge one history at a time, from memory or from disk, whole or in slices.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use super::History;
+use super::slices::Slices;
+use super::store::is_compressed;
+
+/// By unit, the file of its history or the reason why it cannot be used.
+pub(crate) type Files = BTreeMap<String, Result<PathBuf, String>>;
+
+/// The histories of a run.
+#[derive(Clone, Copy)]
+pub(crate) enum Source<'a> {
+    Memory(&'a BTreeMap<String, Result<History, String>>),
+    Disk(&'a Files),
+}
+
+impl<'a> Source<'a> {
+    /// Returns `None` for a unit that never ran.
+    pub(crate) fn whole(self, unit: &str) -> Option<Result<Cow<'a, History>, String>> {
+        Some(match self {
+            Self::Memory(all) => all.get(unit)?.as_ref().map(Cow::Borrowed).map_err(String::clone),
+            Self::Disk(all) => all.get(unit)?.clone().and_then(|path| {
+                History::read(&path).map(Cow::Owned).map_err(|error| error.to_string())
+            }),
+        })
+    }
+
+    /// The unit's file, if it is compressed.
+    pub(crate) fn large(self, unit: &str) -> Option<&'a PathBuf> {
+        let Self::Disk(all) = self else { return None };
+        all.get(unit)?.as_ref().ok().filter(|path| is_compressed(path))
+    }
+
+    pub(crate) fn load(self, unit: &str, may_slice: bool) -> Option<Result<Loaded<'a>, String>> {
+        match self.large(unit).filter(|_| may_slice).map(|path| Slices::read(path)) {
+            Some(Ok(Some(slices))) => Some(Ok(Loaded::Sliced(slices))),
+            Some(Err(error)) => Some(Err(error.to_string())),
+            Some(Ok(None)) | None => Some(self.whole(unit)?.map(Loaded::Whole)),
+        }
+    }
+}
+
+/// One history. A whole one is its own only slice.
+pub(crate) enum Loaded<'a> {
+    Whole(Cow<'a, History>),
+    Sliced(Slices),
+}
+
+impl Loaded<'_> {
+    /// A history with at least the global records.
+    pub(crate) fn global(&self) -> &History {
+        match self {
+            Self::Whole(history) => history,
+            Self::Sliced(slices) => slices.global(),
+        }
+    }
+
+    /// A history with at least the global records and those of these events.
+    pub(crate) fn excerpt(&self, events: &[String]) -> Result<Cow<'_, History>, String> {
+        let events: BTreeSet<&str> = events.iter().map(String::as_str).collect();
+        match self {
+            Self::Whole(_) => Ok(Cow::Borrowed(self.global())),
+            Self::Sliced(slices) => slices.excerpt(&events).map(Cow::Owned),
+        }
+    }
+
+    /// Applies `examine` to each slice.
+    pub(crate) fn map<T: Send>(
+        &self,
+        examine: impl Fn(&History) -> T + Sync,
+    ) -> Result<Vec<T>, String> {
+        match self {
+            Self::Whole(_) => Ok(vec![examine(self.global())]),
+            Self::Sliced(slices) => slices.map(examine),
+        }
+    }
+}
