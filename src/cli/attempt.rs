@@ -25,6 +25,7 @@ use crate::env::EnvError;
 use crate::env::image::ImageChoice;
 use crate::env::run_lock::Keep;
 use crate::evidence::History;
+use crate::evidence::store::history_path;
 use crate::names::{BrokerKind, Outcome};
 use crate::plan::{Plan, Request, Unit};
 use crate::verdict::CellReport;
@@ -177,7 +178,8 @@ impl Attempt {
     /// Plans the scenarios from the fault-free runs, and returns the units that are new.
     fn grow(&self, first: &Plan, written: &OnceLock<String>) -> Result<Vec<Unit>, String> {
         let out = self.dir.join("out");
-        let read = |unit: &Unit| History::read(&out.join(format!("histories/{}.ndjson", unit.id)));
+        let read =
+            |unit: &Unit| History::read(&out.join(history_path(&unit.id, unit.workload.events)));
         let references: Vec<History> = first.units.iter().flat_map(read).collect();
         let [a, b] = references.as_slice() else { return Ok(Vec::new()) };
         if self.service.state.compare(b, [a, b], true).0.result != FindingResult::Holds {

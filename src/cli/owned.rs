@@ -102,7 +102,7 @@ fn recorded(dir: &Path, plan: &Value, run: &Value) -> Vec<PathBuf> {
     let mut pins = BTreeSet::new();
     versions(&plan["units"], &mut pins);
     let mut files = listed(dir, "histories", |name| {
-        name.strip_suffix(".ndjson").is_some_and(|unit| units.contains(unit))
+        crate::evidence::store::unit_of(name).is_some_and(|unit| units.contains(unit))
     });
     files.extend(listed(dir, "logs", |name| {
         let server = name.strip_suffix(".log").and_then(|stem| stem.split_once('-'));

@@ -16,6 +16,7 @@ use crate::crash::{self, How, Swept};
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::evidence::store::history_path;
 use crate::names::BrokerKind;
 use crate::plan::{self, Plan, Request, Unit};
 use crate::suite::Loaded;
@@ -145,7 +146,9 @@ impl Sweep {
     fn go_on(self, written: &OnceLock<String>) -> Result<Vec<Unit>, EnvError> {
         let error = |why: String| EnvError::new("cannot plan the crash-point sweep", why);
         let Swept { recording, event, worker, .. } = &self.swept;
-        let history = History::read(&self.out.join(format!("histories/{recording}.ndjson")));
+        let unit = self.first.units.iter().find(|unit| unit.id == *recording);
+        let path = history_path(recording, unit.map_or(0, |unit| unit.workload.events));
+        let history = History::read(&self.out.join(&path));
         // The cell is about the recording until now: it says what went wrong.
         let Ok(history) = history else { return Ok(Vec::new()) };
         if history.events().any(|own| matches!(own, Event::Trouble { .. })) {
@@ -156,7 +159,7 @@ impl Sweep {
         let turns = crash::exchange(&history, &planned.unwrap_or_default());
         if turns.is_empty() {
             let why = format!("no frame of `{worker}` refers to event {event}");
-            return Err(error(format!("{why}: see histories/{recording}.ndjson")));
+            return Err(error(format!("{why}: see {path}")));
         }
         let whole = crash::spread(&self.told, &self.first, &self.swept, &turns, self.how);
         let taken = plan::taken(&whole, &self.filters).map_err(|problems| {

@@ -9,6 +9,7 @@ use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::evidence::store::history_path;
 use crate::plan::{LeaseKind, Unit, UnitKind};
 
 #[derive(Default)]
@@ -35,7 +36,9 @@ impl Drop for Admitted<'_> {
 /// The readable histories of a unit's fault-free runs.
 pub(super) fn references(unit: &Unit, out: &Path) -> Vec<History> {
     let ids = unit.state().into_iter().flat_map(|state| &state.references);
-    ids.filter_map(|id| History::read(&out.join(format!("histories/{id}.ndjson"))).ok()).collect()
+    // A reference has the same workload as the unit.
+    let paths = ids.map(|id| out.join(history_path(id, unit.workload.events)));
+    paths.filter_map(|path| History::read(&path).ok()).collect()
 }
 
 /// A port on which a service listened in both fault-free runs.

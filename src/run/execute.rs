@@ -220,7 +220,7 @@ async fn run_unit(shared: Arc<Shared>, mut unit: Unit, turn: Turn) {
         return;
     }
     let id = unit.id.clone();
-    let history = format!("histories/{id}.ndjson");
+    let history = crate::evidence::store::history_path(&id, unit.workload.events);
     let path = shared.setup.out.join(&history);
     let recorder = match Recorder::create(&path, shared.setup.epoch) {
         Ok(recorder) => recorder,

@@ -39,7 +39,7 @@ pub(super) fn describe(server: &Server) -> ServerRun {
 
 /// What a unit waited for, longest first, by its own history.
 pub(super) fn waits(history: &Path) -> Vec<(String, u64)> {
-    let Ok(history) = crate::evidence::History::read(history) else { return Vec::new() };
+    let Ok(history) = crate::evidence::History::read_global(history) else { return Vec::new() };
     let mut waits: Vec<(String, u64)> = history
         .events()
         .filter_map(|event| match event {
