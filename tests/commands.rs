@@ -25,5 +25,6 @@ mod commands {
     mod report;
     mod rerun;
     mod saved;
+    mod slices;
     mod verify;
 }

@@ -7,6 +7,7 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use super::{exit, output};
+use crate::evidence::source::Source;
 use crate::reports::divergence::{Divergence, Row};
 use crate::reports::json;
 use crate::saved::combine;
@@ -40,8 +41,11 @@ pub fn compare(dirs: &[PathBuf], form: Form) -> u8 {
         }
         match SavedRun::load(dir) {
             Ok(run) => {
-                for (unit, history) in run.parts.iter().flat_map(|part| &part.evidence.histories) {
-                    if let Err(why) = history {
+                let all = run.parts.iter().map(|part| &part.evidence.files);
+                for (unit, files) in
+                    all.flat_map(|files| files.keys().map(move |unit| (unit, files)))
+                {
+                    if let Some(Err(why)) = Source::Disk(files).whole(unit) {
                         output::message(&format!("skipped {unit}: {why}"));
                         code = exit::INCONCLUSIVE;
                     }
@@ -79,14 +83,14 @@ fn rows_of(run: &SavedRun, dir: &str) -> Vec<(String, String, Row)> {
     let row = |result: &crate::verdict::CellReport| {
         let evidence = &run.parts[chosen.get(result.id.as_str())?.0].evidence;
         let cell = evidence.plan.cells.iter().find(|cell| cell.id == result.id)?;
-        let history = evidence.histories.get(&cell.subject)?.as_ref().ok()?;
+        let history = Source::Disk(&evidence.files).whole(&cell.subject)?.ok()?;
         let row = Row {
             cell: cell.id.clone(),
             client: format!("{}@{}", cell.client.library, cell.client.version),
             server: format!("{}@{}", cell.broker, cell.server_pin),
             run: dir.to_owned(),
             outcome: result.outcome,
-            shown: Shown::of(history),
+            shown: Shown::of(&history),
         };
         Some((cell.scenario.clone(), cell.broker.to_string(), row))
     };

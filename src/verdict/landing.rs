@@ -134,7 +134,7 @@ pub(super) fn steps<'a>(
     history: &'a History,
     fault: &'a str,
 ) -> impl Iterator<Item = (u64, &'a FaultStage)> {
-    history.records().iter().filter_map(move |record| match &record.event {
+    history.global().filter_map(move |record| match &record.event {
         Event::Fault(step) if step.fault == fault => Some((record.seq, &step.stage)),
         _ => None,
     })
@@ -182,8 +182,7 @@ pub(super) fn fired_by<'a>(
         return Err(format!("triggered at {point}, not at {}", when.point));
     }
     if let EventRef::Ordinal(ordinal) = when.event {
-        let at = (ordinal as usize).checked_sub(1);
-        let wanted = at.and_then(|at| history.planned().nth(at)).map(|p| p.event.as_str());
+        let wanted = history.id_at(ordinal);
         if wanted != Some(event) {
             return Err(format!("triggered by {event}, not by event {ordinal}"));
         }

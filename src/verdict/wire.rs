@@ -62,10 +62,7 @@ pub(super) fn frame(spec: &FrameSpec, history: &History) -> Landing {
 /// often as the action lets them, and the first of them in words.
 pub(super) fn struck(spec: &FrameSpec, history: &History) -> Result<(u32, String), String> {
     let wanted_event = match spec.which {
-        Which::Event(n) => {
-            let at = (n as usize).checked_sub(1);
-            at.and_then(|at| history.planned().nth(at)).map(|planned| planned.event.as_str())
-        }
+        Which::Event(n) => history.id_at(n),
         Which::Nth(_) | Which::Since(_) | Which::During(_) | Which::Every => None,
     };
     let copies = match spec.action {
