@@ -2,16 +2,18 @@
 //! A unit's schema comes in; effects, inbox rows, audit trail and blocked backends come out.
 //! It must never write a domain row, and never use a connection that a worker could have touched.
 
+pub(crate) mod audit;
 pub mod moving;
 pub mod outbox;
 pub mod programs;
 pub(crate) mod script;
 mod state;
-mod tables;
+pub(crate) mod tables;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::TryStreamExt as _;
 use sqlx::pool::PoolConnection;
 use sqlx::postgres::{PgArguments, PgConnectOptions, PgPoolOptions, PgRow};
 use sqlx::query::Query;
@@ -124,7 +126,7 @@ impl Ledger {
             .database(DATABASE)
             .application_name("ackproof-observer")
             // A story may let others commit to memory alone; the unit's tables are to outlive that.
-            .options([("synchronous_commit", "on")]);
+            .options([("synchronous_commit", "on"), ("jit", "off")]);
         let pool = PgPoolOptions::new()
             .max_connections(16)
             .acquire_timeout(TO_CONNECT)
@@ -238,11 +240,12 @@ impl UnitLedger {
     /// When the database does not answer.
     pub async fn effects(&self, event: &str, destination: &str) -> Result<u64, EnvError> {
         let sql = format!(
-            "SELECT {STANDING} FROM {}.audit WHERE event_id = $1 AND destination = $2",
+            "SELECT {STANDING} FROM {}.audit WHERE event_id = $1 AND destination = $2 \
+             AND left(event_id, 64) = left($1, 64)",
             self.schema
         );
         let question = sqlx::query(AssertSqlSafe(sql)).bind(event).bind(destination);
-        self.count(question, "count effects").await
+        self.count(question.persistent(false), "count effects").await
     }
 
     /// Committed effects of the whole unit that stand.
@@ -293,26 +296,9 @@ impl UnitLedger {
     /// # Errors
     /// When the database does not answer.
     pub async fn audit(&self, why: ReadWhy) -> Result<Vec<AuditRow>, EnvError> {
-        let sql = format!(
-            "SELECT seq, op, txid, pid, application_name, event_id, destination, \"row\"::text \
-             FROM {}.audit WHERE destination <> '' ORDER BY seq",
-            self.schema
-        );
-        let rows = self.rows(sql, "read the audit table").await?;
-        Ok(rows
-            .iter()
-            .map(|row| AuditRow {
-                audit_seq: row.get(0),
-                operation: row.get(1),
-                transaction: row.get(2),
-                backend_pid: row.get(3),
-                application: self.own_name(row.get(4)),
-                event: row.get(5),
-                destination: row.get(6),
-                values: row.get(7),
-                why,
-            })
-            .collect())
+        let mut rows = Vec::new();
+        self.stream_audit(why, |row| rows.push(row)).await?;
+        Ok(rows)
     }
 
     /// How many distinct events a redriver has recorded as republished.
@@ -379,6 +365,22 @@ impl UnitLedger {
 
     async fn rows(&self, sql: String, what: &str) -> Result<Vec<PgRow>, EnvError> {
         self.ask(sqlx::query(AssertSqlSafe(sql)), what).await
+    }
+
+    /// Passes each row to `sink` as it arrives.
+    async fn stream(
+        &self,
+        sql: String,
+        what: &str,
+        mut sink: impl FnMut(PgRow) + Send,
+    ) -> Result<(), EnvError> {
+        let error = |e: sqlx::Error| self.error(what, &e);
+        let mut session = session(&self.pool).await.map_err(error)?;
+        let mut rows = sqlx::query::<Postgres>(AssertSqlSafe(sql)).fetch(&mut *session);
+        while let Some(row) = rows.try_next().await.map_err(error)? {
+            sink(row);
+        }
+        Ok(())
     }
 
     /// The number in the first column of the first row.

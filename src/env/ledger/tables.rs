@@ -1,6 +1,4 @@
-//! Tables of the domain that the final reads take whole: what handlers left beside their effects.
-//! A unit's schema comes in; each of its rows comes out as a history has it.
-//! It must never leave out a row, whatever a handler has written there.
+//! Reads the tables that handlers write beside their effects.
 
 use sqlx::Row;
 use sqlx::postgres::PgRow;
@@ -57,6 +55,14 @@ const TABLES: [Table; 7] = [
     }),
 ];
 
+/// The inbox rows to read.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Inbox {
+    All,
+    /// Those that explain why an event has no effect.
+    Superseded,
+}
+
 impl UnitLedger {
     /// All rows of these tables.
     ///
@@ -64,11 +70,25 @@ impl UnitLedger {
     /// When the database does not answer.
     pub async fn tables(&self) -> Result<Vec<Event>, EnvError> {
         let mut events = Vec::new();
-        for (table, columns, recorded) in TABLES {
-            let sql = format!("SELECT {columns} FROM {}.{table} ORDER BY {columns}", self.schema);
-            let rows = self.rows(sql, &format!("read {table}")).await?;
-            events.extend(rows.iter().map(recorded));
-        }
+        self.stream_tables(Inbox::All, |row| events.push(row)).await?;
         Ok(events)
+    }
+
+    /// Passes the rows of these tables to `sink`.
+    pub(crate) async fn stream_tables(
+        &self,
+        inbox: Inbox,
+        mut sink: impl FnMut(Event) + Send,
+    ) -> Result<(), EnvError> {
+        for (table, columns, recorded) in TABLES {
+            let only = match (table, inbox) {
+                ("inbox", Inbox::Superseded) => "WHERE result = 'superseded'",
+                _ => "",
+            };
+            let sql =
+                format!("SELECT {columns} FROM {}.{table} {only} ORDER BY {columns}", self.schema);
+            self.stream(sql, &format!("read {table}"), |row| sink(recorded(&row))).await?;
+        }
+        Ok(())
     }
 }
