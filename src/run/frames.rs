@@ -8,8 +8,8 @@ use std::sync::{Mutex, PoisonError};
 use crate::evidence::event::FrameSeen;
 use crate::evidence::recorder::Triggered;
 
-/// Frames that are kept while the unit runs.
-const KEPT: usize = 20_000;
+/// Event ids in the frames that are kept while the unit runs. One frame can have thousands.
+const KEPT: usize = 30_000;
 /// Frames that are told before a trigger, and as many behind it.
 const AROUND: usize = 5;
 /// The same for frames about the event that triggered the fault, however far away they are.
@@ -19,22 +19,35 @@ const TOLD: usize = 64;
 
 /// What was read on the links of a unit.
 #[derive(Debug, Default)]
-pub struct Frames(Mutex<VecDeque<FrameSeen>>);
+pub struct Frames(Mutex<Kept>);
+
+#[derive(Debug, Default)]
+struct Kept {
+    frames: VecDeque<FrameSeen>,
+    events: usize,
+    /// The time of the last frame that was dropped.
+    dropped_us: u64,
+}
 
 impl Frames {
     /// Keeps a frame that was read now; `seen_us` is set here, so that their order is that of time.
     pub fn keep(&self, now_us: impl Fn() -> u64, frame: FrameSeen) {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.push_back(FrameSeen { seen_us: now_us(), ..frame });
-        if kept.len() > KEPT {
-            kept.pop_front();
+        kept.events += frame.events.len();
+        kept.frames.push_back(FrameSeen { seen_us: now_us(), ..frame });
+        while kept.events > KEPT
+            && let Some(oldest) = kept.frames.pop_front()
+        {
+            kept.events -= oldest.events.len();
+            kept.dropped_us = oldest.seen_us;
         }
     }
 
     /// Those around these triggers, in their order.
     pub fn around(&self, triggers: &[Triggered]) -> Vec<FrameSeen> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        around(kept.make_contiguous(), triggers)
+        let too_old = triggers.partition_point(|trigger| trigger.at_us < kept.dropped_us);
+        around(kept.frames.make_contiguous(), &triggers[too_old..])
     }
 }
 

@@ -2,10 +2,12 @@
 //! Places with events come in from messages; the events that an ACK covers come out.
 //! It must never grow without bound: of very many places the oldest are forgotten.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
-/// Places that are remembered, each with the events of one message or batch.
-const PLACES_MAX: usize = 1 << 17;
+/// Events that are remembered: more than clients prefetch by default.
+const EVENTS_MAX: usize = 1 << 18;
+/// Kafka records that are forgotten at once.
+const EVICTED: usize = 1 << 10;
 /// Topics and groups that are remembered.
 const NAMES_MAX: usize = 1 << 12;
 
@@ -28,6 +30,10 @@ pub(super) struct Commit {
 #[derive(Debug, Default)]
 pub struct Known {
     entries: BTreeMap<Entry, Vec<String>>,
+    /// The keys of `entries`, oldest first. Ledger ids do not order the entries of two partitions.
+    arrivals: VecDeque<Entry>,
+    /// The number of events in `entries` and `records`.
+    events: usize,
     records: BTreeMap<Partition, BTreeMap<i64, String>>,
     /// Names of Kafka topics by their ids.
     topics: BTreeMap<[u8; 16], String>,
@@ -38,9 +44,15 @@ pub struct Known {
 
 impl Known {
     pub(super) fn note_entry(&mut self, entry: Entry, events: Vec<String>) {
-        self.entries.insert(entry, events);
-        if self.entries.len() > PLACES_MAX {
-            self.entries.pop_first();
+        self.events += events.len().max(1);
+        match self.entries.insert(entry, events) {
+            Some(earlier) => self.events -= earlier.len().max(1),
+            None => self.arrivals.push_back(entry),
+        }
+        while self.events > EVENTS_MAX
+            && let Some(oldest) = self.arrivals.pop_front()
+        {
+            self.events -= self.entries.remove(&oldest).map_or(0, |events| events.len().max(1));
         }
     }
 
@@ -65,14 +77,16 @@ impl Known {
     pub(super) fn note_record(&mut self, partition: &Partition, offset: i64, event: String) {
         if !self.records.contains_key(partition) {
             if self.records.len() >= NAMES_MAX {
-                self.records.pop_first();
+                self.events -= self.records.pop_first().map_or(0, |(_, records)| records.len());
             }
             self.records.insert(partition.clone(), BTreeMap::new());
         }
         let Some(records) = self.records.get_mut(partition) else { return };
-        records.insert(offset, event);
-        if records.len() > PLACES_MAX {
-            records.pop_first();
+        self.events += usize::from(records.insert(offset, event).is_none());
+        if self.events > EVENTS_MAX
+            && let Some(longest) = self.records.values_mut().max_by_key(|own| own.len())
+        {
+            self.events -= std::iter::from_fn(|| longest.pop_first()).take(EVICTED).count();
         }
     }
 
@@ -108,5 +122,30 @@ impl Known {
         if self.committed.len() > NAMES_MAX {
             self.committed.pop_first();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_latest_entries_of_each_ledger_are_kept() {
+        let mut known = Known::default();
+        for n in 0..600 {
+            known.note_entry((n % 2, n), vec![String::new(); 1000]);
+        }
+        let kept = [(0, 0), (1, 1), (0, 598), (1, 599)].map(|entry| known.entry(entry).len());
+        assert_eq!(kept, [0, 0, 1000, 1000]);
+    }
+
+    #[test]
+    fn partitions_share_one_limit() {
+        let mut known = Known::default();
+        for n in 0..300_000_i32 {
+            known.note_record(&(String::new(), n % 4), n.into(), String::new());
+        }
+        assert!(known.records.values().map(BTreeMap::len).sum::<usize>() <= EVENTS_MAX);
+        assert_eq!(known.between(&(String::new(), 0), 100_000, 300_000).count(), 50_000);
     }
 }
