@@ -42,7 +42,8 @@ fn decode(bytes: &[u8], found: &Captures<'_>) -> Option<String> {
     } else if let Some(hex) = group("bytea") {
         ordinal(&hex.iter().skip(1).step_by(2).copied().collect::<Vec<_>>())
     } else if let Some(digits) = group("integer") {
-        event_meant(digits).filter(|_| !continues(u8::is_ascii_digit))
+        let is_part = continues(u8::is_ascii_digit) || is_in_hash(bytes, found.get_match().start());
+        event_meant(digits).filter(|_| !is_part)
     } else if let Some(&[first, a, b, c, d]) = group("numeric") {
         // Base-10000 digits.
         let (high, low) = (u16::from_be_bytes([a, b]), u16::from_be_bytes([c, d]));
@@ -52,6 +53,14 @@ fn decode(bytes: &[u8], found: &Captures<'_>) -> Option<String> {
     } else {
         event_meant(group("binary_integer").or(group("binary_uuid"))?)
     }
+}
+
+/// Among thousands of hexadecimal hashes, some contain the digits of an integer id by chance.
+fn is_in_hash(bytes: &[u8], at: usize) -> bool {
+    const HASH_DIGITS: usize = 32;
+    let before = bytes[..at].iter().rev().take_while(|byte| byte.is_ascii_hexdigit());
+    let after = bytes[at..].iter().take_while(|byte| byte.is_ascii_hexdigit());
+    before.chain(after).nth(HASH_DIGITS - 1).is_some()
 }
 
 #[cfg(test)]
@@ -88,6 +97,13 @@ mod tests {
         ] {
             assert_eq!(find(&bytes).collect::<Vec<_>>(), ["e-0007"], "{}", bytes.escape_ascii());
         }
+    }
+
+    #[test]
+    fn a_batch_has_long_ids_and_hashes() {
+        let values = ["e-9999", "e-10000", "9f86d081884c2131000007a2feaa0c55", "e-1000000"];
+        let array = values.map(|text| value(text.as_bytes())).concat();
+        assert_eq!(find(&array).collect::<Vec<_>>(), ["e-9999", "e-10000", "e-1000000"]);
     }
 
     #[test]
