@@ -2,6 +2,8 @@
 //! A spawner, a program and a `Start` come in; what it says arrives on a channel, in order.
 //! It must never block on a worker that does not read, nor keep more than the tail of its log.
 
+mod credit;
+
 use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
 use std::fs::File as LogFile;
@@ -13,6 +15,8 @@ use std::time::Duration;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
+pub use self::credit::Credit;
+use self::credit::Credits;
 use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse};
 use crate::env::EnvError;
 use crate::env::family;
@@ -36,6 +40,8 @@ pub enum Said {
     TooMuch(Process, u64),
     /// It has ended and was reaped; all of its lines came before.
     Ended(Process, Exit),
+    /// Drop this after handling the earlier messages, so that more can be read.
+    Credit(Credit),
 }
 
 /// Where a worker's words go, and how many of them are taken.
@@ -104,11 +110,13 @@ impl LiveWorker {
         });
         let (name, sender) = (process.clone(), said.clone());
         let heard = Arc::clone(&tail);
+        let credits = Credits::default();
+        let (reading, claims_max) = (credits.clone(), claims_max.unwrap_or(0));
         let (all_said, end_of_lines) = oneshot::channel();
         std::thread::spawn(move || {
             match printed {
                 Some(printed) => keep_log(started.stdout, printed, &heard),
-                None => read_lines(started.stdout, &name, &sender, claims_max.unwrap_or(0)),
+                None => read_lines(started.stdout, &name, &sender, claims_max, &reading),
             }
             let _ = all_said.send(());
         });
@@ -116,6 +124,7 @@ impl LiveWorker {
         let child = started.process;
         tokio::spawn(async move {
             let exit = child.wait().await.unwrap_or(Exit::Code(-1));
+            credits.lift();
             // Its pipes are at their end now: whatever it said goes before its end. A child of it
             // may hold them open; it is ended with the worker, and not waited for.
             let pipes = async { (end_of_lines.await, log_end.await) };
@@ -241,12 +250,23 @@ fn write_lines(mut stdin: impl Write, outbox: &std::sync::mpsc::Receiver<String>
 
 /// Bytes of a claim, mostly some hundred.
 const CLAIM_BYTES: u64 = 1024;
+const CLAIMS_PER_CREDIT: u64 = 2048;
 
-fn read_lines(stdout: impl Read, process: &Process, said: &UnboundedSender<Said>, claims_max: u64) {
-    let mut reader = BufReader::new(stdout);
-    let mut claims = 0;
+fn read_lines(
+    stdout: impl Read,
+    process: &Process,
+    said: &UnboundedSender<Said>,
+    claims_max: u64,
+    credits: &Credits,
+) {
+    let mut reader = BufReader::with_capacity(LINE_BYTES_MAX, stdout);
+    let (mut claims, mut credited, mut line) = (0, 0, Vec::new());
     loop {
-        let mut line = Vec::new();
+        if claims - credited >= CLAIMS_PER_CREDIT {
+            credited = claims;
+            let _ = said.send(Said::Credit(credits.take()));
+        }
+        line.clear();
         let limit = LINE_BYTES_MAX as u64 + 1;
         match reader.by_ref().take(limit).read_until(b'\n', &mut line) {
             Ok(0) | Err(_) => return,
@@ -335,7 +355,7 @@ mod tests {
     fn heard(text: &str, claims_max: u64) -> Vec<Said> {
         let process = Process { worker: String::from("consumer"), incarnation: 1 };
         let (said, mut hearing) = tokio::sync::mpsc::unbounded_channel();
-        read_lines(text.as_bytes(), &process, &said, claims_max);
+        read_lines(text.as_bytes(), &process, &said, claims_max, &Credits::default());
         drop(said);
         std::iter::from_fn(|| hearing.try_recv().ok()).collect()
     }
