@@ -13,6 +13,16 @@ pub fn event_id(ordinal: u32) -> String {
     format!("e-{ordinal:04}")
 }
 
+/// The inverse of [`event_id`], for the ordinals that a workload can have.
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) fn ordinal_of(id: &str) -> Option<u32> {
+    let digits = id.strip_prefix("e-").filter(|own| own.bytes().all(|b| b.is_ascii_digit()))?;
+    match (digits.len(), digits.starts_with('0')) {
+        (4, _) | (5..=7, false) => digits.parse().ok().filter(|ordinal| *ordinal > 0),
+        _ => None,
+    }
+}
+
 /// The same for who wants an integer.
 pub fn event_integer(ordinal: u32) -> String {
     (INTEGERS + ordinal).to_string()
@@ -54,7 +64,7 @@ mod tests {
 
     #[test]
     fn every_form_means_its_event() {
-        for ordinal in [1, 7, 12_345] {
+        for ordinal in [1, 7, 12_345, 9_999_999] {
             let (integer, uuid) = (event_integer(ordinal), event_uuid(ordinal));
             let id = Some(event_id(ordinal));
             assert_eq!(event_meant(integer.as_bytes()), id);
@@ -66,6 +76,16 @@ mod tests {
             let byte = |at: usize| u8::from_str_radix(&digits[at..at + 2], 16).expect("a byte");
             let bytes: Vec<u8> = (0..32).step_by(2).map(byte).collect();
             assert_eq!(event_meant(&bytes), id);
+        }
+    }
+
+    #[test]
+    fn only_an_exact_id_has_an_ordinal() {
+        for ordinal in [1, 9_999, 10_000, 9_999_999] {
+            assert_eq!(ordinal_of(&event_id(ordinal)), Some(ordinal));
+        }
+        for id in ["e-7", "e-0000", "e-00007", "e-+007", "e-0007-r1-1", "e-10000000"] {
+            assert_eq!(ordinal_of(id), None, "{id}");
         }
     }
 

@@ -2,12 +2,17 @@
 //! The dispatcher writes what workers said; phases, faults and settle read it.
 //! It must never be evidence: histories are written elsewhere, this only steers.
 
+mod events;
+mod places;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use self::events::Events;
+use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{At, Exit, Process};
-use crate::names::{Point, Position};
+use crate::names::Position;
 use crate::wire::Handling;
 
 /// What a handler finds that comes to a barrier.
@@ -21,17 +26,29 @@ pub enum Place {
     Closed,
 }
 
+/// The progress of a unit, in events.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Counters {
+    pub(crate) confirmed: u64,
+    pub(crate) received: u64,
+    /// Sampled, and summed over the destinations.
+    pub(crate) effects: u64,
+    pub(crate) acknowledged: u64,
+}
+
 /// Shared by the tasks of one unit.
 #[derive(Debug, Default)]
 pub struct Board {
+    pub(super) feed: super::feed::Feed,
     state: Mutex<State>,
     pub(super) programs: super::programs::Programs,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// What was said of which event for the first time by any process of a worker.
-    reached: BTreeSet<(String, Point, String)>,
+    events: Events,
+    /// The last sample of effects and acknowledged events.
+    sampled: (u64, u64),
     ended: BTreeMap<Process, Exit>,
     signalled: BTreeMap<Process, i32>,
     /// Processes that have not said hello yet, with the time of their start.
@@ -41,24 +58,12 @@ struct State {
     ready: BTreeSet<Process>,
     /// Partitions that each process says it has.
     assigned: BTreeMap<Process, BTreeSet<String>>,
-    received: BTreeMap<String, Vec<Process>>,
     /// The last point that each process has passed.
     last: BTreeMap<Process, At>,
-    /// Who has told of a publication.
-    publishers: BTreeSet<Process>,
-    /// Where ACK calls came back, well or not.
-    acknowledged: Vec<At>,
-    /// Whose ACK calls of which event came back well.
-    acked: BTreeSet<(Process, String)>,
-    deliveries: u64,
+    /// Publish results by process, whatever their outcome.
+    publish_results: BTreeMap<Process, u64>,
     /// Statements that were seen on the links to the database.
     statements: BTreeMap<Process, u64>,
-    /// By event: how many of its publications were confirmed.
-    confirmed: BTreeMap<String, u32>,
-    /// By event: where its last publication stands.
-    places: BTreeMap<String, Position>,
-    /// Those of them that were confirmed since the last phase began.
-    confirmed_in_phase: BTreeSet<String>,
     dead_letter_refused: BTreeSet<String>,
     /// Phases that have begun.
     phases: BTreeSet<String>,
@@ -80,6 +85,17 @@ struct State {
 impl Board {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn counters(&self) -> Counters {
+        let state = self.lock();
+        let (confirmed, received) = (state.events.confirmed.into(), state.events.received.into());
+        let (effects, acknowledged) = state.sampled;
+        Counters { confirmed, received, effects, acknowledged }
+    }
+
+    pub(super) fn note_sampled(&self, effects: u64, acknowledged: u64) {
+        self.lock().sampled = (effects, acknowledged);
     }
 
     /// A process was reaped.
@@ -180,17 +196,14 @@ impl Board {
 
     /// A handler was handed an event; gives the number of deliveries of the unit so far.
     pub fn note_received(&self, event: &str, process: Process) -> u64 {
-        let mut state = self.lock();
-        state.received.entry(event.to_owned()).or_default().push(process);
-        state.deliveries += 1;
-        state.deliveries
+        self.lock().events.note_received(event, &process)
     }
 
     /// A handler has passed a point; whether its worker has never come so far with this event.
     pub fn note_at(&self, at: &At) -> bool {
         let mut state = self.lock();
         state.last.insert(at.process.clone(), at.clone());
-        state.reached.insert((at.process.worker.clone(), at.point, at.event.clone()))
+        state.events.note_at(at)
     }
 
     /// The last point that a process has passed, with the event that it has in hand.
@@ -200,60 +213,62 @@ impl Board {
 
     /// How many different events handlers were handed.
     pub fn events_received(&self) -> u32 {
-        u32::try_from(self.lock().received.len()).unwrap_or(u32::MAX)
+        self.lock().events.received
     }
 
     /// Processes that received the event after this one did.
     pub fn received_after(&self, event: &str, process: &Process) -> Vec<Process> {
         let state = self.lock();
-        let Some(receivers) = state.received.get(event) else { return Vec::new() };
-        let own = receivers.iter().rposition(|one| one == process).unwrap_or(0);
-        receivers[own..].iter().filter(|one| *one != process).cloned().collect()
+        let later = state.events.receivers(event).take_while(|own| *own != process);
+        let mut later: Vec<Process> = later.cloned().collect();
+        later.reverse();
+        later
     }
 
     /// Whether a process was handed an event.
     pub fn has_received(&self, process: &Process, event: &str) -> bool {
-        self.lock().received.get(event).is_some_and(|receivers| receivers.contains(process))
+        self.lock().events.receivers(event).any(|own| own == process)
     }
 
     /// What a process was handed by the word of its link, as if it held each of them.
     pub fn delivered_to(&self, process: &Process) -> Vec<At> {
-        let state = self.lock();
-        let own = state.received.iter().filter(|(_, receivers)| receivers.contains(process));
-        let at = |(event, receivers): (&String, &Vec<Process>)| At {
-            process: process.clone(),
-            point: Point::Received,
-            event: event.clone(),
-            delivery: receivers.iter().filter(|receiver| *receiver == process).count() as u32,
-            redelivery_count: None,
-            position: state.places.get(event).cloned(),
-            fingerprint: None,
-            held: false,
-        };
-        own.map(at).collect()
+        self.lock().events.delivered_to(process)
+    }
+
+    pub(super) fn has_deliveries(&self, process: &Process) -> bool {
+        self.lock().events.has_deliveries(process)
+    }
+
+    /// The number of confirmed events that this cursor acknowledges.
+    pub(super) fn acknowledged(&self, cursor: &Cursor) -> u64 {
+        self.lock().events.acknowledged(cursor)
     }
 
     /// An ACK call of a worker came back.
     pub fn note_acknowledged(&self, at: &At) {
-        self.lock().acknowledged.push(at.clone());
+        self.lock().events.note_ack_call(at);
     }
 
-    /// Whether this is the first publication that a process tells of.
+    /// Counts a publish result, and returns whether it is the first of its process.
     pub fn is_first_of(&self, process: &Process) -> bool {
-        self.lock().publishers.insert(process.clone())
+        let mut state = self.lock();
+        let results = state.publish_results.entry(process.clone()).or_default();
+        *results += 1;
+        *results == 1
+    }
+
+    pub(super) fn publish_results(&self, process: &Process) -> u64 {
+        self.lock().publish_results.get(process).copied().unwrap_or_default()
     }
 
     /// A worker says that its ACK call returned well.
     pub fn note_acked(&self, process: &Process, event: &str) {
-        self.lock().acked.insert((process.clone(), event.to_owned()));
+        self.lock().events.note_acked(process, event);
     }
 
     /// Where the ACK calls of a process came back well, in that order.
     pub fn acknowledged_by(&self, process: &Process) -> Vec<At> {
-        let state = self.lock();
-        let is_acked = |at: &&At| state.acked.contains(&(process.clone(), at.event.clone()));
-        let own = state.acknowledged.iter().filter(|at| at.process == *process);
-        own.filter(is_acked).cloned().collect()
+        self.lock().events.acknowledged_by(process)
     }
 
     /// A handler came to a barrier, where it stays unless that is closed.
@@ -287,25 +302,22 @@ impl Board {
 
     /// A publication was confirmed, at this place if the client says one.
     pub fn note_confirmed(&self, event: &str, place: Option<&Position>) {
-        let mut state = self.lock();
-        state.places.extend(place.map(|place| (event.to_owned(), place.clone())));
-        *state.confirmed.entry(event.to_owned()).or_default() += 1;
-        state.confirmed_in_phase.insert(event.to_owned());
+        self.lock().events.note_confirmed(event, place);
     }
 
     /// Events of which a publication was confirmed since the phase began.
     pub fn confirmed_in_phase(&self) -> Vec<String> {
-        self.lock().confirmed_in_phase.iter().cloned().collect()
+        self.lock().events.confirmed_in_phase()
     }
 
     /// How many publications of this event were confirmed.
     pub fn confirmations(&self, event: &str) -> u32 {
-        self.lock().confirmed.get(event).copied().unwrap_or_default()
+        self.lock().events.confirmations(event)
     }
 
     /// Distinct events whose publication was confirmed.
     pub fn confirmed(&self) -> usize {
-        self.lock().confirmed.len()
+        self.lock().events.confirmed as usize
     }
 
     /// The publication of a dead letter failed.
@@ -322,7 +334,7 @@ impl Board {
     pub fn note_phase(&self, name: &str) {
         let mut state = self.lock();
         state.phases.insert(name.to_owned());
-        state.confirmed_in_phase.clear();
+        state.events.phase += 1;
     }
 
     /// Whether a phase has begun.
@@ -355,7 +367,7 @@ impl Board {
 
     /// Where the last publication of an event stands.
     pub(super) fn place(&self, event: &str) -> Option<Position> {
-        self.lock().places.get(event).cloned()
+        self.lock().events.position(event)
     }
 
     /// Marks a fault as fired; false if it had fired before.
@@ -413,6 +425,7 @@ impl Board {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::names::Point;
 
     #[test]
     fn a_barrier_holds_until_it_is_closed() {
