@@ -2,16 +2,17 @@
 //! A stage comes in; the story is played on it, settled, and everything it owned is removed.
 //! It must never stop because something looks wrong: what was seen is recorded, others judge.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::phase_reads::{record_audit, record_lookups, record_reads};
 use super::stage::Stage;
 use super::{
-    Notices, nemesis, outbox, program, provision, settle, staff, state, supervisor, workload,
+    Notices, feed, nemesis, outbox, program, provision, settle, staff, state, supervisor, workload,
 };
-use crate::checks::Need;
 use crate::env::EnvError;
-use crate::evidence::event::{Attested, AttestedSubject, Event, ReadWhy};
+use crate::evidence::event::{Attested, AttestedSubject, Event};
 use crate::faults::FaultSpec;
 use crate::faults::withhold::Piece;
 use crate::names::{Cause, Role, TopicRole};
@@ -24,11 +25,11 @@ use crate::wait::{self, Seen};
 
 /// Time in which a worker has to say hello: a process start, on a busy machine.
 const HELLO: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Plays the whole story; what went wrong with the runner itself is recorded as trouble.
 pub async fn play(stage: &Arc<Stage>, notices: &Notices) {
     attest_servers(stage);
+    feed::open(stage);
     let mut ports = Vec::new();
     let played = async {
         provision::open_ports(stage, &mut ports).await?;
@@ -62,6 +63,10 @@ async fn story(stage: &Arc<Stage>, notices: &Notices) -> Result<(), EnvError> {
     let mut created = stage.names.clone();
     created.destinations.retain(|destination, _| !is_left_to_client(&stage.unit, destination));
     stage.broker.provision(&created, &stage.unit.topology).await.map_err(port)?;
+    let is_probed = stage.unit.chaos().is_none() && !stage.unit.faults.is_empty();
+    if is_probed && workload::is_large(&stage.unit) {
+        stage.ledger.index_events().await?;
+    }
     provision::create(stage).await?;
     stage.beside(supervisor::watch);
     for fault in &stage.unit.faults {
@@ -108,13 +113,13 @@ async fn play_phase(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
     }
     record_audit(stage, &phase.name).await?;
     record_lookups(stage).await?;
-    record_reads(stage).await?;
+    record_reads(stage, phase).await?;
     for fault in &stage.unit.faults {
         fault.action().phase_ended(&phase.name, stage.as_ref()).await?;
     }
     if stage.unit.faults.iter().any(|fault| fault.awaited().is_none()) {
         // What an administrator's action left behind is seen before the next phase changes it.
-        record_reads(stage).await?;
+        record_reads(stage, phase).await?;
     }
     Ok(())
 }
@@ -163,55 +168,11 @@ async fn faults_during(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError
     Ok(())
 }
 
-/// The audit trail at the end of a phase, if a check looks at that moment.
-async fn record_audit(stage: &Stage, phase: &str) -> Result<(), EnvError> {
-    if !stage.unit.needs(Need::AuditAfter(phase)) {
-        return Ok(());
-    }
-    let trail = stage.ledger.audit(ReadWhy::During).await?;
-    let rows = trail.len() as u64;
-    for row in trail {
-        stage.recorder.record(Event::AuditRow(row));
-    }
-    stage.recorder.record(Event::AuditRead { after: phase.to_owned(), rows });
-    Ok(())
-}
-
-/// What the broker shows at this moment: where everybody stands, what the topics hold.
-async fn record_reads(stage: &Stage) -> Result<(), EnvError> {
-    // A topic that is compacted need not keep everything, and the broker has to say that it is.
-    if stage.unit.needs(Need::Settings) || stage.unit.topology.is_compacted() {
-        let values = stage.broker.settings(&stage.names, &stage.unit.topology).await;
-        let values = values.map_err(|e| EnvError::new("read", e))?;
-        stage.recorder.record(Event::Settings { values });
-    }
-    for topic in stage.topics() {
-        settle::read_topic(stage, topic, ReadWhy::During).await?;
-    }
-    Ok(())
-}
-
-/// What it costs by now to ask whether each event was handled, if a check compares that.
-async fn record_lookups(stage: &Stage) -> Result<(), EnvError> {
-    if !stage.unit.needs(Need::Lookups) {
-        return Ok(());
-    }
-    for destination in stage.names.destinations.keys() {
-        for event in (1..=stage.unit.workload.events).map(workload::event_id) {
-            let (pages, log_rows) = stage.ledger.look_up(&event, destination).await?;
-            let destination = destination.clone();
-            stage.recorder.record(Event::LookedUp { event, destination, pages, log_rows });
-        }
-    }
-    Ok(())
-}
-
 /// Waits for a phase's condition; unmet by the deadline is recorded and the story goes on.
 async fn until(stage: &Arc<Stage>, phase: &str, condition: &Until) {
     let what = format!("phase {phase}: {condition:?}");
     let started = Instant::now();
-    // A service can wait for minutes, and frequent polling takes CPU time from it.
-    let every = LOOK_EVERY * if stage.unit.state().is_some() { 10 } else { 1 };
+    let every = stage.poll_interval();
     let outcome = wait::until(&what, stage.deadline.clone(), every, || async {
         if let Some(silent) = stage.board.silent_for(HELLO) {
             let detail = format!("{silent} did not send `hello` within {} s", HELLO.as_secs());
@@ -319,10 +280,12 @@ fn missing_copy(stage: &Stage) -> Option<String> {
     if !workers.any(|(name, spec)| is_publisher(spec) && stage.was_started(name)) {
         return None;
     }
-    let again = &stage.unit.workload.again;
-    again.iter().find_map(|copy| {
-        let copies = again.iter().filter(|other| other.event == copy.event).count();
-        let event = workload::event_id(copy.event);
+    let mut copies = BTreeMap::<u32, usize>::new();
+    for copy in &stage.unit.workload.again {
+        *copies.entry(copy.event).or_default() += 1;
+    }
+    copies.into_iter().find_map(|(ordinal, copies)| {
+        let event = workload::event_id(ordinal);
         (stage.board.confirmations(&event) as usize <= copies).then_some(event)
     })
 }
@@ -347,9 +310,9 @@ async fn published(stage: &Stage) -> Seen<()> {
         return running
             .map_or(Seen::Done(()), |name| Seen::NotYet(format!("{name} has not exited")));
     }
-    let withheld = usize::from(stage.unit.state().is_some_and(|state| state.withheld.is_some()));
-    let (confirmed, planned) =
-        (stage.board.confirmed(), stage.unit.workload.events as usize - withheld);
+    let last = stage.board.feed.last(&stage.unit);
+    let withheld = stage.unit.state().and_then(|state| state.withheld).is_some_and(|n| n <= last);
+    let (confirmed, planned) = (stage.board.confirmed(), last as usize - usize::from(withheld));
     if confirmed < planned {
         return Seen::NotYet(format!("{confirmed} of {planned} publishes are acknowledged"));
     }
@@ -418,7 +381,8 @@ async fn forgotten(stage: &Stage, destination: &str) -> Seen<()> {
 }
 
 async fn dead_lettered(stage: &Stage) -> Seen<()> {
-    let wanted = stage.unit.workload.poison.len() as u64;
+    let last = stage.board.feed.last(&stage.unit);
+    let wanted = stage.unit.workload.poison.iter().filter(|n| **n <= last).count() as u64;
     match stage.broker.counts(&stage.names, TopicRole::DeadLetter).await {
         Ok(counts) if counts.messages_in.unwrap_or(0) >= wanted => drained(stage).await,
         Ok(counts) => Seen::NotYet(match counts.messages_in {

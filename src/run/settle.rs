@@ -9,9 +9,12 @@ use super::nemesis;
 use super::node::Node;
 use super::scenario;
 use super::stage::Stage;
+use super::{feed, workload};
+use crate::checks::CheckSpec;
 use crate::env::EnvError;
+use crate::env::ledger::tables::Inbox;
 use crate::evidence::Recorder;
-use crate::evidence::event::{Event, ReadWhy, SettleStep};
+use crate::evidence::event::{Event, LogEntry, ReadWhy, SettleStep};
 use crate::faults::ground::Ground;
 use crate::names::{Cause, TopicRole};
 use crate::wait::{self, Seen};
@@ -31,12 +34,14 @@ pub async fn settle(stage: &Arc<Stage>) {
     step(stage, SettleStep::Heal, Ok(String::from("each fault records its own recovery")));
     step(stage, SettleStep::Expected, quiet(stage).await);
     step(stage, SettleStep::StopWorkers, stop_workers(stage, None).await);
+    feed::close(stage);
     if let Some(lanes) = stage.lanes.get() {
         lanes.record_frames(&stage.recorder);
     }
     step(stage, SettleStep::NoBackend, no_backend(stage).await);
-    step(stage, SettleStep::FinalReads, final_reads(stage).await);
-    if let Err(error) = read_positions(stage, ReadWhy::Teardown).await {
+    let mut audited = Vec::new();
+    step(stage, SettleStep::FinalReads, final_reads(stage, &mut audited).await);
+    if let Err(error) = teardown_reads(stage, &audited).await {
         nemesis::trouble(stage, Cause::Environment, "teardown read", error.to_string());
     }
     containers(stage).await;
@@ -64,7 +69,7 @@ async fn expected(stage: &Arc<Stage>) -> Result<String, EnvError> {
         return Ok(String::from("the scenario does not require an empty backlog"));
     }
     let what = "the backlog to drain";
-    wait::until(what, stage.deadline.clone(), LOOK_EVERY, || async {
+    wait::until(what, stage.deadline.clone(), stage.poll_interval(), || async {
         match stage.board.halted() {
             Some(why) => Seen::Done(Err(EnvError::new("stopped early", why))),
             None => match scenario::drained(stage).await {
@@ -147,14 +152,21 @@ async fn no_backend(stage: &Stage) -> Result<String, EnvError> {
     Ok(String::from("all database connections of the unit are closed"))
 }
 
-async fn final_reads(stage: &Stage) -> Result<String, EnvError> {
+async fn final_reads(stage: &Stage, audited: &mut Vec<i64>) -> Result<String, EnvError> {
     for (process, sent) in stage.board.statements() {
         stage.recorder.record(Event::Statements { process, sent });
     }
-    let (tables, outboxes) = (stage.ledger.tables().await?, stage.ledger.outbox_trail().await?);
-    tables.into_iter().chain(outboxes).for_each(|row| stage.recorder.record(row));
+    // Only `answers` uses the inbox rows of events that have an effect.
+    let has_answers = stage.unit.checks.iter().any(|check| matches!(check, CheckSpec::Answers(_)));
+    let inbox = if has_answers || !workload::is_large(&stage.unit) {
+        Inbox::All
+    } else {
+        Inbox::Superseded
+    };
+    stage.ledger.stream_tables(inbox, |row| stage.recorder.record(row)).await?;
+    stage.ledger.outbox_trail().await?.into_iter().for_each(|row| stage.recorder.record(row));
     super::state::record(stage).await?;
-    read_positions(stage, ReadWhy::Final).await?;
+    *audited = read_audit(stage, ReadWhy::Final).await?;
     for topic in stage.topics() {
         read_topic(stage, topic, ReadWhy::Final).await?;
     }
@@ -162,16 +174,27 @@ async fn final_reads(stage: &Stage) -> Result<String, EnvError> {
 }
 
 /// The audit trail and where everybody stands: what must not move any more after the final read.
-async fn read_positions(stage: &Stage, why: ReadWhy) -> Result<(), EnvError> {
-    for row in stage.ledger.audit(why).await? {
-        stage.recorder.record(Event::AuditRow(row));
+async fn teardown_reads(stage: &Stage, audited: &[i64]) -> Result<(), EnvError> {
+    if workload::is_large(&stage.unit) && stage.ledger.audit_numbers().await? == audited {
+        stage.recorder.record(Event::AuditUnchanged { rows: audited.len() as u64 });
+    } else {
+        read_audit(stage, ReadWhy::Teardown).await?;
     }
-    if why == ReadWhy::Teardown {
-        for topic in stage.topics() {
-            stands(stage, topic, why).await?;
-        }
+    for topic in stage.topics() {
+        stands(stage, topic, ReadWhy::Teardown).await?;
     }
     Ok(())
+}
+
+/// Records the audit table, and returns the sequence numbers of its rows.
+pub(super) async fn read_audit(stage: &Stage, why: ReadWhy) -> Result<Vec<i64>, EnvError> {
+    let mut numbers = Vec::new();
+    let read = stage.ledger.stream_audit(why, |row| {
+        numbers.push(row.audit_seq);
+        stage.recorder.record(Event::AuditRow(row));
+    });
+    read.await?;
+    Ok(numbers)
 }
 
 /// Everything that the broker shows of a topic: positions, counts, then the log itself.
@@ -179,18 +202,31 @@ async fn read_positions(stage: &Stage, why: ReadWhy) -> Result<(), EnvError> {
 /// # Errors
 /// When the broker does not answer; what was read until then is recorded.
 pub async fn read_topic(stage: &Stage, topic: TopicRole, why: ReadWhy) -> Result<(), EnvError> {
-    let port = |e: crate::brokers::BrokerError| EnvError::new("read", e);
+    read_summary(stage, topic, why).await?;
+    let mut entries = 0;
+    let mut sink = |chunk: Vec<LogEntry>| {
+        entries += chunk.len() as u64;
+        for entry in chunk {
+            stage.recorder.record(Event::LogEntry(LogEntry { why, ..entry }));
+        }
+    };
+    let read = stage.broker.stream_log(&stage.names, topic, &mut sink).await;
+    read.map_err(|e| EnvError::new("read", e))?;
+    stage.recorder.record(Event::LogRead { topic, why, entries });
+    Ok(())
+}
+
+/// Records the positions and counts of a topic.
+pub(super) async fn read_summary(
+    stage: &Stage,
+    topic: TopicRole,
+    why: ReadWhy,
+) -> Result<(), EnvError> {
     stands(stage, topic, why).await?;
-    let mut counts = stage.broker.counts(&stage.names, topic).await.map_err(port)?;
+    let counts = stage.broker.counts(&stage.names, topic).await;
+    let mut counts = counts.map_err(|e| EnvError::new("read", e))?;
     counts.why = why;
     stage.recorder.record(Event::TopicCounts(counts));
-    let entries = stage.broker.read_log(&stage.names, topic).await.map_err(port)?;
-    let read = entries.len() as u64;
-    for mut entry in entries {
-        entry.why = why;
-        stage.recorder.record(Event::LogEntry(entry));
-    }
-    stage.recorder.record(Event::LogRead { topic, why, entries: read });
     Ok(())
 }
 

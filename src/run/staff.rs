@@ -2,6 +2,7 @@
 //! A worker's name in the scenario comes in; live processes, armed and recorded, come out.
 //! It must never hand a worker an address that is not a link.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
 
@@ -9,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::stage::Stage;
-use super::{outbox, program, workload};
+use super::{feed, outbox, program, workload};
 use crate::env::EnvError;
 use crate::env::ledger::outbox::table;
 use crate::evidence::event::{Event, Process};
@@ -96,8 +97,13 @@ pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Resul
     let worker = Arc::new(worker);
     // It is known before it learns what to do, so that whatever it says can be answered.
     stage.live.lock().unwrap_or_else(PoisonError::into_inner).insert(process, Arc::clone(&worker));
-    if let Some(start) = start {
-        worker.send(&ToWorker::Start(Box::new(start)));
+    match start.map(Box::new) {
+        Some(start) if feed::streams_to(stage, spec) => {
+            worker.send(&ToWorker::StartStreamed(start));
+            stage.board.feed.join(worker);
+        }
+        Some(start) => worker.send(&ToWorker::Start(start)),
+        None => {}
     }
     Ok(())
 }
@@ -158,8 +164,13 @@ fn needs_database(spec: &WorkerSpec) -> bool {
 }
 
 fn workload(stage: &Stage, name: &str, spec: &WorkerSpec, process: &Process) -> Vec<WorkItem> {
-    let all = || workload::items(&stage.unit, spec.publishes.as_ref());
+    let all = || -> Vec<WorkItem> {
+        let last = feed::plan_rest(stage);
+        let publishes = workload::publishes(&stage.unit, spec.publishes.as_ref());
+        publishes.take_while(|own| own.0 <= last).map(|(_, _, item)| item).collect()
+    };
     match spec.role {
+        Role::Producer if feed::streams_to(stage, spec) => Vec::new(),
         Role::Producer => all(),
         Role::Application => outbox::requests(stage, name, process, all()),
         Role::Consumer | Role::Redriver | Role::Reconciler | Role::Relay => Vec::new(),
@@ -228,7 +239,10 @@ fn options(stage: &Stage, spec: &WorkerSpec, process: &Process) -> Properties {
 fn behaviour(stage: &Stage, spec: &WorkerSpec) -> BehaviourTable {
     let workload = &stage.unit.workload;
     let rules = |ordinal| rules_of(&spec.handler, ordinal, workload).map(BehaviourRule::of);
-    let events = (1..=workload.events)
+    let selected: BTreeSet<u32> =
+        spec.handler.iter().flat_map(|rule| rule.of.ordinals(workload, workload.events)).collect();
+    let events = selected
+        .into_iter()
         .flat_map(|ordinal| {
             let ids = workload::ids(&stage.unit, ordinal).into_iter();
             ids.map(move |id| (id, rules(ordinal).collect::<Vec<_>>()))

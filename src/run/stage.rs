@@ -82,6 +82,12 @@ impl Stage {
         self.strikes.lock().unwrap_or_else(PoisonError::into_inner).spawn(strike);
     }
 
+    /// The interval for polling servers. In a long wait, frequent polls take CPU from the workers.
+    pub(super) fn poll_interval(&self) -> Duration {
+        let is_long = self.unit.state().is_some() || super::feed::is_streamed(&self.unit);
+        Duration::from_millis(if is_long { 200 } else { 20 })
+    }
+
     /// Ends all strikes: they hold the stage, and would wait for what no longer comes.
     pub fn end_strikes(&self) {
         drop(std::mem::take(&mut *self.strikes.lock().unwrap_or_else(PoisonError::into_inner)));

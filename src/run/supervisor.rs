@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::stage::Stage;
 use super::{nemesis, staff};
+use crate::env::ledger::audit::EffectCount;
 use crate::evidence::event::{Event, Exit, Process};
 use crate::faults::FaultSpec;
 use crate::names::{Cause, Role, TopicRole};
@@ -42,7 +43,7 @@ pub(super) fn exited(stage: &Arc<Stage>, process: Process, exit: Exit) {
     }
     // Exiting is a valid reaction to an outage, or to having nothing to do.
     let has_started = stage.board.is_ready(&process);
-    let was_idle = has_started && stage.board.delivered_to(&process).is_empty();
+    let was_idle = has_started && !stage.board.has_deliveries(&process);
     if is_outage(stage) || was_idle && exit == Exit::Code(0) {
         stage.board.programs.forgive_exits();
     }
@@ -92,23 +93,27 @@ fn is_outage(stage: &Stage) -> bool {
     stage.board.programs.outage.try_lock().is_err() || stage.unit.faults.iter().any(is_active)
 }
 
-/// Samples the database and the broker until the unit ends: a program reports no progress itself.
+/// Samples the database and the broker until the unit ends, for programs and streamed workloads.
 pub(super) async fn watch(stage: Arc<Stage>) {
     let programs = || stage.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
-    if programs().next().is_none() {
+    let has_programs = programs().next().is_some();
+    if !has_programs && !super::feed::is_streamed(&stage.unit) {
         return;
     }
     let (mut best, mut last) = ((0, 0), Instant::now());
+    let (started, mut count) = (Instant::now(), EffectCount::default());
     while stage.board.halted().is_none() {
-        wait::late(Instant::now() + SAMPLE_EVERY).await;
-        if stage.unit.workers.values().any(|spec| spec.redrive.is_some()) {
+        // The interval grows, so that even a day has fewer than 10,000 samples.
+        wait::late(Instant::now() + SAMPLE_EVERY.max(started.elapsed() / 1000)).await;
+        if has_programs && stage.unit.workers.values().any(|spec| spec.redrive.is_some()) {
             // The next sample catches up if the database is down.
             let _ = stage.ledger.mirror_effects().await;
         }
         // A server that a fault has taken down shows no progress.
-        let effects = stage.ledger.effects_in_all().await.unwrap_or(0).max(best.0);
+        let effects = stage.ledger.count_effects(&mut count).await.unwrap_or(0).max(best.0);
         let now = acknowledged(&stage).await;
         let acknowledged = now.max(best.1);
+        stage.board.note_sampled(effects, acknowledged);
         let supervised = stage.board.programs.supervised.lock().await;
         if supervised.is_empty() {
             continue;
@@ -123,7 +128,7 @@ pub(super) async fn watch(stage: Arc<Stage>) {
         let owed = u64::from(stage.board.events_received()) * stage.names.destinations.len() as u64;
         if now >= owed {
             last = Instant::now();
-        } else if stage.deadline.at() < last + PAUSE_MAX {
+        } else if has_programs && stage.deadline.at() < last + PAUSE_MAX {
             stage.deadline.went_forward();
         }
         if let Some(detail) = programs().find_map(|(name, spec)| misdirected(&stage, name, spec)) {
@@ -134,12 +139,10 @@ pub(super) async fn watch(stage: Arc<Stage>) {
 
 /// How many of the confirmed events are acknowledged, summed over the destinations.
 async fn acknowledged(stage: &Stage) -> u64 {
-    let events = (1..=stage.unit.workload.events).map(super::workload::event_id);
-    let places: Vec<_> = events.filter_map(|event| stage.board.place(&event)).collect();
     let mut sum = 0;
     for group in stage.names.destinations.values() {
         if let Ok(cursor) = stage.broker.cursor(&stage.names, TopicRole::Source, group).await {
-            sum += places.iter().filter(|place| cursor.acknowledges(place)).count() as u64;
+            sum += stage.board.acknowledged(&cursor);
         }
     }
     sum

@@ -9,7 +9,7 @@ use crate::evidence::event::PlannedEvent;
 use crate::evidence::seal::sha256_of;
 use crate::names::Properties;
 pub use crate::names::event_id::event_id;
-use crate::names::event_id::{event_integer, event_uuid};
+use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
 use crate::plan::Unit;
 use crate::suite::model::{AgainPayload, Share};
 use crate::suite::program::{MESSAGE_PLACEHOLDERS, Sample, filled};
@@ -21,11 +21,23 @@ use crate::workers::protocol::{ItemAttributes, WorkItem};
 pub const REDRIVE_ID: &str = "r1";
 /// The pattern of the redriver that gives letters other ids.
 const FRESH_ID: &str = "fresh-id";
+const SMALL_EVENTS_MAX: u32 = 1_000;
+
+/// A large unit is polled less often, and does not record the same rows twice.
+pub(super) fn is_large(unit: &Unit) -> bool {
+    unit.workload.events > SMALL_EVENTS_MAX
+}
 
 /// Whether an id is that of an event of a workload with so many.
 pub fn is_planned(id: &str, events: u32) -> bool {
-    let ordinal = id.strip_prefix("e-").and_then(|ordinal| ordinal.parse().ok());
-    ordinal.is_some_and(|ordinal| (1..=events).contains(&ordinal) && event_id(ordinal) == id)
+    ordinal_of(id).is_some_and(|ordinal| ordinal <= events)
+}
+
+/// Whether an id is one of the [`ids`] of an event.
+pub(super) fn is_known(unit: &Unit, id: &str) -> bool {
+    let events = unit.workload.events;
+    let is_renamed = |n: u32| n <= events && ids(unit, n).iter().any(|own| own == id);
+    is_planned(id, events) || id.rsplitn(3, '-').last().and_then(ordinal_of).is_some_and(is_renamed)
 }
 
 /// Every id that the n-th event can come under: its own, and the one that the wrong redriver gives
@@ -44,11 +56,20 @@ pub fn events(unit: &Unit) -> Vec<(PlannedEvent, WorkItem)> {
 
 /// What a producer publishes, in this order: its events, then those that are published again.
 pub fn items(unit: &Unit, share: Option<&Share>) -> Vec<WorkItem> {
-    let own = (1..=unit.workload.events).filter(|n| has_first(share, *n, &unit.workload));
-    let own = own.filter(|n| unit.state().is_none_or(|state| state.withheld != Some(*n)));
-    let first = own.map(|ordinal| event(unit, ordinal).1);
-    let copies = again(unit).filter(|_| has_copies(share)).map(|(_, item)| item);
-    first.chain(copies).collect()
+    publishes(unit, share).map(|(_, _, item)| item).collect()
+}
+
+/// Generates [`items`] on demand, each with its ordinal and its planned form.
+pub(super) fn publishes<'a>(
+    unit: &'a Unit,
+    share: Option<&'a Share>,
+) -> Box<dyn Iterator<Item = (u32, PlannedEvent, WorkItem)> + Send + 'a> {
+    let own = (1..=unit.workload.events).filter(move |n| has_first(share, *n, &unit.workload));
+    let own = own.filter(move |n| unit.state().is_none_or(|state| state.withheld != Some(*n)));
+    let first = own.map(move |ordinal| (ordinal, event(unit, ordinal)));
+    let copies = unit.workload.again.iter().map(|copy| copy.event).zip(again(unit));
+    let all = first.chain(copies.take_while(move |_| has_copies(share)));
+    Box::new(all.map(|(ordinal, (planned, item))| (ordinal, planned, item)))
 }
 
 /// What is published for a second time, as planned and as the producer gets it.
@@ -77,7 +98,7 @@ fn conflict(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     (planned, item)
 }
 
-fn event(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
+pub(super) fn event(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     let id = event_id(ordinal);
     let key = key((ordinal - 1) % unit.workload.keys.max(1) + 1);
     let raw = unit.workload.bytes.iter().find(|raw| raw.event == ordinal);
@@ -141,7 +162,10 @@ fn amount(unit: &Unit, ordinal: u32) -> i64 {
 /// JSON with the fields that the workers' handlers read, padded to the size that was asked for, or
 /// what a program reads.
 fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
-    let id = fill(unit, "{event}", ordinal, key, amount);
+    let id = match unit.state() {
+        Some(_) => fill(unit, "{event}", ordinal, key, amount),
+        None => event_id(ordinal),
+    };
     let poison = unit.programs().find_map(|program| program.poison.as_ref());
     let poison = poison.filter(|_| unit.workload.poison.contains(&ordinal));
     let sample = sample(unit, ordinal).filter(|_| poison.is_none());
