@@ -13,8 +13,8 @@ use crate::suite::rule::Rule;
 use crate::suite::scene::Scene;
 use crate::suite::source::Route;
 
-/// Events of a workload at most; each is evidence that is kept and judged in memory.
-pub(super) const EVENTS: u64 = MOST_EVENTS as u64;
+/// The limit on keys, redrive sizes and lists of events.
+pub(super) const EVENTS: u64 = 100_000;
 /// Why processes and partitions have a greatest number.
 pub(super) const MACHINE: &str = "use fewer: they all run on one machine";
 /// Why events and what is counted like them have a greatest number.
@@ -133,7 +133,8 @@ pub(super) fn settings(
 fn workload(scene: &mut Scene) {
     let workload = &scene.scenario.workload;
     let route = scene.at("workload");
-    let bound = Bound { of: "events", least: 1, most: EVENTS, why: STORY };
+    let why = "use fewer events: an event id has at most seven digits";
+    let bound = Bound { of: "events", least: 1, most: MOST_EVENTS.into(), why };
     keep(scene, &route.key("events"), workload.events.into(), &bound);
     let most = u64::from(workload.events).clamp(1, EVENTS);
     let why = "use fewer keys or more events: each key needs at least one event";
@@ -227,9 +228,9 @@ fn limits(scene: &mut Scene) {
     let limits = &scene.scenario.limits;
     let route = scene.at("limits");
     let why = "use a shorter deadline, so that one scenario cannot block the others";
-    let bound = Bound { of: "seconds", least: 1, most: 3600, why };
+    let bound = Bound { of: "seconds", least: 1, most: 86_400, why };
     keep(scene, &route.key("deadline_s"), limits.deadline_s.into(), &bound);
-    let bound = Bound { of: "deliveries", least: 1, most: 10_000_000, why: STORY };
+    let bound = Bound { of: "deliveries", least: 1, most: 1_000_000_000, why: STORY };
     keep(scene, &route.key("deliveries"), limits.deliveries, &bound);
     let destinations = scene.scenario.topology.destinations.len() as u64;
     let workload = &scene.scenario.workload;
