@@ -49,7 +49,9 @@ impl Check for Settled {
         let rows = |why| -> BTreeMap<i64, &str> {
             history.audit(why).map(|row| (row.audit_seq, row.event.as_str())).collect()
         };
-        let (last, later) = (rows(ReadWhy::Final), rows(ReadWhy::Teardown));
+        let is_same = history.events().any(|event| matches!(event, Event::AuditUnchanged { .. }));
+        let later = rows(if is_same { ReadWhy::Final } else { ReadWhy::Teardown });
+        let last = rows(ReadWhy::Final);
         for (seq, event) in last.iter().chain(&later) {
             tally.examined();
             if last.contains_key(seq) != later.contains_key(seq) {

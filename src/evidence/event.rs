@@ -56,6 +56,10 @@ pub enum Event {
     Planned(PlannedEvent),
     /// A second publication of one under its id, which can have another payload or key.
     PlannedAgain(PlannedEvent),
+    /// The workload was ended early, after this many planned events.
+    WorkloadEnded {
+        events: u32,
+    },
     /// Phases follow each other; a phase lasts until the next one.
     Phase {
         name: String,
@@ -170,6 +174,10 @@ pub enum Event {
     /// (`during`) are those of that moment.
     AuditRead {
         after: String,
+        rows: u64,
+    },
+    /// Replaces the teardown read of the audit table, which had the rows of the final read.
+    AuditUnchanged {
         rows: u64,
     },
     QuarantineRow {

@@ -284,12 +284,7 @@ fn record_opening(shared: &Shared, recorder: &Recorder, unit: &Unit) {
         seed: unit.seed,
         began_ms: Some(jiff::Timestamp::now().as_millisecond()),
     });
-    for (planned, _) in workload::events(unit) {
-        recorder.record(Event::Planned(planned));
-    }
-    for (planned, _) in workload::again(unit) {
-        recorder.record(Event::PlannedAgain(planned));
-    }
+    super::feed::record_opening(unit, recorder);
 }
 
 /// Leases, plays and clears up; an interruption ends it wherever it is.

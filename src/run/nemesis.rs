@@ -25,6 +25,7 @@ pub async fn hear(stage: Arc<Stage>, mut said: UnboundedReceiver<Said>) {
             Said::Garbage(process, _) if stage.board.ended_unheard(&process) => {}
             Said::Garbage(process, why) => garbage_came(&stage, process, why),
             Said::TooMuch(process, claims) => too_much_came(&stage, process, claims),
+            Said::Credit(credit) => drop(credit),
             Said::Ended(process, exit) => process_ended(&stage, process, exit),
         }
     }
@@ -104,9 +105,7 @@ fn out_of_order(stage: &Stage, process: &Process, message: &FromWorker) -> Optio
         FromWorker::At { event, .. } | FromWorker::Result { event: Some(event), .. } => event,
         _ => return None,
     };
-    let known = stage.unit.workload.events;
-    let planned =
-        (1..=known).any(|ordinal| super::workload::ids(&stage.unit, ordinal).contains(event));
+    let planned = super::workload::is_known(&stage.unit, event);
     (!planned).then(|| {
         let shown: String = event.chars().take(40).flat_map(char::escape_default).collect();
         format!("reported event '{shown}', which is not in the workload")

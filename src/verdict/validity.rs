@@ -94,8 +94,8 @@ fn identity(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem> {
         wrong(String::from("the history is not sealed"));
     }
     let planned: Vec<_> = history.planned().collect();
-    if planned.len() != unit.workload.events as usize {
-        let (had, wanted) = (planned.len(), unit.workload.events);
+    let (had, wanted) = (planned.len(), events_wanted(unit, history, planned.len()));
+    if had != wanted as usize {
         wrong(format!("the event count is {had} in the history but {wanted} in the plan"));
     }
     let are = |is: fn(&PlannedEvent) -> bool| -> BTreeSet<u32> {
@@ -106,11 +106,22 @@ fn identity(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem> {
         ("poison", are(|event| event.poison), &workload.poison),
         ("marked", are(|event| event.marked), &workload.marked),
     ] {
-        if are != planned.iter().copied().collect() {
+        if are != planned.iter().copied().filter(|n| *n <= wanted).collect() {
             wrong(format!("the {of} events in the history differ from the plan"));
         }
     }
     problems
+}
+
+/// Fewer than in the plan if the workload was ended early, or the unit was aborted before its
+/// streamed workload was recorded.
+fn events_wanted(unit: &Unit, history: &History, had: usize) -> u32 {
+    let fewer = history.events().find_map(|event| match event {
+        Event::WorkloadEnded { events } => Some(*events),
+        Event::Trouble { .. } => u32::try_from(had).ok(),
+        _ => None,
+    });
+    fewer.unwrap_or(u32::MAX).min(unit.workload.events)
 }
 
 /// Versions that were attested, by what they are about.

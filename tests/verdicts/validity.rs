@@ -2,7 +2,9 @@
 //! A `World` in order comes in, damaged in one way at a time; the cause must be the right one.
 //! It must never let a run pass whose evidence somebody could not have vouched for.
 
-use ackproof::evidence::event::{AttestedSubject, ContainerState, Event, Exit, SettleStep};
+use ackproof::evidence::event::{
+    AttestedSubject, ContainerState, Event, Exit, ReadWhy, SettleStep,
+};
 use ackproof::faults::FaultSpec;
 use ackproof::faults::kill::AfterKill;
 use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Role, ServerKind};
@@ -380,4 +382,26 @@ fn a_restart_that_nobody_saw_is_not_healed() {
     });
     assert_outcome(&cell, Outcome::Pass, None, "");
     assert_eq!(cell.faults[0].healed, None);
+}
+
+#[test]
+fn a_workload_that_ended_early_has_exactly_the_recorded_events() {
+    for (events, expected) in [(2, Outcome::Pass), (3, Outcome::Inconclusive)] {
+        let mut world = World::new();
+        world.unit(SUBJECT).workload.events = 5;
+        world.unit(SUBJECT).workload.poison = vec![4];
+        world.tell(SUBJECT, |story| story.and(Event::WorkloadEnded { events }));
+        assert_eq!(world.outcome().outcome, expected);
+    }
+}
+
+#[test]
+fn an_unchanged_audit_table_need_not_be_recorded_twice() {
+    let is_repeat =
+        |event: &Event| matches!(event, Event::AuditRow(row) if row.why == ReadWhy::Teardown);
+    let mut world = World::new();
+    world.tell(SUBJECT, |story| story.without(is_repeat));
+    assert_ne!(world.outcome().outcome, Outcome::Pass);
+    world.tell(SUBJECT, |story| story.and(Event::AuditUnchanged { rows: 2 }));
+    assert_eq!(world.outcome().outcome, Outcome::Pass);
 }

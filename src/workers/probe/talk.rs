@@ -78,7 +78,7 @@ impl Talk {
                 let ended = Ended { exit, bye: None, log: self.worker.log_tail() };
                 Err(format!("the worker ended with {} before `hello`{}", ended.exit, ended.words()))
             }
-            Ok(Some(Said::TooMuch(..)) | None) => {
+            Ok(Some(Said::TooMuch(..) | Said::Credit(_)) | None) => {
                 Err("no message was received from the worker".into())
             }
             Err(_) => Err(format!(
@@ -108,7 +108,7 @@ impl Talk {
                     Said::Ended(_, exit) => return Ok(exit),
                     Said::Message(_, FromWorker::Bye { reason, .. }) => bye = Some(reason),
                     Said::Garbage(_, why) => return Err(why),
-                    Said::Message(..) | Said::TooMuch(..) => {}
+                    Said::Message(..) | Said::TooMuch(..) | Said::Credit(_) => {}
                 }
             }
             Err("the worker's exit status is unknown".into())
