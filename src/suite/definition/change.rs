@@ -104,7 +104,7 @@ pub struct Change {
     /// Runs the service without faults and without this event (1-based). The `state` check must
     /// notice that it is missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 100_000))]
+    #[schemars(range(min = 1, max = 9_999_999))]
     pub withhold_event: Option<u32>,
 }
 

@@ -10,7 +10,7 @@ use crate::spec::time::Time;
 use crate::suite::model::Workload;
 
 /// Events of a workload at most; one beyond that is a problem of its own.
-pub const MOST_EVENTS: u32 = 100_000;
+pub const MOST_EVENTS: u32 = 9_999_999;
 
 /// Exit code of a process whose handler was told to crash (`docs/worker-protocol.md`, section 6.3).
 pub const CRASH_CODE: i32 = 70;

@@ -477,9 +477,9 @@ impl Until {
 #[serde(deny_unknown_fields)]
 pub struct Limits {
     /// Timeout for the whole unit, in seconds. Extends up to threefold while it makes progress.
-    #[schemars(range(min = 1, max = 3600))]
+    #[schemars(range(min = 1, max = 86_400))]
     pub deadline_s: u32,
     /// Total deliveries across all workers after which the unit counts as a hot loop.
-    #[schemars(range(min = 1, max = 10_000_000))]
+    #[schemars(range(min = 1, max = 1_000_000_000))]
     pub deliveries: u64,
 }

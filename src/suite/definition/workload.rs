@@ -12,7 +12,7 @@ use crate::suite::handler::Selection;
 #[serde(deny_unknown_fields)]
 pub struct Workload {
     /// Number of events, named `e-0001`, `e-0002`, …
-    #[schemars(range(min = 1, max = 100_000))]
+    #[schemars(range(min = 1, max = 9_999_999))]
     pub events: u32,
     /// Number of distinct message keys, assigned round-robin.
     #[schemars(range(min = 1, max = 100_000))]
@@ -28,11 +28,11 @@ pub struct Workload {
     /// 1-based ordinals of the events in the `poison` set. This only labels them: to make them
     /// fail, add a `handler` rule or an invalid payload under `bytes`.
     #[serde(default)]
-    #[schemars(inner(range(min = 1, max = 100_000)))]
+    #[schemars(inner(range(min = 1, max = 9_999_999)))]
     pub poison: Vec<u32>,
     /// 1-based ordinals of the events in the `marked` set, which rules and checks can select.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(inner(range(min = 1, max = 100_000)))]
+    #[schemars(inner(range(min = 1, max = 9_999_999)))]
     pub marked: Vec<u32>,
     /// Events with a raw payload instead of a JSON order. Their event id is sent only in a header
     /// or property.
@@ -96,7 +96,7 @@ impl Attribute {
 #[serde(deny_unknown_fields)]
 pub struct RawPayload {
     /// The 1-based ordinal of the event.
-    #[schemars(range(min = 1, max = 100_000))]
+    #[schemars(range(min = 1, max = 9_999_999))]
     pub event: u32,
     /// The Base64-encoded payload. An empty string gives an empty payload.
     pub base64: String,
@@ -107,7 +107,7 @@ pub struct RawPayload {
 #[serde(deny_unknown_fields)]
 pub struct Again {
     /// The 1-based ordinal of the event.
-    #[schemars(range(min = 1, max = 100_000))]
+    #[schemars(range(min = 1, max = 9_999_999))]
     pub event: u32,
     /// The payload of the repeat publish.
     pub payload: AgainPayload,
