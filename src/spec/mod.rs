@@ -3,6 +3,7 @@
 
 pub mod admin;
 pub mod barrier;
+pub(crate) mod chaos;
 pub mod cut;
 pub mod frame;
 pub mod freeze;
@@ -57,6 +58,8 @@ pub enum FaultSpec {
     Swap(swap::SwapSpec),
     /// Send SIGTERM to a worker at a failpoint, and SIGKILL if it is still running after 30 s.
     Terminate(terminate::TerminateSpec),
+    /// Inject many overlapping faults, from a seed or from a list of steps.
+    Chaos(chaos::ChaosSpec),
 }
 
 impl FaultSpec {
@@ -73,6 +76,7 @@ impl FaultSpec {
             Self::Restart(spec) => &spec.id,
             Self::Cut(spec) => &spec.id,
             Self::Frame(spec) => &spec.id,
+            Self::Chaos(spec) => &spec.id,
             Self::Skew(spec) => &spec.id,
             Self::Swap(spec) => &spec.id,
         }
@@ -80,7 +84,10 @@ impl FaultSpec {
 
     /// Whether it takes a server of this kind down, under whoever else works there.
     pub fn takes_down(&self, server: ServerKind) -> bool {
-        matches!(self, Self::Restart(spec) if spec.target.is(server)) || self.exchanges(server)
+        let stops = |step: &chaos::Step| step.fault.server().is_some_and(|own| own.is(server));
+        matches!(self, Self::Restart(spec) if spec.target.is(server))
+            || matches!(self, Self::Chaos(spec) if spec.steps.iter().any(stops))
+            || self.exchanges(server)
     }
 
     /// Whether it leaves another version of a server of this kind.
@@ -108,6 +115,7 @@ impl FaultSpec {
             | Self::Admin(_)
             | Self::Cut(_)
             | Self::Frame(_)
+            | Self::Chaos(_)
             | Self::Skew(_) => None,
         }
     }
@@ -128,6 +136,7 @@ impl FaultSpec {
             | Self::Admin(_)
             | Self::Frame(_)
             | Self::Restart(_)
+            | Self::Chaos(_)
             | Self::Skew(_)
             | Self::Swap(_) => None,
         }
@@ -151,6 +160,7 @@ impl FaultSpec {
             | Self::Withhold(_)
             | Self::Admin(_)
             | Self::Cut(_)
+            | Self::Chaos(_)
             | Self::Skew(_) => self.trigger().map(|when| when.worker.as_str()),
         }
     }
@@ -171,6 +181,7 @@ impl FaultSpec {
             | Self::Cut(_)
             | Self::Frame(_)
             | Self::Restart(_)
+            | Self::Chaos(_)
             | Self::Skew(_)
             | Self::Swap(_) => None,
         }
@@ -189,6 +200,7 @@ impl FaultSpec {
             | Self::Admin(_)
             | Self::Cut(_)
             | Self::Restart(_)
+            | Self::Chaos(_)
             | Self::Skew(_)
             | Self::Swap(_) => self.goes_down()?.1.map(|at| (&at.frame, at.which)),
         }
@@ -207,6 +219,7 @@ impl FaultSpec {
             | Self::Admin(_)
             | Self::Cut(_)
             | Self::Restart(_)
+            | Self::Chaos(_)
             | Self::Skew(_)
             | Self::Swap(_) => self.trigger().filter(|when| when.worker == worker).cloned(),
         }
@@ -228,6 +241,7 @@ impl FaultSpec {
             | Self::Admin(_)
             | Self::Frame(_)
             | Self::Restart(_)
+            | Self::Chaos(_)
             | Self::Skew(_)
             | Self::Swap(_) => None,
         }
@@ -265,6 +279,7 @@ impl FaultSpec {
             | Self::Admin(_)
             | Self::Frame(_)
             | Self::Restart(_)
+            | Self::Chaos(_)
             | Self::Skew(_)
             | Self::Swap(_) => {}
         }

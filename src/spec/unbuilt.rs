@@ -35,6 +35,7 @@ pub fn reason(fault: &FaultSpec) -> Option<&'static str> {
         | FaultSpec::Frame(_)
         | FaultSpec::Withhold(_)
         | FaultSpec::Restart(_)
+        | FaultSpec::Chaos(_)
         | FaultSpec::Swap(_)
         | FaultSpec::Admin(_) => None,
     }

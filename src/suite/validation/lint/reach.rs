@@ -132,6 +132,7 @@ fn is_wide(fault: &FaultSpec) -> bool {
         FaultSpec::Restart(_)
         | FaultSpec::Cut(_)
         | FaultSpec::Frame(_)
+        | FaultSpec::Chaos(_)
         | FaultSpec::Skew(_)
         | FaultSpec::Swap(_) => true,
         FaultSpec::Kill(_)
@@ -218,7 +219,7 @@ fn clause(scene: &Scene, fault: &FaultSpec) -> &'static str {
         FaultSpec::Stall(_) | FaultSpec::Freeze(_) | FaultSpec::Skew(_) => "LIFE-2",
         FaultSpec::Barrier(_) => "INB-2",
         FaultSpec::Terminate(_) => "LIFE-3",
-        FaultSpec::Cut(_) => "LIFE-1",
+        FaultSpec::Cut(_) | FaultSpec::Chaos(_) => "LIFE-1",
         FaultSpec::Frame(_) => "PRD-2",
         FaultSpec::Swap(_) => "VER-1",
         FaultSpec::Restart(_) => "ACK-1",

@@ -229,6 +229,10 @@ fn during(scene: &mut Scene, route: &Route, id: &str) {
                 format!("fault `{id}` is instantaneous, so nothing can happen during it"),
             );
         }
+        Some(FaultSpec::Chaos(_)) => {
+            let message = format!("`{id}` is a schedule of faults: `during` requires a single one");
+            scene.report(Rule::NothingToExamine, route, message);
+        }
         Some(_) => {}
     }
 }

@@ -54,6 +54,7 @@ pub(super) fn validate(scene: &mut Scene) {
             FaultSpec::Swap(spec) => swap(scene, &route, spec),
             FaultSpec::Cut(spec) => cut(scene, &route, spec),
             FaultSpec::Frame(spec) => frame(scene, &route, spec, scene.brokers()),
+            FaultSpec::Chaos(spec) => super::chaos::validate(scene, &route, spec),
             FaultSpec::Skew(spec) => {
                 scene.known_worker(&route.key("worker"), &spec.worker);
             }
@@ -346,6 +347,7 @@ pub(in crate::suite) fn kind(fault: &FaultSpec) -> &'static str {
         FaultSpec::Restart(_) => "restart",
         FaultSpec::Cut(_) => "cut",
         FaultSpec::Frame(_) => "frame",
+        FaultSpec::Chaos(_) => "chaos",
         FaultSpec::Skew(_) => "skew",
         FaultSpec::Swap(_) => "swap",
     }

@@ -4,6 +4,7 @@
 
 mod attributes;
 mod bounds;
+mod chaos;
 mod checks;
 mod combinations;
 mod consequences;

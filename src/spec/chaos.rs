@@ -1,0 +1,242 @@
+//! The `chaos` fault: a schedule of faults that overlap and repeat.
+
+mod schedule;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::FaultSpec;
+use super::cut::{HowCut, Server};
+use super::restart::HowDown;
+use super::time::Time;
+use crate::names::{BrokerKind, ID_PATTERN, wire_name};
+use crate::wire::BrokerError;
+
+pub(crate) const DEFAULT_STEPS: u32 = 10;
+pub(crate) const MOST_STEPS: u32 = 1000;
+
+/// A schedule of faults, generated from `seed` or listed under `steps`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ChaosSpec {
+    /// Fault id, unique within the scenario.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub(crate) id: String,
+    /// The consumer whose progress triggers the steps, and whose processes they target.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub(crate) worker: String,
+    /// The phase in which the schedule runs.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub(crate) in_phase: String,
+    /// Generates the steps. It fixes the schedule, not the timing of brokers and workers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) seed: Option<u64>,
+    /// Number of steps to generate. Default: 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = MOST_STEPS))]
+    pub(crate) count: Option<u32>,
+    /// The kinds of fault to generate. Default: all that the broker and the topology support.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) faults: Vec<Kind>,
+    /// Spreads the publishes over this time. Default: as fast as they are consumed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) duration: Option<Time>,
+    /// An explicit schedule, instead of `seed`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) steps: Vec<Step>,
+}
+
+/// One fault of a schedule.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ChaosStep")]
+pub(crate) struct Step {
+    /// The kind of fault to inject.
+    pub(crate) fault: Kind,
+    /// The step is due when the consumer has reached this many distinct events.
+    #[schemars(range(min = 1))]
+    pub(crate) event: u32,
+    /// Injects the fault at the next such frame, into the process that owns the frame.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) at: Option<Aim>,
+    /// With `at`: matching frames to let pass first. Commits count from an event's first commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) skip: Option<u32>,
+    /// Without `at`: time between the step becoming due and its injection.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) delay: Option<Time>,
+    /// Time until the fault is healed. Default: 0 for `kill` and `terminate`, otherwise 2 s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lasts: Option<Time>,
+    /// For `cut`: the server whose connections are affected. Default: `broker`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) link: Option<Server>,
+    /// For `cut`: the type of network fault. Default: `refused`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cut: Option<HowCut>,
+    /// For restarts and `leader_loss`: how the server goes down. Default: `killed`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) down: Option<HowDown>,
+    /// For `error_response`: the error to return.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) error: Option<BrokerError>,
+}
+
+/// A kind of fault in a schedule.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "ChaosKind")]
+pub(crate) enum Kind {
+    /// Send SIGKILL to a consumer process, then restart it.
+    Kill,
+    /// Send SIGTERM to a consumer process, then restart it.
+    Terminate,
+    /// Suspend a consumer process, then resume it.
+    Freeze,
+    /// Hold a frame while the broker gives its process's messages to another process.
+    Stall,
+    /// Run one more consumer process for a while.
+    ScaleUp,
+    /// Run one consumer process fewer for a while.
+    ScaleDown,
+    /// Disrupt the connections of one process (with `at`) or of all workers.
+    Cut,
+    /// Discard a frame, and reset its connection when the fault heals.
+    DropFrame,
+    /// Delay a frame and the traffic behind it.
+    DelayFrame,
+    /// Answer one request of any worker with a broker error.
+    ErrorResponse,
+    /// Take a broker down, then bring it back.
+    BrokerRestart,
+    /// Take the database down, then bring it back.
+    DatabaseRestart,
+    /// Pulsar: unload the source topic.
+    Unload,
+    /// Kafka cluster: take a partition leader down until another broker leads.
+    LeaderLoss,
+    /// Kafka cluster: disconnect a partition leader from the other brokers.
+    Partition,
+}
+
+/// The frame at which a step is injected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "ChaosFrame")]
+pub(crate) enum Aim {
+    /// The proxy holds a commit on its way to the database.
+    BeforeCommit,
+    /// The database has committed, and the proxy holds its response.
+    AfterCommit,
+    /// The proxy holds an ACK or offset commit on its way to the broker.
+    BeforeAck,
+    /// The proxy has just forwarded an ACK or offset commit.
+    AfterAck,
+}
+
+/// The facts about a scenario that decide which faults are possible.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Setting {
+    pub(crate) broker: BrokerKind,
+    pub(crate) nodes: u32,
+    pub(crate) processes: u32,
+    pub(crate) can_scale: bool,
+}
+
+impl ChaosSpec {
+    pub(crate) fn of(faults: &[FaultSpec]) -> Option<&Self> {
+        faults.iter().find_map(|fault| match fault {
+            FaultSpec::Chaos(spec) => Some(spec),
+            _ => None,
+        })
+    }
+
+    /// Each step with the fault id under which it is recorded.
+    pub(crate) fn named_steps(&self) -> impl Iterator<Item = (String, &Step)> {
+        let numbered = (1_u32..).zip(&self.steps);
+        numbered.map(|(n, step)| (format!("{}/{}-{n}", self.id, wire_name(&step.fault)), step))
+    }
+
+    /// The fault id of the restart that makes a consumer repeat a failed last offset commit.
+    pub(crate) fn final_restart(&self) -> String {
+        format!("{}/final-restart", self.id)
+    }
+}
+
+impl Step {
+    pub(crate) fn new(fault: Kind, event: u32) -> Self {
+        let (at, skip, delay, lasts, link, cut, down, error) = Default::default();
+        Self { fault, event, at, skip, delay, lasts, link, cut, down, error }
+    }
+
+    pub(crate) fn link(&self) -> Server {
+        self.link.unwrap_or(Server::Broker)
+    }
+
+    pub(crate) fn down(&self) -> HowDown {
+        self.down.unwrap_or(HowDown::Killed)
+    }
+}
+
+impl Kind {
+    pub(crate) const ALL: [Self; 15] = [
+        Self::Kill,
+        Self::Terminate,
+        Self::Freeze,
+        Self::Stall,
+        Self::ScaleUp,
+        Self::ScaleDown,
+        Self::Cut,
+        Self::DropFrame,
+        Self::DelayFrame,
+        Self::ErrorResponse,
+        Self::BrokerRestart,
+        Self::DatabaseRestart,
+        Self::Unload,
+        Self::LeaderLoss,
+        Self::Partition,
+    ];
+
+    /// The server that it makes unavailable to every unit.
+    pub(crate) fn server(self) -> Option<Server> {
+        match self {
+            Self::BrokerRestart | Self::LeaderLoss | Self::Partition => Some(Server::Broker),
+            Self::DatabaseRestart => Some(Server::Database),
+            Self::Kill
+            | Self::Terminate
+            | Self::Freeze
+            | Self::Stall
+            | Self::ScaleUp
+            | Self::ScaleDown
+            | Self::Cut
+            | Self::DropFrame
+            | Self::DelayFrame
+            | Self::ErrorResponse
+            | Self::Unload => None,
+        }
+    }
+
+    /// Whether holding a frame is the fault itself.
+    pub(crate) fn needs_frame(self) -> bool {
+        matches!(self, Self::Stall | Self::DropFrame | Self::DelayFrame)
+    }
+
+    /// What it requires and the setting lacks.
+    pub(crate) fn lacks(self, setting: Setting) -> Option<&'static str> {
+        match self {
+            Self::Stall | Self::ScaleDown if setting.processes < 2 => {
+                Some("a consumer with a `count` of 2 or more")
+            }
+            Self::ScaleUp if !setting.can_scale => {
+                Some("a consumer and a subscription type that allow another instance")
+            }
+            Self::Unload if setting.broker != BrokerKind::Pulsar => Some("Pulsar"),
+            Self::LeaderLoss | Self::Partition if setting.nodes < 3 => {
+                Some("Kafka with 3 or more `nodes`")
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! Generates the steps of a schedule from its seed.
+
+use super::{Aim, ChaosSpec, DEFAULT_STEPS, Kind, Setting, Step};
+use crate::names::ServerKind;
+use crate::spec::cut::{HowCut, Server};
+use crate::spec::restart::HowDown;
+use crate::spec::time::Time;
+use crate::wire::BrokerError;
+
+/// Kills take these in turn. The first two expose most faulty consumers.
+const KILLS: [Option<Aim>; 5] = [
+    Some(Aim::AfterCommit),
+    Some(Aim::BeforeCommit),
+    Some(Aim::BeforeAck),
+    Some(Aim::AfterAck),
+    None,
+];
+const HELD: [Aim; 3] = [Aim::BeforeCommit, Aim::AfterCommit, Aim::BeforeAck];
+const CUTS: [HowCut; 5] = [
+    HowCut::Refused,
+    HowCut::Silent,
+    HowCut::SilentToServer,
+    HowCut::SilentToWorker,
+    HowCut::HalfOpen,
+];
+
+/// SplitMix64. A library generator could change the schedule of a seed with an upgrade.
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, bound: u64) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        (mixed ^ (mixed >> 31)) % bound.max(1)
+    }
+
+    fn pick<T: Copy>(&mut self, all: &[T]) -> Option<T> {
+        all.get(self.below(all.len() as u64) as usize).copied()
+    }
+
+    fn time(&mut self, least_ms: u64, most_ms: u64) -> Option<Time> {
+        Some(Time::Ms(least_ms + self.below((most_ms - least_ms) / 100 + 1) * 100))
+    }
+}
+
+impl ChaosSpec {
+    /// The explicit steps, or those of the seed. Every third generated step is a kill, and the
+    /// other kinds each occur once before any of them repeats.
+    pub(crate) fn schedule(&self, setting: Setting, events: u32) -> Vec<Step> {
+        let Some(mut random) = self.seed.map(Random) else { return self.steps.clone() };
+        let is_chosen = |kind: &Kind| self.faults.is_empty() || self.faults.contains(kind);
+        let mut others = Kind::ALL.to_vec();
+        others
+            .retain(|kind| is_chosen(kind) && *kind != Kind::Kill && kind.lacks(setting).is_none());
+        let count = u64::from(self.count.unwrap_or(DEFAULT_STEPS));
+        // The last fifth of the workload is left for late steps and for recovery.
+        let span = u64::from(events) * 4 / 5;
+        let (mut steps, mut deck, mut kills) = (Vec::<Step>::new(), Vec::new(), 0);
+        for index in 0..count {
+            let event = 1 + (span * index + random.below(span)) / count;
+            let mut step = Step::new(Kind::Kill, u32::try_from(event).unwrap_or(events));
+            if is_chosen(&Kind::Kill) && (index.is_multiple_of(3) || others.is_empty()) {
+                step.at = KILLS[kills % KILLS.len()];
+                let is_later = kills >= KILLS.len() && step.at.is_some() && random.below(2) == 0;
+                step.skip = is_later.then_some(1);
+                kills += 1;
+            } else {
+                if deck.is_empty() {
+                    deck.clone_from(&others);
+                }
+                let Some(kind) = random.pick(&deck) else { break };
+                deck.retain(|other| *other != kind);
+                step.fault = kind;
+                vary(&mut step, setting, &mut random);
+            }
+            // A step without a frame starts during the previous fault or the recovery from it.
+            if let (None, Some(previous)) = (step.at, steps.last()) {
+                (step.event, step.delay) = (previous.event, random.time(100, 800));
+            }
+            steps.push(step);
+        }
+        steps
+    }
+}
+
+fn vary(step: &mut Step, setting: Setting, random: &mut Random) {
+    if step.fault.needs_frame() || random.below(2) == 0 {
+        step.at = random.pick(&HELD);
+    }
+    step.lasts = random.time(500, 3000);
+    match step.fault {
+        Kind::Kill | Kind::Terminate | Kind::Unload => step.lasts = None,
+        Kind::Freeze => step.lasts = random.time(1000, 8000),
+        Kind::Stall => (step.at, step.lasts) = (Some(Aim::BeforeCommit), random.time(3000, 5000)),
+        Kind::Cut => {
+            step.link = random.pick(&[Server::Broker, Server::Database]);
+            step.cut = random.pick(&CUTS);
+        }
+        Kind::ErrorResponse => {
+            let mut errors = BrokerError::ALL.to_vec();
+            errors.retain(|error| error.server() == ServerKind::from(setting.broker));
+            (step.error, step.lasts) = (random.pick(&errors), None);
+        }
+        Kind::BrokerRestart | Kind::DatabaseRestart | Kind::LeaderLoss => {
+            step.down = random.pick(&[HowDown::Killed, HowDown::Stopped]);
+        }
+        // Long enough for an election.
+        Kind::Partition => step.lasts = random.time(6000, 9000),
+        Kind::ScaleUp | Kind::ScaleDown | Kind::DropFrame | Kind::DelayFrame => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::names::BrokerKind;
+
+    const CLUSTER: Setting =
+        Setting { broker: BrokerKind::Kafka, nodes: 3, processes: 2, can_scale: true };
+
+    fn seeded(seed: u64, faults: &[Kind]) -> ChaosSpec {
+        let (seed, count, faults) = (Some(seed), Some(30), faults.to_vec());
+        ChaosSpec { seed, count, faults, ..ChaosSpec::default() }
+    }
+
+    fn kinds(spec: &ChaosSpec, setting: Setting) -> Vec<Kind> {
+        let all: BTreeSet<_> = spec.schedule(setting, 100).iter().map(|own| own.fault).collect();
+        all.into_iter().collect()
+    }
+
+    #[test]
+    fn the_seed_alone_decides_the_schedule() {
+        assert_eq!(Random(0).below(u64::MAX), 0xe220_a839_7b1d_cdaf);
+        let of = |seed| seeded(seed, &[]).schedule(CLUSTER, 1000);
+        assert_eq!(of(1), of(1));
+        assert_ne!(of(1), of(2));
+    }
+
+    #[test]
+    fn steps_are_ordered_inside_the_workload_and_some_overlap() {
+        for (seed, events) in (0..40).zip([1, 20, 1000, 9_999_999].into_iter().cycle()) {
+            let steps = seeded(seed, &[]).schedule(CLUSTER, events);
+            assert_eq!(steps.len(), 30);
+            assert!(steps.is_sorted_by_key(|step| step.event));
+            assert!(steps.iter().all(|step| (1..=events).contains(&step.event)));
+            assert!(steps.iter().all(|step| step.at.is_some() || !step.fault.needs_frame()));
+            assert!(steps.iter().any(|step| step.delay.is_some()));
+        }
+    }
+
+    #[test]
+    fn exactly_the_chosen_and_possible_kinds_occur() {
+        let mut possible = Kind::ALL.to_vec();
+        possible.retain(|kind| *kind != Kind::Unload);
+        assert_eq!(kinds(&seeded(1, &[]), CLUSTER), possible);
+        assert_eq!(kinds(&seeded(1, &[Kind::Kill]), CLUSTER), [Kind::Kill]);
+        let chosen = seeded(1, &[Kind::Cut, Kind::Partition]);
+        assert_eq!(kinds(&chosen, Setting { nodes: 1, ..CLUSTER }), [Kind::Cut]);
+    }
+}

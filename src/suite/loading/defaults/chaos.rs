@@ -1,0 +1,102 @@
+//! The defaults of a scenario with a `chaos` fault.
+
+use serde_json::{Value, json};
+
+use super::{consumers, entries, entries_mut, faults, insert, items, merge, names, text};
+use crate::spec::chaos::DEFAULT_STEPS;
+use crate::spec::time::Time;
+use crate::suite::vocabulary::WITHOUT_DATABASE;
+
+pub(super) fn complete(scenario: &mut Value, events: u32) {
+    let Some((_, spec)) = faults(scenario).find(|(kind, _)| *kind == "chaos") else { return };
+    let limits = limits(spec, events.into());
+    merge(scenario, &json!({"limits": limits, "clauses": ["LIFE-1"]}));
+    if items(&scenario["brokers"]).any(|broker| broker == "kafka") {
+        tune_kafka(scenario);
+    }
+    let has_poison = items(&scenario["workload"]["poison"]).next().is_some();
+    let processed = if has_poison { "healthy" } else { "all" };
+    let mut checks = vec![json!({"drained": {}}), json!({"offsets": {}})];
+    if consumers(scenario).any(|worker| worker.get("program").is_some()) {
+        checks.insert(0, json!({"state": {}}));
+    } else {
+        checks.insert(0, json!({"effects": {"of": processed, "count": {"exactly": 1}}}));
+        checks.extend([json!({"conserved": {}}), json!({"reads": {}})]);
+        if keeps_order(scenario, events) {
+            checks.push(json!({"order": {"by": "first_effect"}}));
+        }
+        if has_poison && scenario["topology"].get("dead_letter").is_some() {
+            let spec = json!({"of": "poison", "copies": {"at_least": 1}, "fidelity": "id"});
+            checks.push(json!({"dead_letters": spec}));
+        }
+    }
+    insert(scenario, "checks", &Value::Array(checks));
+    let has = |name: &str| items(&scenario["checks"]).any(|check| check.get(name).is_some());
+    // `state` has its standard control.
+    if let Some(check) = ["effects", "sums"].into_iter().find(|own| has(own) && !has("state")) {
+        let mut change = json!({});
+        for name in names(scenario, "consumer") {
+            change["workers"][name] = json!({"pattern": WITHOUT_DATABASE});
+        }
+        let control = json!({
+            "id": WITHOUT_DATABASE, "defect": "wrong_worker",
+            "change": change, "caught_by": check, "strikes": processed,
+        });
+        insert(scenario, "controls", &json!([control]));
+    }
+}
+
+/// Whether a key has several events, and a correct consumer processes them in order.
+fn keeps_order(scenario: &Value, events: u32) -> bool {
+    let keys = &scenario["workload"]["keys"];
+    keys.as_u64().or_else(|| text(keys).parse().ok()).is_some_and(|keys| keys < u64::from(events))
+        && items(&scenario["brokers"]).all(|broker| broker == "kafka")
+        && !is_shared_out(scenario)
+        && consumers(scenario).all(|own| {
+            let threads = own["options"]["kafka"].get("handler_threads");
+            threads.or(own.get("handler")).or(own.get("client_options")).is_none()
+        })
+}
+
+fn is_shared_out(scenario: &Value) -> bool {
+    entries(&scenario["topology"]["destinations"])
+        .any(|(_, own)| own["subscription"] == "share_group")
+}
+
+fn limits(spec: &Value, events: u64) -> Value {
+    let seconds = |time: &Value| match text(time).parse() {
+        Ok(Time::Ms(ms)) => ms / 1000,
+        _ => 0,
+    };
+    let steps = match items(&spec["steps"]).len() {
+        0 => u64::from(text(&spec["count"]).parse::<u32>().unwrap_or(DEFAULT_STEPS)),
+        listed => listed as u64,
+    };
+    let times = items(&spec["steps"]).flat_map(|step| [&step["lasts"], &step["delay"]]);
+    let planned_s: u64 = times.chain([&spec["duration"]]).map(seconds).sum();
+    // Each fault can cause a few redeliveries of the whole backlog, and retries while it lasts.
+    let deliveries = (events + 1000).saturating_mul(10 + 4 * steps);
+    json!({
+        "deadline_s": (120 + planned_s + 5 * steps + events / 200).min(86_400),
+        "deliveries": deliveries.min(1_000_000_000),
+    })
+}
+
+fn tune_kafka(scenario: &mut Value) {
+    // With one in-sync replica, Kafka may lose acknowledged writes when the leader fails.
+    if text(&scenario["topology"]["nodes"]).parse().is_ok_and(|nodes: u32| nodes >= 3) {
+        merge(scenario, &json!({"topology": {"server": {"kafka": {"min.insync.replicas": 2}}}}));
+    }
+    let is_shared_out = is_shared_out(scenario);
+    // The group rebalances only when the session of a killed member times out.
+    let timers = json!({"session.timeout.ms": 3000, "heartbeat.interval.ms": 500});
+    for (_, worker) in entries_mut(scenario.get_mut("workers")) {
+        let is_set = |name: &str| worker["options"]["kafka"].get(name).is_some();
+        let is_custom = worker.get("program").or(worker.get("client_options")).is_some()
+            || is_set("group.protocol")
+            || entries(&timers).any(|(name, _)| is_set(name));
+        if worker["role"] == "consumer" && !is_custom && !is_shared_out {
+            merge(worker, &json!({"options": {"kafka": timers}}));
+        }
+    }
+}
