@@ -283,6 +283,16 @@ pub enum Event {
         why: ReadWhy,
         cursor: Cursor,
     },
+    /// A periodic read of the source topic during a chaos schedule. Counts are of distinct events.
+    Sampled {
+        destination: String,
+        cursor: Cursor,
+        backlog: u64,
+        published: u64,
+        received: u64,
+    },
+    /// A signal ended a chaos schedule early; the unit then settled as usual.
+    Interrupted {},
     /// Counts that the broker keeps of a topic.
     TopicCounts(TopicCounts),
 

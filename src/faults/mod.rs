@@ -14,7 +14,7 @@ pub mod restart;
 mod scripted;
 pub mod stall;
 pub mod swap;
-mod terminate;
+pub(crate) mod terminate;
 pub mod unbuilt;
 pub mod withhold;
 
@@ -147,6 +147,9 @@ fn length(fault: &str, time: Time, ground: &dyn Ground) -> Result<Duration, EnvE
     time.ms(ground.ack_timeout_ms()).map(Duration::from_millis).ok_or_else(unknown)
 }
 
+/// `run::chaos` drives a schedule, because its steps outlive these occasions.
+impl Fault for crate::spec::chaos::ChaosSpec {}
+
 impl FaultSpec {
     /// What it does.
     pub fn action(&self) -> &dyn Fault {
@@ -161,6 +164,7 @@ impl FaultSpec {
             Self::Restart(spec) => spec,
             Self::Cut(spec) => spec,
             Self::Frame(spec) => spec,
+            Self::Chaos(spec) => spec,
             Self::Skew(spec) => spec,
             Self::Swap(spec) => spec,
         }

@@ -16,7 +16,7 @@ use crate::wait::{self, Seen};
 
 /// Time in which a server has to answer its readiness probe again, whatever is left of the unit's
 /// own: who comes after it finds no other server.
-pub(super) const READY: Duration = Duration::from_secs(120);
+pub(crate) const READY: Duration = Duration::from_secs(120);
 
 /// Time in which a broker answers its followers, also with nothing (`replica.fetch.wait.max.ms` is
 /// 500 ms). After that they have asked for nothing that could still reach them.

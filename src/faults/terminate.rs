@@ -29,14 +29,14 @@ impl Fault for TerminateSpec {
 }
 
 /// Sends SIGTERM and records it.
-pub(super) fn signal(fault: &str, process: &Process, ground: &dyn Ground) -> Result<(), EnvError> {
+pub(crate) fn signal(fault: &str, process: &Process, ground: &dyn Ground) -> Result<(), EnvError> {
     ground.terminate(process)?;
     record(ground, fault, FaultStage::Signalled { process: process.clone(), signal: SIGTERM });
     Ok(())
 }
 
 /// Waits for the process to exit, and records the last signal that it needed.
-pub(super) async fn reap(
+pub(crate) async fn reap(
     fault: &str,
     process: &Process,
     ground: &dyn Ground,

@@ -3,6 +3,7 @@
 //! It must never let one unit's trouble cost another one its result.
 
 pub(crate) mod checkpoint;
+mod hire;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -17,8 +18,8 @@ use self::checkpoint::{Checkpoint, describe, waits};
 use super::admission::Admission;
 use super::links::Lanes;
 use super::servers::{BootFailure, BootSetup, Lease, Servers};
-use super::stage::{Hired, Stage};
-use super::{Notices, nemesis, provision, scenario, settle, state, workload};
+use super::stage::Stage;
+use super::{Notices, chaos, nemesis, provision, scenario, settle, state, workload};
 use crate::env::EnvError;
 use crate::env::health::{self, HealthTrack};
 use crate::env::process::{Program, Spawner};
@@ -295,9 +296,13 @@ async fn guarded(
     recorder: &Recorder,
     on_stage: &OnceLock<Instant>,
 ) -> Result<(), (Cause, EnvError)> {
-    let mut cancel = shared.setup.cancel.clone();
+    let (mut cancel, is_chaos) = (shared.setup.cancel.clone(), unit.chaos().is_some());
     let stop = async move {
         let _ = cancel.wait_for(|cancelled| *cancelled).await;
+        // A running chaos unit settles after the first signal, and ends at the second.
+        if is_chaos && on_stage.get().is_some() {
+            let _ = cancel.changed().await;
+        }
     };
     tokio::select! {
         () = stop => {
@@ -320,13 +325,7 @@ async fn run_on_servers(
     let server = shared.servers.acquire(&broker).await.map_err(boot_failed)?;
     let database = shared.servers.acquire(&database).await.map_err(boot_failed)?;
     shared.done().add_servers([&*server, &*database]);
-    let named = |name: &String| match shared.setup.workers.get(name) {
-        Some(Ok(worker)) => Ok(Hired::of(worker, unit.broker)),
-        Some(Err(error)) => Err((Cause::Toolchain, error.clone())),
-        None => Err((Cause::Toolchain, EnvError::new(name, "this worker is not in the plan"))),
-    };
-    let hired = unit.manifests().map(|name| Ok((name.clone(), named(name)?)));
-    let hired = hired.collect::<Result<_, _>>()?;
+    let hired = hire::workers(&shared.setup, &unit)?;
     let _ = on_stage.set(Instant::now());
     let Turn { index, of } = turn;
     let (started, ordinal) = (unit.id.clone(), index + 1);
@@ -351,7 +350,7 @@ async fn run_on_servers(
         names: provision::names(&unit, names),
         deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
         provider: provider(&unit, recorder).await.map_err(environment)?,
-        unit,
+        unit: chaos::paced(unit, &hired),
         mark: prefix,
         short,
         recorder: recorder.clone(),
@@ -370,6 +369,7 @@ async fn run_on_servers(
         strikes: Default::default(),
     });
     Lanes::open(&stage);
+    chaos::prepare(&stage, shared.setup.cancel.clone());
     let _guard = KillOnDrop(Arc::clone(&stage));
     let hearing = AbortOnDrop(tokio::spawn(nemesis::hear(Arc::clone(&stage), hearing)));
     stage.server.watching(scenario::play(&stage, &shared.notices)).await.map_err(environment)?;
@@ -413,13 +413,6 @@ fn note_memory(shared: &Shared, stage: &Stage) {
             let peak = peaks.entry(stage.unit.manifest_of(spec).clone()).or_default();
             *peak = kib.max(*peak);
         }
-    }
-}
-
-impl Hired {
-    fn of(worker: &ReadyWorker, broker: BrokerKind) -> Self {
-        let capabilities = worker.capabilities.get(&broker).cloned().unwrap_or_default();
-        Self { program: worker.program.clone(), capabilities }
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
 
+use super::chaos::proxy;
 use super::frames::Frames;
 use super::servers::Server;
 use super::stage::{LOOK_EVERY, Stage};
@@ -146,7 +147,7 @@ fn marked_program(stage: &Stage, holder: &Holder) -> Option<Process> {
 }
 
 /// Waits until a process that has sent a frame can be signalled.
-async fn registered(stage: &Stage, process: &Process) {
+pub(super) async fn registered(stage: &Stage, process: &Process) {
     // If it never can, the fault reports that.
     let _ = wait::until("the start of a program", stage.deadline(), LOOK_EVERY, || async {
         stage.worker(process).map_or(Seen::NotYet(String::new()), |_| Seen::Done(()))
@@ -196,6 +197,7 @@ impl Owner for Wire {
         let has_program = stage.unit.workers.values().any(|spec| spec.program.is_some());
         let observed = wire::kinds(server).into_iter().filter(|kind| {
             counts && is_statement(kind)
+                || stage.unit.chaos().is_some_and(|spec| proxy::wants(spec, server, kind))
                 || has_program && (is_fetch(kind) || wire::is_delivery(kind))
         });
         struck.flat_map(kinds).chain(observed).collect()
@@ -234,6 +236,9 @@ impl Owner for Wire {
         if server == ServerKind::Postgres && is_statement(&frame.kind) {
             stage.board.note_statement(from);
         }
+        if let Some(strike) = proxy::strike(&stage, server, from, frame) {
+            return Some(strike);
+        }
         let worker = stage.spec_name(from);
         if stage.unit.records.as_deref() == Some(worker) {
             record_passed(&stage, server, from, frame);
@@ -258,7 +263,9 @@ impl Owner for Wire {
 
     async fn hold(&self, strike: &Strike, process: &Process, frame: &Frame) {
         let Some(stage) = self.0.upgrade() else { return };
-        let Some(fault) = fault_of(&stage, strike) else { return };
+        let Some(fault) = fault_of(&stage, strike) else {
+            return proxy::hold(&stage, strike).await;
+        };
         registered(&stage, process).await;
         let held = match fault {
             FaultSpec::Frame(spec) if spec.action == FrameAction::HandOver => {
@@ -274,6 +281,9 @@ impl Owner for Wire {
 
     fn struck(&self, strike: Strike, process: &Process, frame: &Frame, passed: u32) {
         let Some(stage) = self.0.upgrade() else { return };
+        if fault_of(&stage, &strike).is_none() {
+            return proxy::struck(&stage, strike, process, frame, passed);
+        }
         let is_parted = matches!(strike.does, Does::PartBefore | Does::PartAfter);
         let lanes = is_parted.then(|| stage.lanes.get()).flatten();
         lanes.iter().for_each(|lanes| lanes.part(process));

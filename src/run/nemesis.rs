@@ -12,7 +12,7 @@ use super::stage::Stage;
 use crate::evidence::event::{At, Attested, AttestedSubject, CallResult, Event, Exit, Process};
 use crate::faults::ground::Ground;
 use crate::faults::{EventRef, FaultSpec};
-use crate::names::{BrokerKind, CallOutcome, Cause, Grade, Operation, Point};
+use crate::names::{BrokerKind, CallOutcome, Cause, Grade, Operation, Point, Role};
 use crate::reports::progress::ProgressEvent;
 use crate::workers::live::Said;
 use crate::workers::protocol::{FromWorker, LoadedClient, PROTOCOL_VERSION};
@@ -23,6 +23,10 @@ pub async fn hear(stage: Arc<Stage>, mut said: UnboundedReceiver<Said>) {
         match said {
             Said::Message(process, message) => message_came(&stage, process, message),
             Said::Garbage(process, _) if stage.board.ended_unheard(&process) => {}
+            // A kill at an arbitrary moment can cut the last line short.
+            Said::Garbage(process, _)
+                if stage.board.chaos.has_started()
+                    && stage.board.signalled(&process) == Some(9) => {}
             Said::Garbage(process, why) => garbage_came(&stage, process, why),
             Said::TooMuch(process, claims) => too_much_came(&stage, process, claims),
             Said::Credit(credit) => drop(credit),
@@ -65,7 +69,10 @@ fn process_ended(stage: &Arc<Stage>, process: Process, exit: Exit) {
     let worker = stage.spec_name(&process);
     let was_to_end = matches!(exit, Exit::Code(code) if stage.unit.may_end(worker, code));
     let is_own = signalled_by_us.is_none() && exit != Exit::Signal(9);
-    if !stage.speaks(&process) && is_own && !was_to_end {
+    let is_casualty = stage.board.chaos.has_started()
+        && exit != Exit::Code(0)
+        && !stage.role(&process).is_some_and(Role::has_workload);
+    if (is_casualty || !stage.speaks(&process)) && is_own && !was_to_end {
         return super::supervisor::exited(stage, process, exit);
     }
     if exit == Exit::Code(0) || signalled_by_us.is_some() || was_to_end {

@@ -1,0 +1,311 @@
+//! Runs a chaos schedule during a phase: paces the workload, starts steps and samples offsets.
+
+mod agenda;
+mod inject;
+mod outage;
+pub(super) mod proxy;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+
+use self::agenda::{Agenda, Entry};
+use super::stage::{Hired, LOOK_EVERY, Stage};
+use super::{feed, nemesis, program, staff};
+use crate::evidence::event::{Event, FaultStage, Process};
+use crate::faults::ground::Ground;
+use crate::names::{Cause, Role, TopicRole};
+use crate::plan::Unit;
+use crate::spec::chaos::{ChaosSpec, Kind, Step};
+use crate::spec::time::Time;
+use crate::wait::{self, Seen};
+use crate::wire::BrokerError;
+use crate::workers::protocol::STREAMED_WORKLOAD;
+
+const TICK: Duration = Duration::from_millis(10);
+const SAMPLE_EVERY: Duration = Duration::from_secs(1);
+/// The producer's largest lead over the consumer, in events. It bounds the wait after Ctrl-C.
+const LEAD: u32 = 20_000;
+/// Longer than the usual auto-commit interval of 5 s.
+const IDLE: Duration = Duration::from_secs(8);
+/// Longer than any step takes to heal.
+const HEALING: Duration = Duration::from_secs(600);
+const STARTING: Duration = Duration::from_secs(60);
+
+/// The state of a unit's schedule.
+#[derive(Debug, Default)]
+pub(super) struct Chaos {
+    state: Mutex<State>,
+    /// Steps that no longer hold their frame.
+    released: watch::Sender<BTreeSet<String>>,
+    end: watch::Sender<bool>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    agenda: Agenda,
+    /// The step that waits for a request to answer with this error.
+    error: Option<(String, BrokerError)>,
+    /// What the proxy did, by step and by whether it was an error response.
+    struck: BTreeMap<(String, bool), FaultStage>,
+    added_instances: u32,
+}
+
+impl Chaos {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn is_active(&self) -> bool {
+        self.lock().agenda.is_active()
+    }
+
+    pub(super) fn has_started(&self) -> bool {
+        self.lock().agenda.started > 0
+    }
+
+    fn next_instance(&self) -> u32 {
+        let mut state = self.lock();
+        state.added_instances += 1;
+        state.added_instances
+    }
+
+    /// Starts no more steps, and makes the active ones heal.
+    fn close(&self) {
+        self.lock().agenda.close();
+        self.end.send_replace(true);
+    }
+
+    fn has_ended(&self) -> bool {
+        *self.end.borrow()
+    }
+
+    async fn ended(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.end.subscribe().wait_for(|has_ended| *has_ended).await;
+    }
+}
+
+fn length(time: Option<Time>) -> Option<Duration> {
+    time?.ms(None).map(Duration::from_millis)
+}
+
+/// Waits for a condition. The caller or the verdict deals with one that stays unmet.
+async fn within(limit: Duration, is_met: impl Fn() -> bool) {
+    let _ = wait::until("a chaos step", Instant::now() + limit, LOOK_EVERY, || {
+        std::future::ready(if is_met() { Seen::Done(()) } else { Seen::NotYet(String::new()) })
+    })
+    .await;
+}
+
+/// Makes a producer that gets its whole workload at once keep the schedule's pace by itself.
+pub(super) fn paced(mut unit: Unit, hired: &BTreeMap<String, Hired>) -> Unit {
+    let Some(duration) = unit.chaos().and_then(|spec| length(spec.duration)) else { return unit };
+    let every_ms = (duration / unit.workload.events.max(1)).as_millis();
+    let mut workers = unit.workers.clone();
+    for spec in workers.values_mut().filter(|own| own.role == Role::Producer) {
+        let hired = hired.get(unit.manifest_of(spec));
+        if every_ms > 0 && hired.is_some_and(|own| !own.capabilities.contains(STREAMED_WORKLOAD)) {
+            let options = spec.options.entry(unit.broker).or_default();
+            options.entry(String::from("publish_every_ms")).or_insert(every_ms.to_string());
+        }
+    }
+    unit.workers = workers;
+    unit
+}
+
+/// Arms the schedule before any worker starts. A signal then ends it and the workload early.
+pub(super) fn prepare(stage: &Arc<Stage>, mut cancel: watch::Receiver<bool>) {
+    let Some(spec) = stage.unit.chaos() else { return };
+    stage.board.chaos.lock().agenda = Agenda::of(spec);
+    let phase = stage.unit.phases.iter().filter(|phase| phase.name == spec.in_phase);
+    let mut started =
+        phase.flat_map(|own| &own.start).filter_map(|own| stage.unit.workers.get(own));
+    if started.any(|worker| worker.role == Role::Producer) {
+        stage.board.feed.allow(1);
+    }
+    stage.beside(|stage| async move {
+        let _ = cancel.wait_for(|is_cancelled| *is_cancelled).await;
+        stage.recorder.record(Event::Interrupted {});
+        // The fault-free runs of a `state` check had the whole workload.
+        if stage.unit.state().is_none() {
+            stage.board.feed.end();
+        }
+        stage.board.chaos.close();
+    });
+}
+
+/// Runs the schedule until `phase_ends`, then heals every fault.
+pub(super) async fn during(stage: &Arc<Stage>, phase: &str, phase_ends: impl Future<Output = ()>) {
+    let Some(spec) = stage.unit.chaos().filter(|spec| spec.in_phase == phase) else {
+        return phase_ends.await;
+    };
+    let (board, chaos) = (&stage.board, &stage.board.chaos);
+    let schedule = async {
+        tokio::select! {
+            () = phase_ends => {}
+            () = drive(stage, spec) => {}
+        }
+        chaos.close();
+        board.feed.allow(u32::MAX);
+        within(HEALING, || !chaos.is_active()).await;
+        // A worker that is stopped while it starts has shown neither version nor connections.
+        let is_up = |own: &Process| !stage.speaks(own) || board.is_ready(own);
+        within(STARTING, || {
+            board.halted().is_some()
+                || !board.programs.is_restarting(&spec.worker)
+                    && program::starting(stage).is_none()
+                    && stage.alive().iter().all(|own| is_up(&own.process))
+        })
+        .await;
+    };
+    tokio::select! {
+        () = schedule => {}
+        () = sample_offsets(stage) => {}
+        () = sample_sockets(stage) => {}
+    }
+}
+
+/// The target's processes that can take a fault.
+fn ready(stage: &Stage, spec: &ChaosSpec) -> Vec<Process> {
+    let alive = stage.alive().into_iter().map(|own| own.process.clone());
+    alive.filter(|own| stage.spec_name(own) == spec.worker && stage.board.is_ready(own)).collect()
+}
+
+async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
+    let (board, chaos, events) = (&stage.board, &stage.board.chaos, stage.unit.workload.events);
+    // A service receives messages long before it handles them, so only its frames count.
+    let reports = stage.unit.workers.get(&spec.worker).is_some_and(|own| own.program.is_none());
+    let (began, mut moved, mut last) = (Instant::now(), Instant::now(), None);
+    let (mut allowed, mut has_resent, mut has_restarted) = (1, false, false);
+    loop {
+        let received = if reports { board.events_received() } else { 0 };
+        let (progress, next) = {
+            let agenda = &mut chaos.lock().agenda;
+            agenda.progress = agenda.progress.max(received);
+            (agenda.progress, agenda.next_event())
+        };
+        let (ready, counters) = (ready(stage, spec), board.counters());
+        let timed =
+            (progress < events).then(|| chaos.lock().agenda.at_time(Instant::now(), &ready));
+        if let Some((entry, process)) = timed.flatten() {
+            inject::start(stage, entry, process, None);
+        }
+        let now = Some((progress, counters.effects, counters.acknowledged));
+        if now != last || chaos.is_active() {
+            (last, moved) = (now, Instant::now());
+            stage.deadline.went_forward();
+            board.programs.forgive_exits();
+        }
+        let limit = match chaos.has_ended() {
+            true => u32::MAX,
+            false => {
+                due(spec, events, began.elapsed()).min(kept(spec, events, progress, next, moved))
+            }
+        };
+        allowed = limit.max(allowed);
+        board.feed.allow(allowed);
+        if !chaos.is_active() && has_published(stage) {
+            let is_idle = moved.elapsed() > IDLE && u64::from(progress) >= counters.confirmed;
+            if !has_resent && stage.unit.state().is_some() && counters.confirmed < u64::from(events)
+            {
+                has_resent = true;
+                chaos.close();
+                stage.beside(resend);
+            } else if !has_restarted && is_idle && stage.unit.broker.semantics().assigns_partitions
+            {
+                has_restarted = true;
+                restart_idle(stage, spec, ready);
+            }
+        }
+        wait::late(Instant::now() + TICK).await;
+    }
+}
+
+/// How many events the schedule's duration allows by now.
+fn due(spec: &ChaosSpec, events: u32, elapsed: Duration) -> u32 {
+    let Some(duration) = length(spec.duration) else { return u32::MAX };
+    let due = u128::from(events) * elapsed.as_millis() / duration.as_millis().max(1);
+    u32::try_from(due + 1).unwrap_or(u32::MAX)
+}
+
+/// The event after which the workload is kept for later steps. Lost events never count as
+/// progress, so the limit rises while nothing moves.
+fn kept(spec: &ChaosSpec, events: u32, progress: u32, next: Option<u32>, moved: Instant) -> u32 {
+    let margin = (events / u32::try_from(spec.steps.len() * 2 + 8).unwrap_or(u32::MAX)).max(2);
+    let limit = next.map_or(u32::MAX, |event| event + margin).min(progress + LEAD);
+    let doublings = u32::try_from(moved.elapsed().as_secs() / 2).unwrap_or(u32::MAX);
+    limit.saturating_add(margin.min(LEAD).saturating_mul(2_u32.saturating_pow(doublings) - 1))
+}
+
+/// Whether the producers have finished. A fault may have made some of their publishes fail.
+pub(super) fn has_published(stage: &Stage) -> bool {
+    stage.board.chaos.has_started()
+        && stage.board.feed.is_over()
+        && stage.alive().iter().all(|own| !stage.role(&own.process).is_some_and(Role::has_workload))
+}
+
+/// Publishes the events that a fault left unconfirmed, because the `state` check needs them all.
+async fn resend(stage: Arc<Stage>) {
+    // They arrive late, which would be blamed on the service where the order is guaranteed.
+    if crate::verdict::is_ordered(&stage.unit) {
+        return stage.board.halt("a fault made a publish fail, and `state` needs every event");
+    }
+    for (name, spec) in &stage.unit.workers {
+        if feed::streams_to(&stage, spec)
+            && let Err(error) = staff::start_worker(&stage, name).await
+        {
+            nemesis::trouble(&stage, Cause::Environment, &error.what, error.detail);
+        }
+    }
+}
+
+/// A Kafka consumer may leave a failed offset commit to its next one. After the last event there
+/// is none, so the backlog of a correct consumer would never drain.
+fn restart_idle(stage: &Arc<Stage>, spec: &ChaosSpec, ready: Vec<Process>) {
+    stage.board.chaos.close();
+    for process in ready {
+        let id = format!("{}-{}", spec.final_restart(), process.worker);
+        stage.board.chaos.lock().agenda.reserve(&id, &process);
+        inject::start(stage, Entry::new(id, Step::new(Kind::Terminate, 1)), Some(process), None);
+    }
+}
+
+async fn sample_offsets(stage: &Stage) {
+    let began = Instant::now();
+    loop {
+        sample(stage).await;
+        wait::late(Instant::now() + SAMPLE_EVERY.max(began.elapsed() / 1000)).await;
+    }
+}
+
+/// Records the position of each group. A broker that is down leaves a gap.
+pub(super) async fn sample(stage: &Stage) {
+    let (broker, names) = (&stage.broker, &stage.names);
+    for (destination, group) in &names.destinations {
+        if let Ok(backlog) = broker.backlog(names, TopicRole::Source, group).await
+            && let Ok(cursor) = broker.cursor(names, TopicRole::Source, group).await
+        {
+            let (counters, destination) = (stage.board.counters(), destination.clone());
+            let (published, received) = (counters.confirmed, counters.received);
+            let sample = Event::Sampled { destination, cursor, backlog, published, received };
+            stage.recorder.record(sample);
+        }
+    }
+}
+
+/// Samples each process once it is ready: most do not live until the final sample.
+async fn sample_sockets(stage: &Arc<Stage>) {
+    let mut sampled = BTreeSet::new();
+    loop {
+        let mut new = stage.alive();
+        new.retain(|own| stage.board.is_ready(&own.process) && sampled.insert(own.process.clone()));
+        if !new.is_empty() {
+            let stage = Arc::clone(stage);
+            tokio::task::spawn_blocking(move || stage.sample_sockets_of(&new, "chaos"));
+        }
+        wait::late(Instant::now() + SAMPLE_EVERY / 4).await;
+    }
+}
