@@ -34,10 +34,10 @@ pub(super) struct Fired<'a> {
 
 /// Receipts of all faults of a unit, in the order of its scenario.
 pub(super) fn receipts(history: &History, scope: &Scope) -> Vec<FaultReport> {
-    scope.faults.iter().map(|fault| receipt(fault, history, scope)).collect()
+    scope.faults.iter().flat_map(|fault| receipt(fault, history, scope)).collect()
 }
 
-fn receipt(fault: &FaultSpec, history: &History, scope: &Scope) -> FaultReport {
+fn receipt(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultReport> {
     let (kind, target, landing, healed) = match fault {
         FaultSpec::Kill(spec) => {
             let healed = match spec.then {
@@ -85,12 +85,13 @@ fn receipt(fault: &FaultSpec, history: &History, scope: &Scope) -> FaultReport {
             let healed = Some(healed(history, fault.id()));
             ("swap", wire_name(&spec.target), swap(spec, history, scope), healed)
         }
+        FaultSpec::Chaos(spec) => return super::chaos::receipts(spec, history),
         FaultSpec::Skew(_) => {
             let why = unbuilt::reason(fault).unwrap_or("this fault was never injected");
             ("unbuilt", String::from("nothing"), Err(why.to_owned()), None)
         }
     };
-    FaultReport {
+    vec![FaultReport {
         id: fault.id().to_owned(),
         kind: kind.to_owned(),
         trigger: trigger(fault),
@@ -98,7 +99,7 @@ fn receipt(fault: &FaultSpec, history: &History, scope: &Scope) -> FaultReport {
         landed: landing.is_ok(),
         receipt: landing.unwrap_or_else(|why| why),
         healed,
-    }
+    }]
 }
 
 fn trigger(fault: &FaultSpec) -> String {

@@ -240,7 +240,7 @@ fn alone(history: &History, spec: &RestartSpec) -> Landing {
 }
 
 /// How it went down, by the engine's word, if that is how it was to go.
-fn went(how: HowDown, then: &ContainerState) -> Result<String, String> {
+pub(super) fn went(how: HowDown, then: &ContainerState) -> Result<String, String> {
     match (how, then.running, then.exit_code) {
         (HowDown::Paused, true, _) if then.paused => Ok(String::from("was frozen")),
         (HowDown::Killed, false, Some(KILLED)) => Ok(String::from("was killed")),

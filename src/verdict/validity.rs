@@ -320,7 +320,8 @@ fn processes(unit: &Unit, history: &History) -> Vec<Problem> {
             Event::WorkerExited { process, exit, signalled_by_us: None }
                 if !matches!(exit, Exit::Code(0) | Exit::Signal(9))
                     && !may_end(unit, process, *exit)
-                    && !is_program(unit, process) =>
+                    && !is_program(unit, process)
+                    && !super::chaos::was_supervised(unit, history, process) =>
             {
                 let why = match history.byes(process).find_map(|(_, error)| error) {
                     Some(error) => format!("{process} exited with an error: {error}"),

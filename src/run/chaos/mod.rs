@@ -250,7 +250,7 @@ pub(super) fn has_published(stage: &Stage) -> bool {
 /// Publishes the events that a fault left unconfirmed, because the `state` check needs them all.
 async fn resend(stage: Arc<Stage>) {
     // They arrive late, which would be blamed on the service where the order is guaranteed.
-    if crate::verdict::is_ordered(&stage.unit) {
+    if crate::verdict::state::is_ordered(&stage.unit) {
         return stage.board.halt("a fault made a publish fail, and `state` needs every event");
     }
     for (name, spec) in &stage.unit.workers {
