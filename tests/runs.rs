@@ -8,6 +8,7 @@ mod runs {
 
     mod boxed;
     mod broken;
+    mod chaos;
     mod clients;
     mod conformance;
     mod consumers;

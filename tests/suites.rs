@@ -6,6 +6,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[path = "suites/chaos.rs"]
+mod chaos;
 #[path = "suites/defaults.rs"]
 mod defaults;
 #[path = "suites/forms.rs"]

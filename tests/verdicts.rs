@@ -13,6 +13,8 @@ mod barrier;
 mod bracket;
 #[path = "verdicts/cell.rs"]
 mod cell;
+#[path = "verdicts/chaos.rs"]
+mod chaos;
 #[path = "verdicts/claims.rs"]
 mod claims;
 #[path = "verdicts/course.rs"]

@@ -72,7 +72,7 @@ pub fn build(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
         builder.slot(slot, request);
     }
     if builder.problems.is_empty() {
-        Ok(images.attach(super::reference::attach(builder.plan)))
+        Ok(images.attach(super::chaos::attach(super::reference::attach(builder.plan))))
     } else {
         Err(builder.problems)
     }

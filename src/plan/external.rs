@@ -84,7 +84,8 @@ pub(crate) fn restrict(
 }
 
 fn unmet_need(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
-    if unit.lease != LeaseKind::Shared {
+    let restarts = unit.faults.iter().any(|fault| fault.takes_down(unit.server.kind));
+    if unit.lease != LeaseKind::Shared || restarts {
         return Some("control of the broker's containers".into());
     }
     if let Some(name) = unit.server.settings.keys().next() {

@@ -4,6 +4,7 @@
 
 mod baseline;
 mod build;
+mod chaos;
 mod clients;
 mod deviation;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
@@ -81,6 +82,10 @@ impl Plan {
             needed.extend(cell.subjects().cloned().chain(cell.baselines()));
             needed.extend(cell.controls.iter().map(|control| control.unit.clone()));
         }
+        let states = self.units.iter().filter(|unit| needed.contains(&unit.id));
+        let references = states.filter_map(Unit::state).flat_map(|own| own.references.clone());
+        let mut references: BTreeSet<String> = references.collect();
+        needed.append(&mut references);
         self.units.retain(|unit| needed.contains(&unit.id));
         self
     }

@@ -97,6 +97,7 @@ pub(super) fn unit(
         }
     }
     story.faults = story.faults.into_iter().flat_map(FaultSpec::strikes).collect();
+    super::chaos::schedule(&mut story, place.broker, frame.workload.events);
     let settings = story.topology.server.get(&place.broker).cloned().unwrap_or_default();
     let own = story.topology.database.clone();
     let nodes = story.topology.nodes;

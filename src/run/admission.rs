@@ -70,6 +70,11 @@ impl Admission {
             // The sender lives as long as `self`.
             let _ = self.pending.subscribe().wait_for(|pending| !pending.contains(id)).await;
         }
+        // Controls and baselines go first, so that an interrupted schedule can still be judged.
+        if unit.chaos().is_some() && unit.kind == UnitKind::Subject {
+            let is_first = |id: &String| id.contains('~') || id.starts_with("baseline@");
+            let _ = self.pending.subscribe().wait_for(|all| !all.iter().any(is_first)).await;
+        }
         let is_fixed = unit.has_fixed_names()
             || fixed_port(&references(unit, out)).is_some()
             || unit.programs().any(|own| {

@@ -4,6 +4,7 @@
 
 pub(crate) mod admission;
 pub mod board;
+mod chaos;
 pub mod execute;
 pub(crate) mod external;
 mod feed;

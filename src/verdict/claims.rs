@@ -150,6 +150,8 @@ fn silent<'a>(unit: &'a Unit, history: &'a History) -> impl Iterator<Item = (&'a
         let mut workers = unit.workers.iter().filter(|(name, _)| process.is_of(name));
         let (_, spec) =
             workers.find(|(_, spec)| spec.role == Role::Producer && spec.program.is_none())?;
+        // A restarted producer in a chaos unit publishes only the unconfirmed events.
+        (unit.chaos().is_none() || process.incarnation == 1).then_some(())?;
         let share = spec.publishes.as_ref();
         let copies = || unit.workload.again.iter().filter(|_| has_copies(share));
         let owes = |ordinal| {

@@ -38,7 +38,7 @@ pub(super) fn compare(
     Some(attribution)
 }
 
-fn is_ordered(unit: &Unit) -> bool {
+pub(crate) fn is_ordered(unit: &Unit) -> bool {
     let is_shared = unit.topology.destinations.values().any(|own| match own.subscription {
         SubscriptionType::Exclusive | SubscriptionType::Failover => false,
         SubscriptionType::ShareGroup => true,

@@ -46,7 +46,7 @@ pub(super) fn longest(unit: &Unit, spec: &WorkerSpec) -> (String, u64) {
     }
     let kills = |fault: &FaultSpec| matches!(fault, FaultSpec::Frame(own) if own.then.is_some());
     if unit.broker.semantics().assigns_partitions
-        && (spec.may_crash() || unit.faults.iter().any(kills))
+        && (spec.may_crash() || unit.chaos().is_some() || unit.faults.iter().any(kills))
     {
         add(SESSION, option_ms(spec, unit.broker, SESSION));
     }

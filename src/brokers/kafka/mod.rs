@@ -8,6 +8,7 @@ mod compaction;
 pub(super) mod external;
 mod features;
 mod log;
+pub(crate) mod leader;
 pub(crate) mod members;
 mod probe;
 mod resize;

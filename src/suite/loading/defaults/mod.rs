@@ -1,6 +1,7 @@
 //! Default values for the keys that a scenario omits. The input is not validated yet, and its
 //! scalars are strings. A scenario that has every key of `OPTIONAL` and valid workers is unchanged.
 
+mod chaos;
 mod standard;
 
 use serde_json::{Value, json};
@@ -27,6 +28,7 @@ pub(in crate::suite) const OPTIONAL: &[(&str, &[&str])] = &[
     ("CutSpec", &["id"]),
     ("FrameSpec", &["id", "worker", "which"]),
     ("RestartSpec", &["id", "in_phase"]),
+    ("ChaosSpec", &["id", "worker", "in_phase"]),
     ("SwapSpec", &["id", "in_phase"]),
 ];
 
@@ -42,6 +44,7 @@ pub(super) fn complete(mut scenario: Value) -> Value {
     complete_workers(&mut scenario);
     complete_topology(&mut scenario);
     complete_faults(&mut scenario, events);
+    chaos::complete(&mut scenario, events);
     let deliveries = events.saturating_mul(100).clamp(2000, 10_000_000);
     merge(&mut scenario, &json!({"limits": {"deadline_s": 120, "deliveries": deliveries}}));
     standard::complete(&mut scenario, events);
@@ -110,6 +113,10 @@ fn complete_faults(scenario: &mut Value, events: u32) {
         match kind.as_str() {
             "kill" | "terminate" => merge(spec, &json!({"then": "restart"})),
             "restart" | "swap" => merge(spec, &phase),
+            "chaos" => {
+                merge(spec, &worker);
+                merge(spec, &phase);
+            }
             "frame" => {
                 merge(spec, &worker);
                 insert(spec, "which", &json!({"event": event}));
