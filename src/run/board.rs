@@ -42,6 +42,7 @@ pub struct Board {
     pub(super) feed: super::feed::Feed,
     state: Mutex<State>,
     pub(super) programs: super::programs::Programs,
+    pub(super) chaos: super::chaos::Chaos,
 }
 
 #[derive(Debug, Default)]

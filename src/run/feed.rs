@@ -150,7 +150,10 @@ async fn serve(stage: Arc<Stage>, producer: Arc<LiveWorker>) {
     let Some(spec) = stage.spec(process) else { return };
     let window = window(unit, spec);
     let chunk = window.div_ceil(CHUNKS_PER_WINDOW);
-    let mut publishes = workload::publishes(unit, spec.publishes.as_ref());
+    // Repeating a confirmed event would hide its loss.
+    let resends = unit.chaos().is_some() && process.incarnation > 1;
+    let mut publishes = workload::publishes(unit, spec.publishes.as_ref())
+        .filter(|own| !resends || board.confirmations(&own.2.event) == 0);
     let (mut next, mut sent, mut last) = (publishes.next(), 0, false);
     while !last && board.ended(process).is_none() {
         let has_room = sent + chunk <= board.publish_results(process) + window;

@@ -105,8 +105,8 @@ async fn play_phase(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
         fault.action().phase_begins(&phase.name, stage.as_ref()).await?;
     }
     start_workers(stage, phase).await?;
-    let (during, ()) =
-        tokio::join!(faults_during(stage, phase), until(stage, &phase.name, &phase.until));
+    let ends = super::chaos::during(stage, &phase.name, until(stage, &phase.name, &phase.until));
+    let (during, ()) = tokio::join!(faults_during(stage, phase), ends);
     during?;
     for worker in &phase.stop {
         settle::stop_workers(stage, Some(worker)).await?;
@@ -309,6 +309,9 @@ async fn published(stage: &Stage) -> Seen<()> {
         let running = producers.find(|name| !program::has_finished(stage, name));
         return running
             .map_or(Seen::Done(()), |name| Seen::NotYet(format!("{name} has not exited")));
+    }
+    if stage.unit.state().is_none() && super::chaos::has_published(stage) {
+        return Seen::Done(());
     }
     let last = stage.board.feed.last(&stage.unit);
     let withheld = stage.unit.state().and_then(|state| state.withheld).is_some_and(|n| n <= last);

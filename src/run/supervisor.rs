@@ -88,6 +88,7 @@ fn is_outage(stage: &Stage) -> bool {
             spec.heal_in.as_ref().is_some_and(|phase| !stage.board.has_begun(phase))
         }
         FaultSpec::Cut(spec) => stage.board.has_fired(&spec.id) && !stage.board.is_done(&spec.id),
+        FaultSpec::Chaos(_) => stage.board.chaos.is_active(),
         _ => false,
     };
     stage.board.programs.outage.try_lock().is_err() || stage.unit.faults.iter().any(is_active)
