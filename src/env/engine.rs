@@ -7,6 +7,7 @@ mod endpoint;
 mod holder;
 mod loopback;
 mod outage;
+mod partition;
 mod queries;
 mod successor;
 
