@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::time::Time;
 use super::{EventRef, PointTrigger};
 use crate::names::{ID_PATTERN, Point, ServerKind};
+use crate::wire::BrokerError;
 
 /// A fault that the proxy injects into a worker's protocol frames.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -141,6 +142,9 @@ pub enum FrameAction {
     /// Simulate a handler that outlasts its ACK timeout: hold a black-box consumer's database
     /// frame, force the broker to redeliver to a second instance, then forward the frame.
     HandOver,
+    /// Respond to the request with a retriable broker error. `which` counts only requests that can
+    /// get this error.
+    Error(BrokerError),
 }
 
 impl FrameAction {

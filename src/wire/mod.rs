@@ -3,6 +3,7 @@
 //! somebody wants to see them.
 //! It must never change a byte, trust a length, or lose what it does not understand.
 
+mod error;
 mod exchange;
 mod fields;
 mod handling;
@@ -12,9 +13,11 @@ mod packed;
 mod postgres;
 pub(crate) mod pulsar;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+pub use error::BrokerError;
+pub(crate) use error::Failing;
 pub use exchange::{answer_to, is_background};
 pub(crate) use exchange::{is_acknowledgment, is_delivery};
 pub(crate) use handling::Handling;
@@ -169,6 +172,8 @@ pub struct Conversation {
     heard: [Heard; 2],
     glimpses: Vec<Glimpse>,
     resources: Vec<Resource>,
+    /// Error responses that will replace Kafka's own, by correlation id.
+    errors: BTreeMap<u32, Vec<u8>>,
     sight: Sight,
 }
 
@@ -194,8 +199,8 @@ impl Conversation {
             ServerKind::Pulsar => Box::<pulsar::Pulsar>::default(),
             ServerKind::Postgres => Box::<postgres::Postgres>::default(),
         };
-        let (heard, glimpses, resources) = Default::default();
-        Self { server, dissector, wanted, heard, glimpses, resources, sight: Sight::Clear }
+        let (heard, glimpses, resources, errors) = Default::default();
+        Self { server, dissector, wanted, heard, glimpses, resources, errors, sight: Sight::Clear }
     }
 
     /// Takes the next bytes of a direction, and gives those that may go on at once: they belong to
@@ -210,6 +215,8 @@ impl Conversation {
             && let Length::Whole(length @ ..=FRAME_MAX) = self.dissector.length(way, rest)
             && let Some(kind) = self.dissector.kind(way, &rest[..length.min(rest.len())])
             && !self.wanted.contains(&kind)
+            && (way == Way::ToServer
+                || kafka::response_id(rest).is_none_or(|id| !self.errors.contains_key(&id)))
         {
             free += length;
         }
@@ -226,6 +233,9 @@ impl Conversation {
         let mut at = 0;
         while let Some(length) = self.length(way, &heard.bytes[at..]) {
             let Some(frame) = heard.bytes.get(at..at + length) else { break };
+            let id = kafka::response_id(frame).filter(|_| way == Way::ToWorker);
+            let error = id.and_then(|id| self.errors.remove(&id));
+            let frame = error.as_deref().unwrap_or(frame);
             let mut content = self.read(way, frame, known);
             self.resources.append(&mut content.resources);
             self.resources.truncate(GLIMPSES_MAX);
@@ -265,6 +275,21 @@ impl Conversation {
     pub fn answer(&self, frame: &Frame) -> Option<Vec<u8>> {
         let is_answered = answered(self.server).contains(&frame.kind);
         is_answered.then(|| self.dissector.answer(&frame.bytes)).flatten()
+    }
+
+    /// Makes a request fail, unless the error does not fit it.
+    pub(crate) fn fail(&mut self, request: &Frame, error: BrokerError) -> Option<Failing> {
+        let response = error.response(request)?;
+        if self.server != ServerKind::Kafka {
+            return Some(Failing::Response(response));
+        }
+        // Kafka clients require responses in the order of their requests.
+        let id = kafka::response_id(&response)?;
+        self.errors.insert(id, response);
+        Some(Failing::Request(match error.is_applied() {
+            true => request.bytes.clone(),
+            false => kafka::placeholder(id),
+        }))
     }
 
     /// What has not gone on of a frame that will not be completed, because the connection ends.

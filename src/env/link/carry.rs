@@ -2,6 +2,7 @@
 //! Two sockets come in; what one side says goes to the other, as the unit's lane lets it.
 //! It must never hold more than one frame a direction, so that a slow reader slows the writer down.
 
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::io::{Error, ErrorKind, Result};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +17,7 @@ use tokio::sync::Mutex as AsyncMutex;
 use super::lane::{Condition, Does, Line, Pace, Strike};
 use super::tape::Tape;
 use crate::wait;
-use crate::wire::{Conversation, Frame, Way};
+use crate::wire::{BrokerError, Conversation, Failing, Frame, Way};
 
 /// What is read at once.
 pub(super) const CHUNK: usize = 64 * 1024;
@@ -31,6 +32,8 @@ struct Connection {
     holding: AsyncMutex<()>,
     /// Whether it was counted among those that a slow link has met.
     is_slowed: AtomicBool,
+    /// Receipts that wait for their error response, by correlation id.
+    failing: AsyncMutex<BTreeMap<Option<u64>, (Strike, Frame, u32)>>,
 }
 
 /// Where bytes go on. An answer in the place of the server comes from the other direction.
@@ -73,7 +76,8 @@ pub(super) async fn both(
     let conversation =
         followed.map(|line| Mutex::new(Conversation::with(line.server(), line.wanted())));
     let (holding, is_slowed) = (AsyncMutex::default(), AtomicBool::new(false));
-    let connection = Connection { line, tape, conversation, holding, is_slowed };
+    let failing = AsyncMutex::default();
+    let connection = Connection { line, tape, conversation, holding, is_slowed, failing };
     let ended = {
         let (from_worker, to_worker) = worker.split();
         let (from_server, to_server) = server.split();
@@ -201,12 +205,24 @@ impl Connection {
         let Some(line) = &self.line else { return Ok(()) };
         let mut together = Vec::new();
         for frame in frames {
+            let failed = match way {
+                Way::ToWorker => self.failing.lock().await.remove(&frame.id),
+                Way::ToServer => None,
+            };
+            if let Some((strike, request, passed)) = failed {
+                together.extend_from_slice(&frame.bytes);
+                self.write(way, &std::mem::take(&mut together), ends).await?;
+                line.struck(strike, &request, passed);
+                continue;
+            }
             let Some(strike) = line.strike(&frame) else {
                 together.extend_from_slice(&frame.bytes);
                 continue;
             };
             self.write(way, &std::mem::take(&mut together), ends).await?;
-            let passed = self.strike(way, line, &strike, &frame, ends).await?;
+            let Some(passed) = self.strike(way, line, &strike, &frame, ends).await? else {
+                continue;
+            };
             let does = strike.does;
             line.struck(strike, &frame, passed);
             match does {
@@ -215,6 +231,10 @@ impl Connection {
                 }
                 // Closed in good order, or what has just passed could be lost with the reset.
                 Does::SeverAfter => return Err(ErrorKind::BrokenPipe.into()),
+                // Pulsar disconnects producers after a failed write, so none can overtake it.
+                Does::Error(BrokerError::PersistenceError) => {
+                    return Err(ErrorKind::BrokenPipe.into());
+                }
                 // The lane ends all connections of the worker, this one too.
                 Does::PartBefore | Does::PartAfter => return pending().await,
                 Does::Drop
@@ -222,13 +242,14 @@ impl Connection {
                 | Does::Delay(_)
                 | Does::Hold
                 | Does::Forget
+                | Does::Error(_)
                 | Does::Pause => {}
             }
         }
         self.write(way, &together, ends).await
     }
 
-    /// Does to a frame what a fault wants, and gives how many times it went on.
+    /// Does to a frame what a fault wants, and gives how many times it went on, if its receipt is due.
     async fn strike(
         &self,
         way: Way,
@@ -236,7 +257,7 @@ impl Connection {
         strike: &Strike,
         frame: &Frame,
         ends: &Ends<'_>,
-    ) -> Result<u32> {
+    ) -> Result<Option<u32>> {
         let mut held = None;
         let copies = match strike.does {
             Does::Drop | Does::SeverBefore | Does::PartBefore => 0,
@@ -255,8 +276,20 @@ impl Connection {
                 let _held = self.holding.lock().await;
                 line.hold(strike, frame).await;
                 // The worker may have exited by now, and the fault still needs its receipt.
-                return Ok(u32::from(self.write(way, &frame.bytes, ends).await.is_ok()));
+                return Ok(Some(u32::from(self.write(way, &frame.bytes, ends).await.is_ok())));
             }
+            Does::Error(error) => match self.fail(frame, error) {
+                Some(Failing::Response(response)) => {
+                    self.write(Way::ToWorker, &response, ends).await?;
+                    0
+                }
+                Some(Failing::Request(request)) => {
+                    let receipt = (strike.clone(), frame.clone(), u32::from(error.is_applied()));
+                    self.failing.lock().await.insert(frame.id, receipt);
+                    return self.write(way, &request, ends).await.map(|()| None);
+                }
+                None => return self.write(way, &frame.bytes, ends).await.map(|()| None),
+            },
             Does::Forget => match self.answer(frame) {
                 Some(answer) => {
                     self.write(Way::ToWorker, &answer, ends).await?;
@@ -269,7 +302,12 @@ impl Connection {
             self.write(way, &frame.bytes, ends).await?;
         }
         drop(held);
-        Ok(copies)
+        Ok(Some(copies))
+    }
+
+    fn fail(&self, request: &Frame, error: BrokerError) -> Option<Failing> {
+        let conversation = self.conversation.as_ref()?;
+        conversation.lock().unwrap_or_else(PoisonError::into_inner).fail(request, error)
     }
 
     /// What the server would have said to a frame.

@@ -15,7 +15,7 @@ use crate::env::Traffic;
 use crate::env::sockets::Holder;
 use crate::evidence::event::Process;
 use crate::names::ServerKind;
-use crate::wire::{Frame, Glimpse, Known, Resource, Way};
+use crate::wire::{BrokerError, Frame, Glimpse, Known, Resource, Way};
 
 /// The unit behind a lane.
 #[async_trait]
@@ -74,6 +74,8 @@ pub enum Does {
     PartAfter,
     /// The frame waits for the fault, then is forwarded in either direction.
     Pause,
+    /// The request gets this error response. The receipt follows once the response is sent.
+    Error(BrokerError),
 }
 
 /// In what state a link is.

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicU32;
 
 use super::*;
 use crate::evidence::event::Process;
-use crate::wire::{Frame, Way};
+use crate::wire::{BrokerError, Frame, Way};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// Every connection is one worker's; frames of this kind are struck.
@@ -344,4 +344,39 @@ async fn a_parted_worker_is_dead_to_its_server_and_does_not_know_it() {
         let _ = worker.read_to_end(&mut rest).await;
         assert_eq!(rest, Vec::<u8>::new(), "{does:?}");
     }
+}
+
+#[tokio::test]
+async fn a_kafka_error_keeps_its_place_among_the_responses() {
+    let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("bound");
+    let link = link_to(ServerKind::Kafka, server.local_addr().expect("address").port()).await;
+    let (struck, does) = (Arc::new(AtomicU32::new(0)), Does::Error(BrokerError::NotCoordinator));
+    let _lane = link.lane(Box::new(Strikes("HeartbeatRequest", does, Arc::clone(&struck))));
+    let request = |key: u8, id: u8| [0, 0, 0, 10, 0, key, 0, 0, 0, 0, 0, id, 0, 0];
+    let response = |id: u8, code: u8| [0, 0, 0, 6, 0, 0, 0, id, 0, code];
+    let broker = async {
+        let (mut stream, _) = server.accept().await.expect("accepted");
+        let mut received = Vec::new();
+        stream.read_to_end(&mut received).await.expect("read");
+        assert_eq!(received, [request(13, 1), request(18, 2), request(13, 3)].concat());
+        assert_eq!(struck.load(Ordering::SeqCst), 0, "no receipt before the response");
+        stream.write_all(&[1, 2, 3].map(|id| response(id, 0)).concat()).await.expect("written");
+    };
+    let sent = [request(13, 1), request(12, 2), request(13, 3)].concat();
+    let (back, ()) = tokio::join!(said_back(&link, &sent), broker);
+    assert_eq!(back.expect("answered"), [response(1, 0), response(2, 16), response(3, 0)].concat());
+    assert_eq!(struck.load(Ordering::SeqCst), 1);
+}
+
+#[tokio::test]
+async fn nothing_overtakes_a_failed_pulsar_write() {
+    let (port, _echo) = echo().await;
+    let link = link_to(ServerKind::Pulsar, port).await;
+    let does = Does::Error(BrokerError::PersistenceError);
+    let _lane = link.lane(Box::new(Strikes("Send", does, Arc::default())));
+    let send = [0, 0, 0, 14, 0, 0, 0, 10, 8, 6, 50, 6, 8, 1, 16, 5, 24, 1];
+    let back = said_back(&link, &[&send[..], &PING].concat()).await.expect("answered");
+    // `SendError` for producer 1 and sequence id 5, with code 2, and no echo of the ping.
+    assert_eq!(back[8..20], [8, 8, 66, 28, 8, 1, 16, 5, 24, 2, 34, 20]);
+    assert_eq!(&back[20..], b"injected by ackproof");
 }

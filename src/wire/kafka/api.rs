@@ -8,6 +8,7 @@ pub const METADATA: i16 = 3;
 pub const OFFSET_COMMIT: i16 = 8;
 pub const OFFSET_FETCH: i16 = 9;
 pub const JOIN_GROUP: i16 = 11;
+pub const HEARTBEAT: i16 = 12;
 pub const END_TXN: i16 = 26;
 pub const TXN_OFFSET_COMMIT: i16 = 28;
 pub const CONSUMER_GROUP_HEARTBEAT: i16 = 68;
@@ -30,6 +31,7 @@ impl Api {
             FETCH => 12,
             OFFSET_COMMIT => 8,
             OFFSET_FETCH | JOIN_GROUP => 6,
+            HEARTBEAT => 4,
             END_TXN | TXN_OFFSET_COMMIT => 3,
             CONSUMER_GROUP_HEARTBEAT | SHARE_GROUP_HEARTBEAT | SHARE_FETCH | SHARE_ACKNOWLEDGE => 0,
             _ => return false,
@@ -77,7 +79,7 @@ pub fn name(key: i16) -> Option<&'static str> {
         OFFSET_FETCH => "OffsetFetch",
         10 => "FindCoordinator",
         JOIN_GROUP => "JoinGroup",
-        12 => "Heartbeat",
+        HEARTBEAT => "Heartbeat",
         13 => "LeaveGroup",
         14 => "SyncGroup",
         15 => "DescribeGroups",

@@ -32,16 +32,9 @@ pub fn produced(api: Api, rest: &[u8]) -> Option<Vec<String>> {
 /// The offset from which a fetch request reads each partition.
 pub fn fetch_offsets(api: Api, rest: &[u8], known: &Known) -> Option<Vec<(Partition, i64)>> {
     (4..=18).contains(&api.version).then_some(())?;
-    let since = |version, size| if api.version >= version { size } else { 0 };
     let mut body = Body::of_question(api, rest)?;
-    // Replica id until version 14, three limits, isolation level, session.
-    body.skip(4 - since(15, 4) + 3 * 4 + 1 + since(7, 8))?;
-    body.partitions(known, |body| {
-        body.skip(since(9, 4))?;
-        let offset = body.i64()?;
-        body.skip(since(12, 4) + since(5, 8) + 4)?;
-        Some(offset)
-    })
+    body.fetch_limits()?;
+    body.partitions(known, Body::fetch_offset)
 }
 
 /// Events of the records that were fetched; where they lie is known from then on.
@@ -212,6 +205,23 @@ impl<'a> Body<'a> {
         }
         self.text()?;
         Some(position)
+    }
+
+    fn size_since(&self, version: i16, size: usize) -> usize {
+        if self.api.version >= version { size } else { 0 }
+    }
+
+    /// Skips the replica id (until version 14), three limits, the isolation level and the session.
+    pub fn fetch_limits(&mut self) -> Option<()> {
+        self.skip(4 - self.size_since(15, 4) + 3 * 4 + 1 + self.size_since(7, 8))
+    }
+
+    /// The offset in one partition of a fetch request.
+    pub fn fetch_offset(&mut self) -> Option<i64> {
+        self.skip(self.size_since(9, 4))?;
+        let offset = self.i64()?;
+        self.skip(self.size_since(12, 4) + self.size_since(5, 8) + 4)?;
+        Some(offset)
     }
 
     /// A list of structures.

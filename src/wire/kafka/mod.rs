@@ -4,6 +4,8 @@
 
 mod acks;
 mod answer;
+#[cfg(all(test, feature = "servers"))]
+mod answer_tests;
 mod api;
 mod body;
 mod record;
@@ -16,7 +18,7 @@ use self::api::{
 };
 use super::fields::{array, size};
 use super::known::{Commit, Known, Partition};
-use super::{Content, Dissector, Length, OTHER, Way, is_tls};
+use super::{BrokerError, Content, Dissector, Length, OTHER, Way, is_tls};
 use crate::names::ACK;
 
 /// Questions whose answers are waited for. Some never get one (producing with `acks=0`).
@@ -79,8 +81,24 @@ impl Dissector for Kafka {
     fn answer(&self, frame: &[u8]) -> Option<Vec<u8>> {
         let mut rest = frame.get(4..)?;
         let (api, id) = header(&mut rest)?;
-        answer::to(api, id, rest)
+        answer::to(api, id, rest, None)
     }
+}
+
+pub(super) fn error_response(request: &[u8], error: BrokerError) -> Option<Vec<u8>> {
+    let mut rest = request.get(4..)?;
+    let (api, id) = header(&mut rest)?;
+    answer::to(api, id, rest, Some(error))
+}
+
+/// An `ApiVersions` request, which changes nothing and keeps a place in the order of responses.
+pub(super) fn placeholder(id: u32) -> Vec<u8> {
+    [&[0, 0, 0, 10, 0, 18, 0, 0][..], &id.to_be_bytes(), &[0, 0]].concat()
+}
+
+/// The correlation id of the response that begins here.
+pub(super) fn response_id(beginning: &[u8]) -> Option<u32> {
+    array(&mut beginning.get(4..)?).map(u32::from_be_bytes)
 }
 
 /// What a question is, and the correlation id that its answer will have.

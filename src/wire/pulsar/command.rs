@@ -3,13 +3,18 @@
 //! It must never give two commands one name.
 
 pub const SUBSCRIBE: u64 = 4;
+pub const PRODUCER: u64 = 5;
 pub const SEND: u64 = 6;
 pub const SEND_RECEIPT: u64 = 7;
 pub const SEND_ERROR: u64 = 8;
 pub const MESSAGE: u64 = 9;
 pub const ACK: u64 = 10;
+pub const ERROR: u64 = 14;
 pub const REDELIVER: u64 = 20;
 pub const TOPIC_METADATA: u64 = 21;
+pub const TOPIC_METADATA_RESPONSE: u64 = 22;
+pub const LOOKUP: u64 = 23;
+pub const LOOKUP_RESPONSE: u64 = 24;
 pub const ACK_RESPONSE: u64 = 38;
 
 /// Behind the last type that has a name.
@@ -21,7 +26,7 @@ pub fn name(kind: u64) -> Option<(&'static str, u64)> {
         2 => ("Connect", 0),
         3 => ("Connected", 0),
         SUBSCRIBE => ("Subscribe", 5),
-        5 => ("Producer", 3),
+        PRODUCER => ("Producer", 3),
         SEND => ("Send", 2),
         SEND_RECEIPT => ("SendReceipt", 2),
         SEND_ERROR => ("SendError", 2),
@@ -30,7 +35,7 @@ pub fn name(kind: u64) -> Option<(&'static str, u64)> {
         11 => ("Flow", 0),
         12 => ("Unsubscribe", 2),
         13 => ("Success", 1),
-        14 => ("Error", 1),
+        ERROR => ("Error", 1),
         15 => ("CloseProducer", 2),
         16 => ("CloseConsumer", 2),
         17 => ("ProducerSuccess", 1),
@@ -38,9 +43,9 @@ pub fn name(kind: u64) -> Option<(&'static str, u64)> {
         19 => ("Pong", 0),
         REDELIVER => ("RedeliverUnacknowledgedMessages", 0),
         TOPIC_METADATA => ("PartitionedTopicMetadata", 2),
-        22 => ("PartitionedTopicMetadataResponse", 2),
-        23 => ("LookupTopic", 2),
-        24 => ("LookupTopicResponse", 4),
+        TOPIC_METADATA_RESPONSE => ("PartitionedTopicMetadataResponse", 2),
+        LOOKUP => ("LookupTopic", 2),
+        LOOKUP_RESPONSE => ("LookupTopicResponse", 4),
         25 => ("ConsumerStats", 1),
         26 => ("ConsumerStatsResponse", 1),
         27 => ("ReachedEndOfTopic", 0),

@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 
 use self::batch::batch;
 use self::command::{
-    ACK, ACK_RESPONSE, MESSAGE, REDELIVER, SEND, SEND_ERROR, SEND_RECEIPT, SUBSCRIBE,
-    TOPIC_METADATA,
+    ACK, ACK_RESPONSE, ERROR, LOOKUP, LOOKUP_RESPONSE, MESSAGE, PRODUCER, REDELIVER, SEND,
+    SEND_ERROR, SEND_RECEIPT, SUBSCRIBE, TOPIC_METADATA, TOPIC_METADATA_RESPONSE,
 };
 use self::protobuf::{Value, fields, key_value, number, pieces};
 use super::fields::{array, size, take, text, varint};
 use super::known::{Entry, Known};
 use super::packed::{Method, unpack};
-use super::{Content, Dissector, EVENT_ID, Length, OTHER, Resource, Way, is_tls};
+use super::{BrokerError, Content, Dissector, EVENT_ID, Length, OTHER, Resource, Way, is_tls};
 use crate::names::id_scope::event_of;
 
 /// Questions whose answers are waited for; those of a client that never gets one are forgotten.
@@ -85,6 +85,23 @@ impl Dissector for Pulsar {
             _ => None,
         }
     }
+}
+
+pub(super) fn error_response(request: &[u8], error: BrokerError) -> Option<Vec<u8>> {
+    let (kind, body, _) = command(request)?;
+    let field = |field| number(&body, field).map(Value::Number);
+    let id = field(command::name(kind)?.1)?;
+    let (code, text) = (Value::Number(error.code().into()), Value::Bytes(b"injected by ackproof"));
+    // Field 3 of both lookup responses is `Failed`.
+    Some(match kind {
+        SEND => said(SEND_ERROR, &[(1, field(1)?), (2, id), (3, code), (4, text)]),
+        SUBSCRIBE | PRODUCER => said(ERROR, &[(1, id), (2, code), (3, text)]),
+        LOOKUP => said(LOOKUP_RESPONSE, &[(3, Value::Number(2)), (4, id), (6, code), (7, text)]),
+        TOPIC_METADATA => {
+            said(TOPIC_METADATA_RESPONSE, &[(2, id), (3, Value::Number(1)), (4, code), (5, text)])
+        }
+        _ => return None,
+    })
 }
 
 /// Fields of a message by their numbers, in the order of the wire.
@@ -182,6 +199,10 @@ impl Pulsar {
             // An ACK can be repeated, or follow a delivery on an earlier connection.
             events
                 .extend(done.unwrap_or_else(|| take_done(&mut known.entry(entry).to_vec(), &left)));
+            let open = self.unacknowledged.get(&(consumer, entry));
+            if open.is_some_and(|open| open.iter().all(String::is_empty)) {
+                self.unacknowledged.remove(&(consumer, entry));
+            }
         }
         Some(events)
     }
@@ -300,5 +321,6 @@ mod tests {
         assert_eq!(acknowledge(Value::Number(0b110)), "ab");
         assert_eq!(acknowledge(Value::Bytes(&[0b100])), "c");
         assert_eq!(acknowledge(Value::Number(0)), "d");
+        assert_eq!(pulsar.unacknowledged.len(), 1, "an acknowledged batch is forgotten");
     }
 }
