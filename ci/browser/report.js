@@ -1,7 +1,7 @@
 // Takes folders with an index.html of a run, and the Chromium to open them with (CHROMIUM).
 // Leaves one line for each thing that is wrong and exit code 1, or 0; with SHOTS=DIR pictures too.
 // It must never load anything but those files: the page needs no network, and none is allowed.
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -65,6 +65,19 @@ async function follow(page, script) {
   return true;
 }
 
+/** Each plot draws a line, and nothing outside its frame. */
+async function plots(page, name) {
+  const broken = await page.$$eval(".plot svg", (all) =>
+    all.filter((svg) => {
+      const [drawn, frame] = [svg.getBBox(), svg.viewBox.baseVal];
+      const fits = drawn.x >= 0 && drawn.x + drawn.width <= frame.width && drawn.y + drawn.height <= frame.height;
+      return !fits || svg.querySelector(".line0").getTotalLength() === 0;
+    }).length,
+  );
+  expect(broken === 0, `${name}: ${broken} plots are empty or clipped`);
+  if (SHOTS) await (await page.$(".cell:has(.plot)"))?.screenshot({ path: `${SHOTS}/${name}-plots.png` });
+}
+
 /** What does not contain the words is hidden, and comes back. */
 async function filter(page) {
   const shown = () => page.$$eval("details.cell", (all) => all.filter((cell) => !cell.hidden).length);
@@ -92,6 +105,7 @@ const browser = await launch({ executablePath: CHROMIUM, args: ["--no-sandbox"] 
 let failures = 0;
 for (const folder of process.argv.slice(2)) {
   const address = pathToFileURL(resolve(folder, "index.html")).href;
+  expect(statSync(resolve(folder, "index.html")).size < 5e6, `${address} exceeds 5 MB`);
   for (const look of LOOKS) {
     const page = await visit(browser, address, look, true);
     const name = `${basename(folder)}-${look.name}`;
@@ -99,6 +113,7 @@ for (const folder of process.argv.slice(2)) {
     if (look.width > 1000) await filter(page);
     if (await follow(page, true)) failures += 1;
     await accessible(page, name);
+    await plots(page, name);
     await page.close();
   }
   const plain = await visit(browser, address, LOOKS[0], false);

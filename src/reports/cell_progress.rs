@@ -36,6 +36,7 @@ impl CellProgress {
             }
             ProgressEvent::PlanReady { .. }
             | ProgressEvent::ServerFailed { .. }
+            | ProgressEvent::UnitStatus { .. }
             | ProgressEvent::Note { .. } => vec![event.line()],
             ProgressEvent::WorkerBuilding { .. }
             | ProgressEvent::WorkerBuilt { .. }

@@ -8,13 +8,16 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::{control_kinds, story, text};
+use super::{control_kinds, long_runs, story, text};
 use crate::names::{Cause, Outcome};
 use crate::verdict::{CellReport, RunReport};
 
 mod names;
 
 pub(crate) use names::Names;
+
+/// Receipts of one cell that become properties.
+const RECEIPTS: usize = 64;
 
 /// Renders the whole report.
 ///
@@ -182,7 +185,8 @@ fn properties(cell: &CellReport) -> Vec<(String, String)> {
     for (name, age) in story::ages(&cell.ages) {
         all.extend(age.map(|ms| (format!("age.{name}"), ms.to_string())));
     }
-    for fault in &cell.faults {
+    all.extend(long_runs::fault_totals(&cell.faults).map(|totals| named("faults", totals)));
+    for fault in long_runs::listed(&cell.faults, RECEIPTS) {
         all.push((format!("receipt.{}", fault.id), story::receipt(fault)));
     }
     for history in &cell.histories {

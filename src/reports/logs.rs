@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
 use std::iter;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::evidence::secrets::hide;
 use crate::names::{Cause, Outcome};
@@ -39,11 +39,15 @@ pub fn tails(dir: &Path, report: &RunReport) -> BTreeMap<String, Vec<LogTail>> {
     cells.into_iter().take(CELLS).map(|cell| (cell.id.clone(), of_cell(dir, cell))).collect()
 }
 
-fn of_cell(dir: &Path, cell: &CellReport) -> Vec<LogTail> {
-    // In a merged run, the logs are in the cell's part.
+/// In a merged run, the logs are in the cell's part.
+pub(super) fn part(cell: &CellReport) -> &str {
     let history = cell.histories.first().and_then(|own| own.path.split_once("histories/"));
     let part = history.map(|(part, _)| part).filter(|part| part.starts_with("parts/"));
-    let part = part.unwrap_or_default();
+    part.unwrap_or_default()
+}
+
+fn of_cell(dir: &Path, cell: &CellReport) -> Vec<LogTail> {
+    let part = part(cell);
     let told = cell.rate.as_ref().map(|rate| rate.shown.as_str());
     let unit = told.or_else(|| cell.histories.first().map(|history| history.unit.as_str()));
     let mut paths = unit.filter(|unit| is_name(unit)).map_or_else(Vec::new, |unit| {
@@ -73,11 +77,17 @@ fn is_name(name: &str) -> bool {
     !name.contains('/') && name != ".." && name != "."
 }
 
-fn tail(dir: &Path, path: String) -> Option<LogTail> {
-    // No link leads there, from no folder on the way.
-    let place = dir.canonicalize().ok()?.join(&path);
+/// A regular file inside `dir`, with no link on the way to it.
+pub(super) fn own_file(dir: &Path, path: &str) -> Option<PathBuf> {
+    let dir = dir.canonicalize().ok()?;
+    let place = dir.join(path);
     let is_own = place.canonicalize().is_ok_and(|real| real == place);
-    let length = fs::metadata(&place).ok().filter(|own| is_own && own.is_file())?.len();
+    (is_own && place.starts_with(dir) && place.is_file()).then_some(place)
+}
+
+fn tail(dir: &Path, path: String) -> Option<LogTail> {
+    let place = own_file(dir, &path)?;
+    let length = fs::metadata(&place).ok()?.len();
     let mut file = File::open(place).ok()?;
     file.seek(SeekFrom::Start(length.saturating_sub(TAIL))).ok()?;
     let mut bytes = Vec::new();

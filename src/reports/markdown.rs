@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::story::{self, seconds};
-use super::{control_kinds, crash_map, text};
+use super::{Diagnostics, control_kinds, crash_map, long_runs, text};
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, ControlReport, RunReport, WorkerRun};
@@ -15,6 +15,10 @@ const VALUE: usize = 300;
 
 /// Renders the whole report.
 pub fn render(report: &RunReport) -> String {
+    render_with(report, &Diagnostics::default())
+}
+
+pub(super) fn render_with(report: &RunReport, more: &Diagnostics) -> String {
     let mut parts = vec![head(report)];
     parts.extend(section("Crash points", crashes(report)));
     parts.push(table(report));
@@ -26,6 +30,8 @@ pub fn render(report: &RunReport) -> String {
     parts.extend(section("Unsupported", unsupported(report)));
     parts.extend(section("Negative controls", controls(report)));
     parts.extend(section("Metrics", numbers(report)));
+    parts.extend(section("Recovery after faults", recovery(more)));
+    parts.extend(section("Errors in broker logs", broker_errors(more)));
     parts.extend(section("Versions", versions(report)));
     parts.extend(section("Workers", workers(report)));
     parts.push(evidence(report));
@@ -129,7 +135,7 @@ fn mark(cell: &CellReport, events: &BTreeSet<String>) -> String {
         _ if story::cut_off(cell) => String::from("-"),
         0 if !story::is_decided(cell) => String::from("-"),
         0 => String::from("no"),
-        n => format!("**{n}**"),
+        n => format!("**{}**", long_runs::listed_count(n)),
     }
 }
 
@@ -223,6 +229,18 @@ fn controls(report: &RunReport) -> Vec<String> {
         first.map(line).chain(caveat).collect::<Vec<_>>()
     };
     report.cells.iter().flat_map(of_cell).collect()
+}
+
+fn recovery(more: &Diagnostics) -> Vec<String> {
+    let times = more.series.iter().filter_map(|(id, own)| Some((id, long_runs::recovery(own)?)));
+    times.map(|(id, times)| format!("- {}: {}", code(id), words(&times))).collect()
+}
+
+fn broker_errors(more: &Diagnostics) -> Vec<String> {
+    let groups = more.errors.shown().into_iter().map(|group| {
+        format!("- {} × {}, first at {}", group.count, code(&group.example), code(&group.place))
+    });
+    more.errors.summary().map(|text| text + "\n").into_iter().chain(groups).collect()
 }
 
 fn versions(report: &RunReport) -> Vec<String> {

@@ -2,12 +2,15 @@
 //! Verdicts come in, complete and final; JUnit, JSON, Markdown, HTML, console text come out.
 //! A renderer must never judge, reorder outcomes, read a history, or leave a half-written file.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
 use crate::verdict::RunReport;
+use crate::verdict::series::Series;
 
+mod broker_errors;
 mod cell_progress;
 pub mod conformance;
 pub mod console;
@@ -19,8 +22,10 @@ pub mod html;
 pub mod json;
 pub mod junit;
 pub mod logs;
+mod long_runs;
 pub mod markdown;
 pub mod progress;
+pub(crate) mod status;
 mod story;
 mod text;
 
@@ -33,15 +38,23 @@ pub const SUMMARY: &str = "summary.md";
 /// Name of the page for people below the output directory.
 pub const PAGE: &str = "index.html";
 
-/// A renderer: the whole report and the directory that it is for in, the text of one file out.
-type Renderer = fn(&RunReport, &Path, junit::Names) -> io::Result<String>;
+/// Diagnostics from the output directory. They are shown beside the verdicts and change none.
+#[derive(Debug, Default)]
+struct Diagnostics {
+    logs: html::Logs,
+    series: BTreeMap<String, Series>,
+    errors: broker_errors::BrokerErrors,
+}
+
+/// A renderer: the whole report and its diagnostics in, the text of one file out.
+type Renderer = fn(&RunReport, &Diagnostics, junit::Names) -> io::Result<String>;
 
 /// Every report file. Adding a format is one file and one line here.
 const FORMATS: [(&str, Renderer); 4] = [
     (JUNIT, |report, _, names| junit::render_named(report, names)),
     (JSON, |report, _, _| json::render(report)),
-    (SUMMARY, |report, _, _| Ok(markdown::render(report))),
-    (PAGE, |report, dir, _| Ok(html::render(report, &logs::tails(dir, report)))),
+    (SUMMARY, |report, more, _| Ok(markdown::render_with(report, more))),
+    (PAGE, |report, more, _| Ok(html::render_with(report, more))),
 ];
 
 /// Names of all report files.
@@ -68,10 +81,15 @@ pub(crate) fn write_named(
     may_write: fn(&Path, &str) -> io::Result<()>,
 ) -> io::Result<()> {
     fs::create_dir_all(dir)?;
+    let diagnostics = Diagnostics {
+        logs: logs::tails(dir, report),
+        series: long_runs::series(dir, report),
+        errors: broker_errors::BrokerErrors::read(dir, report),
+    };
     let mut first_error = None;
     for (name, render) in FORMATS {
         let written = may_write(dir, name)
-            .and_then(|()| render(report, dir, names))
+            .and_then(|()| render(report, &diagnostics, names))
             .and_then(|text| write_atomically(dir, name, &text));
         if let Err(error) = written {
             let named = io::Error::new(error.kind(), format!("cannot write {name}: {error}"));

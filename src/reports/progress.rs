@@ -10,6 +10,7 @@ use std::time::Duration;
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
 use super::cell_progress::CellProgress;
+use super::status::Status;
 use super::story::seconds;
 use super::text;
 use crate::checks::counted;
@@ -68,6 +69,10 @@ pub enum ProgressEvent {
     Note {
         text: String,
     },
+    UnitStatus {
+        unit: String,
+        status: Status,
+    },
 }
 
 /// How the recording of a unit ended; what it means is judged later.
@@ -125,6 +130,8 @@ impl ProgressEvent {
                 };
                 format!("{}: {ending} after {}", name(unit), seconds(*took_ms))
             }
+            // The numbers come first, because a terminal cuts the line.
+            Self::UnitStatus { unit, status } => format!("{status}: {}", name(unit)),
             Self::CleaningUp => String::from("cleaning up"),
             Self::Note { text } => name(text),
         }
@@ -136,6 +143,7 @@ impl ProgressEvent {
             | Self::ServerStarting { server: name }
             | Self::UnitStarted { unit: name, .. }
             | Self::UnitPhase { unit: name, .. }
+            | Self::UnitStatus { unit: name, .. }
             | Self::FaultStruck { unit: name, .. } => Place::Open(name),
             Self::WorkerBuilt { worker: name, .. }
             | Self::ServerReady { server: name, .. }
@@ -198,7 +206,10 @@ impl Progress {
 
     /// Shows one event. A line that cannot be written is lost: progress is no evidence.
     pub fn tell(&self, event: &ProgressEvent) {
+        let is_transient =
+            matches!(event, ProgressEvent::UnitStatus { status, .. } if !status.is_logged());
         match &mut *self.lock() {
+            Screen::Lines(_) | Screen::Cells(_) if is_transient => {}
             Screen::Lines(out) => {
                 let _ = writeln!(out, "{}", event.line()).and_then(|()| out.flush());
             }
@@ -267,6 +278,8 @@ impl Bars {
                 self.whole = self.all.add(whole);
                 self.whole.enable_steady_tick(TICK);
             }
+            // Short units say nothing about the time that a long one needs.
+            ProgressEvent::UnitStatus { .. } => self.whole.set_style(style(WHOLE_UNTIMED)),
             ProgressEvent::FaultStruck { .. } => self.faults += 1,
             ProgressEvent::UnitEnded { ending, .. } => {
                 self.troubles += u64::from(*ending != UnitEnding::Recorded);
@@ -288,6 +301,7 @@ const TICK: Duration = Duration::from_millis(250);
 const ONE: &str = "{spinner} {elapsed} {wide_msg}";
 /// The time left is what the units so far took, for those that are left.
 const WHOLE: &str = "{pos}/{len} units, about {eta} left, {wide_msg}";
+const WHOLE_UNTIMED: &str = "{pos}/{len} units, {wide_msg}";
 
 fn style(template: &str) -> ProgressStyle {
     // The templates are constants, and a test shows both.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{control_kinds, text};
+use super::{control_kinds, long_runs, text};
 use crate::checks::{Finding, FindingResult};
 use crate::names::{Cause, Outcome};
 use crate::verdict::{
@@ -23,6 +23,9 @@ pub fn events(ids: &BTreeSet<String>) -> String {
     let named: Vec<_> = ids.iter().take(NAMED_EVENTS).map(|id| text::line(id, 120)).collect();
     match ids.len() - named.len() {
         0 => named.join(", "),
+        more if ids.len() == long_runs::LISTED_EVENTS => {
+            format!("{} and at least {more} more", named.join(", "))
+        }
         more => format!("{} and {more} more", named.join(", ")),
     }
 }
@@ -320,7 +323,9 @@ pub fn explanation(cell: &CellReport) -> String {
         lines.extend((!cell.findings.is_empty()).then(|| seen.to_owned()));
     } else {
         lines.extend(broken(cell).into_iter().flat_map(finding_lines));
-        lines.extend(cell.faults.iter().map(|fault| format!("fault: {}", receipt(fault))));
+        lines.extend(long_runs::fault_totals(&cell.faults).map(|sum| format!("faults: {sum}")));
+        let listed = long_runs::listed(&cell.faults, long_runs::RECEIPTS);
+        lines.extend(listed.into_iter().map(|fault| format!("fault: {}", receipt(fault))));
         for control in cell.controls.iter().filter(|control| !control.caught) {
             let kind = control_kinds::label(control);
             let text =
@@ -349,7 +354,11 @@ pub fn finding_lines(finding: &Finding) -> [String; 4] {
         ),
         format!("  expected: {}", text::line(&finding.expected, text::LINE)),
         format!("  observed: {}", text::line(&finding.observed, text::LINE)),
-        format!("  events ({}): {}", finding.events.len(), events(&finding.events)),
+        format!(
+            "  events ({}): {}",
+            long_runs::listed_count(finding.events.len()),
+            events(&finding.events)
+        ),
     ]
 }
 

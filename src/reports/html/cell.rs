@@ -8,19 +8,21 @@ use std::fmt::Write as _;
 use maud::{Markup, html};
 
 use super::diagram::{self, row_of};
-use super::{badge, words};
+use super::{badge, plots, words};
 use crate::checks::{Finding, FindingResult, counted};
 use crate::names::Outcome;
 use crate::reports::logs::LogTail;
 use crate::reports::story::{self, seconds};
-use crate::reports::{control_kinds, text};
+use crate::reports::{Diagnostics, control_kinds, long_runs, text};
 use crate::verdict::{CellReport, Graded};
 
 /// Findings that are told before the others are folded.
 const CARDS: usize = 3;
+/// Receipts in the folded list of a cell with many faults.
+const RECEIPTS: usize = 200;
 
 /// The section of the cell with this index; open where something is wrong.
-pub(super) fn section(index: usize, cell: &CellReport, logs: Option<&Vec<LogTail>>) -> Markup {
+pub(super) fn section(index: usize, cell: &CellReport, more: &Diagnostics) -> Markup {
     let open = matches!(cell.outcome, Outcome::Fail | Outcome::Inconclusive);
     let broken = story::broken(cell);
     html! {
@@ -35,6 +37,7 @@ pub(super) fn section(index: usize, cell: &CellReport, logs: Option<&Vec<LogTail
                 }
                 (why_not(cell))
                 (cards(index, cell, &broken))
+                @if let Some(series) = more.series.get(&cell.id) { (plots::plots(cell, series)) }
                 (receipts(cell))
                 (diagram::timeline(index, &cell.course))
                 (diagram::frames(&cell.course))
@@ -45,8 +48,21 @@ pub(super) fn section(index: usize, cell: &CellReport, logs: Option<&Vec<LogTail
                 (numbers(cell))
                 (known(cell))
                 (versions(cell))
-                (tails(logs))
+                (tails(more.logs.get(&cell.id)))
                 (evidence(cell))
+            }
+        }
+    }
+}
+
+/// The section of a cell for which the page has no room.
+pub(super) fn short(index: usize, cell: &CellReport) -> Markup {
+    html! {
+        details.cell {
+            summary { (badge(cell.outcome, "")) h3 { (words(&cell.id)) } }
+            div id={ "c" (index) } {
+                p { (text::line(story::reason(cell), 200)) }
+                p.soft { "Shortened to limit the page size. See report.json." }
             }
         }
     }
@@ -119,15 +135,30 @@ fn events(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Markup 
             }
             " "
         }
-        @if more > 0 { "and " (more) " more" }
+        @if more > 0 {
+            "and " @if events.len() == long_runs::LISTED_EVENTS { "at least " } (more) " more"
+        }
     }
 }
 
 fn receipts(cell: &CellReport) -> Markup {
+    let listed = long_runs::listed(&cell.faults, RECEIPTS);
     html! {
         @if !cell.faults.is_empty() {
             h4 { "Injected faults and receipts" }
-            ul { @for fault in &cell.faults { li { (story::receipt(fault)) } } }
+            @if let Some(totals) = long_runs::fault_totals(&cell.faults) {
+                p { (totals) }
+                details {
+                    summary { "Receipts: " (listed.len()) " of " (cell.faults.len()) }
+                    ul {
+                        @for fault in &listed {
+                            li { b { (words(&fault.id)) } " " (story::receipt(fault)) }
+                        }
+                    }
+                }
+            } @else {
+                ul { @for fault in &listed { li { (story::receipt(fault)) } } }
+            }
         }
     }
 }

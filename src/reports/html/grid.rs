@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use maud::{Markup, html};
 
 use super::{badge, words};
-use crate::reports::story;
+use crate::reports::{long_runs, story};
 use crate::verdict::{CellReport, RunReport};
 
 /// `kafka 4.3.1`, then `rdkafka 0.39.0`.
@@ -110,6 +110,7 @@ fn place(index: usize, cell: &CellReport) -> Markup {
             span.numbers {
                 @if cell.counts.deliveries.is_some() { (numbers[0]) "/" (numbers[1]) }
                 @for (sign, word, events) in marks {
+                    @let events = long_runs::listed_count(events);
                     " " b.mark {
                         span aria-hidden="true" { (sign) (events) }
                         span.unseen { (events) " " (word) }

@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 
 use super::logs::LogTail;
 use super::story::{self, seconds};
-use super::{JSON, control_kinds, crash_map, text};
+use super::{Diagnostics, JSON, control_kinds, crash_map, text};
 use crate::checks::FindingResult;
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
@@ -20,17 +20,26 @@ use crate::verdict::{CellReport, RunReport};
 mod cell;
 mod diagram;
 mod grid;
+mod plots;
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("page.js");
 /// Cells that are named at the top; the grid has all of them.
 const NAMED: usize = 20;
+/// Bytes for all cells, which keeps the page under 5 MB.
+const CELLS_BYTES: usize = 4_700_000;
+/// Of these, reserved for each cell's place in the grid and its short section.
+const SHORT_BYTES: usize = 1_000;
 
 /// Ends of logs by the id of the cell that they help to understand.
 pub type Logs = BTreeMap<String, Vec<LogTail>>;
 
 /// Renders the whole page.
 pub fn render(report: &RunReport, logs: &Logs) -> String {
+    render_with(report, &Diagnostics { logs: logs.clone(), ..Diagnostics::default() })
+}
+
+pub(super) fn render_with(report: &RunReport, more: &Diagnostics) -> String {
     let mut cells: Vec<(usize, &CellReport)> = report.cells.iter().enumerate().collect();
     cells.sort_by_key(|(_, cell)| cell.outcome);
     let headline = story::headline(report);
@@ -53,10 +62,9 @@ pub fn render(report: &RunReport, logs: &Logs) -> String {
                     (grid::grid(report))
                     section aria-labelledby="cells" {
                         h2 id="cells" { "Cells by severity" }
-                        @for (index, cell) in &cells {
-                            (cell::section(*index, cell, logs.get(&cell.id)))
-                        }
+                        (sections(&cells, more))
                     }
+                    (broker_errors(more))
                     (run(report))
                 }
                 script { (PreEscaped(SCRIPT)) }
@@ -64,6 +72,37 @@ pub fn render(report: &RunReport, logs: &Logs) -> String {
         }
     };
     page.into_string() + "\n"
+}
+
+/// Full sections for the worst cells, and short ones once the page is full.
+fn sections(cells: &[(usize, &CellReport)], more: &Diagnostics) -> Markup {
+    let mut left = CELLS_BYTES.checked_sub(cells.len() * SHORT_BYTES);
+    let sections = cells.iter().map(|&(index, cell)| {
+        let full = cell::section(index, cell, more).into_string();
+        left = left.and_then(|left| left.checked_sub(full.len()));
+        if left.is_some() { full } else { cell::short(index, cell).into_string() }
+    });
+    PreEscaped(sections.collect())
+}
+
+fn broker_errors(more: &Diagnostics) -> Markup {
+    html! {
+        @if let Some(summary) = more.errors.summary() {
+            section aria-labelledby="errors" {
+                h2 id="errors" { "Errors in broker logs" }
+                p { (summary) }
+                dl.facts {
+                    @for group in more.errors.shown() {
+                        dt { (group.count) " ×" }
+                        dd {
+                            code { (text::line(&group.example, 300)) } " "
+                            small { "first at " (words(&group.place)) }
+                        }
+                    }
+                }
+            }
+        }
+    }
 }
 
 /// Foreign text on one line, of which nothing acts.
