@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use ackproof::names::ServerKind;
-use ackproof::wire::{Conversation, Known, Way};
+use ackproof::wire::{BrokerError, Conversation, Known, Way};
 use chance::{Chance, peak_kb};
 
 /// Peak memory that is allowed, in kB: the longest frame, its copy, and the tapes.
@@ -47,9 +47,12 @@ fn fuzz(seed: u64, connections: u64, limit: Duration) -> std::io::Result<bool> {
         let (server, said) = chance.one_of(&tapes);
         let said = damage(said, &mut chance);
         tried += 1;
-        // Half of them have a frame that somebody wants.
+        // No kind of frame is wanted, or one, or all.
         let kinds = ackproof::wire::kinds(*server);
-        let wanted = (0..chance.below(2)).map(|_| chance.one_of(&kinds).clone()).collect();
+        let wanted = match chance.below(3) {
+            2 => kinds.into_iter().collect(),
+            count => (0..count).map(|_| chance.one_of(&kinds).clone()).collect(),
+        };
         let conversation = Conversation::with(*server, wanted);
         match std::panic::catch_unwind(AssertUnwindSafe(|| passed(conversation, &said))) {
             Ok(Some(passed)) => frames += passed,
@@ -135,6 +138,8 @@ fn passed(mut conversation: Conversation, said: &[Said]) -> Option<u64> {
     for (way, bytes) in said {
         out[*way as usize].extend(conversation.hear(*way, bytes));
         for frame in conversation.frames(*way, &mut known) {
+            // Building an error response parses the request again.
+            std::hint::black_box(BrokerError::ALL.map(|error| error.fits(&frame)));
             out[*way as usize].extend(frame.bytes);
             frames += 1;
         }

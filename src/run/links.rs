@@ -333,6 +333,7 @@ fn does(fault: &FaultSpec, ack_timeout_ms: Option<u64>) -> Does {
         FrameAction::Swallow => Does::HoldAndSever,
         FrameAction::Terminate | FrameAction::HandOver => Does::Pause,
         FrameAction::Forget => Does::Forget,
+        FrameAction::Error(error) => Does::Error(error),
         FrameAction::DieBefore => Does::PartBefore,
         FrameAction::DieAfter => Does::PartAfter,
     }
@@ -371,6 +372,11 @@ fn is_due(stage: &Stage, fault: &FaultSpec, server: ServerKind, frame: &Frame) -
     }
     let is_early = fault.goes_down().is_some_and(|(phase, _)| !stage.board.has_begun(phase));
     if !names.get(&server).is_some_and(|name| goes_by(&frame.kind, name)) || is_early {
+        return false;
+    }
+    if let FaultSpec::Frame(spec) = fault
+        && matches!(spec.action, FrameAction::Error(error) if !error.fits(frame))
+    {
         return false;
     }
     match which {

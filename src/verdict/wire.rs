@@ -73,6 +73,7 @@ pub(super) fn struck(spec: &FrameSpec, history: &History) -> Result<(u32, String
         | FrameAction::DieBefore => 0..=0,
         FrameAction::Delay(_) | FrameAction::SeverAfter | FrameAction::DieAfter => 1..=1,
         FrameAction::Duplicate => 2..=2,
+        FrameAction::Error(error) => u32::from(error.is_applied())..=u32::from(error.is_applied()),
         // What is for a dead worker arrives nowhere.
         FrameAction::Hold | FrameAction::Terminate | FrameAction::HandOver => 0..=1,
     };
@@ -124,6 +125,7 @@ pub(super) fn struck(spec: &FrameSpec, history: &History) -> Result<(u32, String
 fn action(action: FrameAction) -> String {
     match action {
         FrameAction::Delay(time) => format!("delayed by {time}"),
+        FrameAction::Error(error) => format!("failed with {error}"),
         other => wire_name(&other),
     }
 }

@@ -218,6 +218,13 @@ pub(super) fn frame(scene: &mut Scene, route: &Route, spec: &FrameSpec, brokers:
                 message,
                 help,
             );
+        } else if let FrameAction::Error(error) = spec.action
+            && (error.server() != *server || !error.requests().contains(&name.as_str()))
+        {
+            let message = format!("{server} does not respond to `{name}` with {error}");
+            let help =
+                format!("use the {} frame {}", error.server(), error.requests().join(" or "));
+            scene.report_with_help(Rule::UnknownFrame, &route.key("action"), message, help);
         } else if spec.action == FrameAction::Forget
             && !crate::wire::answered(*server).contains(name)
         {
