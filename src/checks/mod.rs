@@ -47,12 +47,15 @@ pub mod not_advanced;
 pub mod not_redelivered;
 pub mod numbers;
 pub mod observed;
+pub mod offsets;
 pub mod order;
 pub mod outbox_status;
 pub mod overlap;
 pub mod progress;
 pub mod published;
+pub mod reads;
 pub mod reconciled;
+pub mod recovery;
 pub mod redelivery_counts;
 pub mod redrive_known;
 pub mod settled;
@@ -63,6 +66,7 @@ pub mod survives;
 pub mod takes_over;
 pub mod unavailable;
 pub mod unretained;
+pub(crate) mod windows;
 pub mod within_limit;
 
 pub use bound::Bound;
@@ -305,6 +309,12 @@ checks! {
     gives_up: GivesUp(GivesUpSpec),
     /// The final state of an unmodified service equals that of a fault-free run.
     state: State(StateSpec),
+    /// Consumers have no aborted or phantom reads.
+    reads: Reads(ReadsSpec),
+    /// Committed offsets and cursors do not move backwards.
+    offsets: Offsets(OffsetsSpec),
+    /// Acknowledgments resume within a time limit after each fault.
+    recovery: Recovery(RecoverySpec),
 }
 
 /// Every name that a finding can have: those of the scenarios' checks, then of the rules that
@@ -332,6 +342,7 @@ impl CheckSpec {
             Self::Lookups(_) => Some(Need::Lookups),
             Self::Statements(_) => Some(Need::Statements),
             Self::Survives(_) => Some(Need::Settings),
+            Self::Offsets(_) | Self::Recovery(_) => Some(Need::Samples),
             Self::GivesUp(spec) => Some(Need::End(&spec.worker)),
             _ => None,
         }
@@ -351,6 +362,8 @@ pub enum Need<'a> {
     Settings,
     /// The end of this worker, which gives up: else that would be trouble.
     End(&'a str),
+    /// Each group's offsets and backlog, at short intervals.
+    Samples,
 }
 
 /// Checks that apply to every unit, without being listed in the scenario.
@@ -443,7 +456,10 @@ mod tests {
             {"takes_over": {}},
             {"survives": {"during": "f"}},
             {"gives_up": {"worker": "w", "of": "all"}},
-            {"state": {}}
+            {"state": {}},
+            {"reads": {}},
+            {"offsets": {}},
+            {"recovery": {"within": "1 s"}}
         ]"#;
         let specs: Vec<CheckSpec> = serde_json::from_str(specs).expect("specs");
         let names: Vec<_> = specs.iter().map(CheckSpec::name).collect();

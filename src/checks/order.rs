@@ -9,11 +9,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted};
-use super::observed::{final_reads_done, handed_over};
+use super::observed::{final_reads_done, handed_over, source_positions};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadWhy};
-use crate::names::Grade;
+use crate::names::{Grade, Place};
 
 /// Requires events with the same key to be processed in publish order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -32,6 +32,9 @@ pub enum OrderBy {
     Effect,
     /// The first delivery of each event. Redeliveries may arrive in any order.
     Delivery,
+    /// The first effect of each event, in the order of its partition's log. Redeliveries and
+    /// producer retries are allowed.
+    FirstEffect,
 }
 
 impl Check for OrderSpec {
@@ -43,14 +46,16 @@ impl Check for OrderSpec {
         let (what, grade) = match self.by {
             OrderBy::Effect => ("effects", Grade::Ledger),
             OrderBy::Delivery => ("first deliveries", Grade::Claimed),
+            OrderBy::FirstEffect => ("first effects", Grade::Ledger),
         };
         let expected = format!("{what} in publish order for each key");
         let mut tally = Tally::new(self.name(), expected, grade);
         let steps = match self.by {
-            OrderBy::Effect if !final_reads_done(history) => {
+            OrderBy::Effect | OrderBy::FirstEffect if !final_reads_done(history) => {
                 return tally.unknown("the audit table was not fully read");
             }
             OrderBy::Effect => effects(history),
+            OrderBy::FirstEffect => first_effects(history),
             OrderBy::Delivery if scope.destinations.len() > 1 => {
                 return tally
                     .unknown("worker reports do not distinguish between groups or subscriptions");
@@ -62,21 +67,30 @@ impl Check for OrderSpec {
             .enumerate()
             .map(|(nth, planned)| (planned.event.as_str(), (nth, planned.key.as_str())))
             .collect();
-        let mut newest: BTreeMap<(&str, &str), (usize, &str)> = BTreeMap::new();
+        let log = (self.by == OrderBy::FirstEffect).then(|| source_positions(history));
+        let mut newest = BTreeMap::new();
         let (mut keys, mut compared) = (BTreeSet::new(), 0);
         for Step { event, destination } in steps {
             let Some((nth, key)) = published.get(event).copied() else { continue };
-            let (before, other) = *newest.entry((key, destination)).or_insert((nth, event));
-            if before != nth {
+            let place = log.as_ref().and_then(|log| Some(log.get(event)?.first()?.place));
+            let partition = match place {
+                Some(Place::Offset { partition, .. }) => Some(partition),
+                None if log.is_some() => continue,
+                _ => None,
+            };
+            let (lane, rank) = ((key, destination, partition), (place, nth));
+            let (before, other) = *newest.entry(lane).or_insert((rank, event));
+            if before != rank {
                 tally.examined();
                 compared += 1;
                 keys.insert(key);
             }
-            if nth < before {
+            // Pulsar may have trimmed an earlier copy, so the workload order has to agree.
+            if rank < before && (partition.is_some() || nth < before.1) {
                 tally
                     .broken_because(event, format!("overtaken by {other}, which has the same key"));
             } else {
-                newest.insert((key, destination), (nth, event));
+                newest.insert(lane, (rank, event));
             }
         }
         tally.decide(format!(
@@ -100,6 +114,12 @@ fn effects(history: &History) -> Vec<Step<'_>> {
     let mut changed = BTreeSet::new();
     rows.retain(|row| changed.insert((&row.event, &row.destination, row.transaction)));
     rows.iter().map(|row| Step { event: &row.event, destination: &row.destination }).collect()
+}
+
+fn first_effects(history: &History) -> Vec<Step<'_>> {
+    let (mut steps, mut seen) = (effects(history), BTreeSet::new());
+    steps.retain(|step| seen.insert((step.event, step.destination)));
+    steps
 }
 
 fn deliveries(history: &History) -> Vec<Step<'_>> {

@@ -14,6 +14,7 @@ mod fates;
 mod letters;
 mod moments;
 mod outbox;
+mod sampled;
 mod sentences;
 mod snapshots;
 
@@ -43,7 +44,7 @@ pub fn cases() -> Vec<Case> {
     let counted = [effects::groups(), fates::groups(), copies::groups(), domain::groups()];
     let told = [letters::groups(), envelope::groups(), moments::groups(), again::groups()];
     let ordered = [always::groups(), asked::groups(), outbox::groups(), snapshots::groups()];
-    let exchanged = [exchange::groups()];
+    let exchanged = [exchange::groups(), sampled::groups()];
     counted
         .into_iter()
         .chain(told)

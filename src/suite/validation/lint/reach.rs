@@ -95,12 +95,15 @@ fn reads(scene: &Scene, check: &CheckSpec, fault: &FaultSpec) -> bool {
             | CheckSpec::Reconciled(_)
             | CheckSpec::Lookups(_)
             | CheckSpec::Order(_)
+            | CheckSpec::Reads(_)
+            | CheckSpec::Offsets(_)
             | CheckSpec::Lost(_) => of_source,
             CheckSpec::Deliveries(_)
             | CheckSpec::Drained(_)
             | CheckSpec::RedeliveryCounts(_)
             | CheckSpec::Gaps(_)
             | CheckSpec::Progress(_)
+            | CheckSpec::Recovery(_)
             | CheckSpec::NotRedelivered(_) => of_source || holds_up,
             CheckSpec::DeadLetters(_) | CheckSpec::Unretained(_) => role.is_some() || is_letters,
             CheckSpec::Messages(spec) => match spec.topic {
@@ -189,6 +192,9 @@ fn input_reaches(scene: &Scene, check: &CheckSpec) -> bool {
         | CheckSpec::Agrees(_)
         | CheckSpec::Reconciled(_)
         | CheckSpec::Numbers(_)
+        | CheckSpec::Reads(_)
+        | CheckSpec::Offsets(_)
+        | CheckSpec::Recovery(_)
         | CheckSpec::Order(_) => {
             behaves || has_special_events || holds_back || is_left_alone || is_forgotten
         }

@@ -168,6 +168,7 @@ fn lacking(scene: &Scene, check: &CheckSpec) -> Option<&'static str> {
             (!amounts.iter().any(|amount| *amount < 0))
                 .then_some("`workload.amounts` has no negative amount")
         }
+        CheckSpec::Recovery(_) if scene.scenario.faults.is_empty() => Some("there is no fault"),
         CheckSpec::Order(_) => {
             let workload = &scene.scenario.workload;
             (workload.keys >= workload.events).then_some("each key has only one event")
