@@ -38,6 +38,7 @@ mod liveness;
 mod numbers;
 mod outage;
 mod rate;
+pub(crate) mod series;
 pub mod shown;
 mod slowness;
 pub(crate) mod state;

@@ -12,6 +12,7 @@ mod frames;
 mod ground;
 mod handover;
 pub mod links;
+mod monitor;
 pub mod nemesis;
 pub mod node;
 mod outage;

@@ -68,6 +68,7 @@ async fn story(stage: &Arc<Stage>, notices: &Notices) -> Result<(), EnvError> {
         stage.ledger.index_events().await?;
     }
     provision::create(stage).await?;
+    stage.beside(super::monitor::watch);
     stage.beside(supervisor::watch);
     for fault in &stage.unit.faults {
         fault.action().stand(stage.as_ref()).await?;

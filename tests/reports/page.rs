@@ -104,3 +104,18 @@ fn logs_are_those_of_the_run_and_never_behind_a_link() {
     std::os::unix::fs::symlink(&elsewhere, own.join("logs").join(&unit)).unwrap();
     assert_eq!(seen(), 2, "a link was followed");
 }
+
+#[test]
+fn many_seeds_with_hundreds_of_faults_stay_readable() {
+    let mut report = large();
+    for cell in &mut report.cells {
+        cell.faults = vec![cell.faults[0].clone(); 500];
+        cell.faults[499].landed = false;
+    }
+    let page = html::render(&report, &Logs::new());
+    assert!(page.len() < 5_000_000, "{} bytes", page.len());
+    assert!(page.contains("id=\"c199\"") && page.contains("499 of 500 confirmed"));
+    let summary = ackproof::reports::markdown::render(&report);
+    assert_eq!(summary.matches("    fault: ").count(), 200 * 12);
+    assert_eq!(summary.matches("injection NOT confirmed").count(), 200);
+}
