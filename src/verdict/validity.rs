@@ -93,20 +93,21 @@ fn identity(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem> {
     if !matches!(history.events().last(), Some(Event::Sealed { .. })) {
         wrong(String::from("the history is not sealed"));
     }
-    let planned: Vec<_> = history.planned().collect();
-    let (had, wanted) = (planned.len(), events_wanted(unit, history, planned.len()));
+    let had = history.planned_count();
+    let wanted = events_wanted(unit, history, had);
     if had != wanted as usize {
         wrong(format!("the event count is {had} in the history but {wanted} in the plan"));
     }
     let are = |is: fn(&PlannedEvent) -> bool| -> BTreeSet<u32> {
-        (1_u32..).zip(&planned).filter(|(_, event)| is(event)).map(|(n, _)| n).collect()
+        history.numbered().filter(|(_, event)| is(event)).map(|(n, _)| n).collect()
     };
     let workload = &unit.workload;
     for (of, are, planned) in [
         ("poison", are(|event| event.poison), &workload.poison),
         ("marked", are(|event| event.marked), &workload.marked),
     ] {
-        if are != planned.iter().copied().filter(|n| *n <= wanted).collect() {
+        let is_here = |n: &u32| *n <= wanted && !history.is_in_other_slice(*n);
+        if are != planned.iter().copied().filter(is_here).collect() {
             wrong(format!("the {of} events in the history differ from the plan"));
         }
     }
@@ -131,7 +132,7 @@ fn attested<'a>(
     pins: &'a [Pin],
 ) -> impl Iterator<Item = (Option<&'a Process>, &'a str)> {
     let subject = &pin.subject;
-    history.events().filter_map(move |event| {
+    history.global_events().filter_map(move |event| {
         let Event::Attested(attested) = event else { return None };
         match (&attested.subject, subject) {
             (AttestedSubject::Server(kind), PinSubject::Server(pinned)) if kind == pinned => {
