@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::carried::{Answer, Carried, Origins};
 use super::finding::{Tally, counted, named};
 use super::kept::Kept;
-use super::observed::{entries, keeps_acknowledged, message};
+use super::observed::{entries, is_unsent_in_chaos, keeps_acknowledged, message};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, LogEntry, PlannedEvent, ReadWhy};
@@ -65,7 +65,7 @@ impl Check for DeadLettersSpec {
         let redriven = redriven(history);
         let origins = (!self.carries.is_empty()).then(|| Origins::of(history, scope));
         let keeps = keeps_acknowledged(history);
-        for event in &set {
+        for event in set.iter().filter(|event| !is_unsent_in_chaos(history, scope, event)) {
             let copies = letters.get(event.as_str()).map_or(0, BTreeMap::len) as u64;
             tally.examined();
             if copies == 0 && redriven.contains(event.as_str()) && !keeps {

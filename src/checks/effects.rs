@@ -8,7 +8,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted, spread};
-use super::observed::{Publication, changes, changes_after, final_reads_done, publications};
+use super::observed::{
+    Publication, changes, changes_after, final_reads_done, is_unsent_in_chaos, publications,
+};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, Grade, ID_PATTERN};
@@ -55,7 +57,9 @@ impl Check for EffectsSpec {
         let mut may_exist = 0;
         for event in history.ids(self.of) {
             // An unknown publication that had no effect may not exist at all.
-            if publications.get(&event) == Some(&Publication::Unknown) && self.count.needs_some() {
+            let is_unsent = publications.get(&event) == Some(&Publication::Unknown)
+                || is_unsent_in_chaos(history, scope, &event);
+            if is_unsent && self.count.needs_some() {
                 may_exist += 1;
                 continue;
             }

@@ -7,12 +7,14 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use serde::Deserialize;
 
+use super::Scope;
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{
     At, AuditRow, Event, LogEntry, PlannedEvent, Process, ReadWhy, SettleStep,
 };
 use crate::names::{CallOutcome, Operation, Place, Point, Position, Role, RowStatus, TopicRole};
+use crate::spec::chaos::ChaosSpec;
 
 /// An event and the destination that must have its own effect of it.
 pub type EventAt = (String, String);
@@ -160,6 +162,13 @@ pub fn publications(history: &History) -> BTreeMap<String, Publication> {
         false => Publication::Unknown,
     };
     history.planned().map(|p| (p.event.clone(), publication(&p.event))).collect()
+}
+
+/// Whether the faults of a chaos schedule may have kept this event from being published.
+pub(super) fn is_unsent_in_chaos(history: &History, scope: &Scope, event: &str) -> bool {
+    let is_unsent = |own: &Publication| matches!(own, Publication::Unknown | Publication::Refused);
+    ChaosSpec::of(&scope.faults).is_some()
+        && history.cached(publications).get(event).is_some_and(is_unsent)
 }
 
 /// Events by their key, in the order of the workload; those that may not exist are left out.

@@ -70,6 +70,9 @@ pub(super) fn report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> C
         if decision.outcome == Outcome::Fail && subject.is_some_and(|own| own.state.is_some()) {
             decision.reason.push_str(&format!("; scenario: {}", cell.title));
         }
+        if let Some((own, history)) = subject.zip(history) {
+            decision.reason.push_str(&super::chaos::remarks(own.unit, &own.faults, history));
+        }
         decision.reason.push_str(&unpublished);
         decision.reason.extend(history.map(super::state::forced));
     }
@@ -265,7 +268,8 @@ fn controls(
 
 fn passed(cell: &Cell, subject: &Judged<'_>, marks: &Marks) -> Decision {
     let examined: u64 = subject.findings.iter().map(|finding| finding.examined).sum();
-    let (checks, faults) = (subject.findings.len(), subject.faults.len());
+    let (checks, faults) =
+        (subject.findings.len(), subject.faults.iter().filter(|own| own.landed).count());
     let caught = cell.controls.len();
     let mut reason = format!(
         "{} passed ({} checked), {} confirmed, {caught}/{caught} negative controls caught",

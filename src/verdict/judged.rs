@@ -192,6 +192,9 @@ impl<'a> Judged<'a> {
 
     /// The first fault that did not land.
     pub(super) fn not_landed(&self) -> Option<Problem> {
+        if super::chaos::is_sufficient(self.unit, &self.faults) {
+            return None;
+        }
         let fault = self.faults.iter().find(|fault| !fault.landed)?;
         let why = format!("fault {} was not confirmed: {}", fault.id, fault.receipt);
         Some(Problem::new(Cause::FaultNotLanded, why))
