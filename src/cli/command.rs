@@ -2,18 +2,18 @@
 //! Arguments come in; the exit code of the verb comes out.
 //! It must never interpret a suite or a report: it only says who does.
 
-use std::num::NonZeroU32;
 use std::path::PathBuf;
 
 use clap::builder::Resettable;
 use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use super::defaults::{Suites, default_workers};
+use super::defaults::default_workers;
 use super::diff::Baseline;
 use super::explain::Explanations;
 use super::hidden::{RedactedStderr, hide_what_is_asked_for};
-use super::manner::{MannerArguments, one_or_more};
+use super::manner::MannerArguments;
 use super::run::Manner;
+use super::selection::{Chance, Selection};
 use super::verbosity::Verbosity;
 use super::{
     attempt, clean, compare, completions, conform, diff, doctor, exit, explain, export, images,
@@ -24,7 +24,6 @@ use crate::env::image::ImageChoice;
 use crate::env::settings::Settings;
 use crate::env::sweep::SweepScope;
 use crate::names::BrokerKind;
-use crate::plan::{Request, Subjects};
 use crate::suite::Problem;
 
 /// Run chaos and conformance tests against real Kafka, Pulsar and PostgreSQL servers.
@@ -239,96 +238,6 @@ impl From<Broker> for BrokerKind {
     }
 }
 
-#[derive(Debug, Args)]
-struct Selection {
-    /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml, then
-    /// the built-in suites. Pins without any suite apply to the built-in suites.
-    paths: Vec<PathBuf>,
-    /// Use a built-in worker (rust, java, python, go, node or all), or a directory that has a
-    /// worker.yaml or subdirectories that do. Defaults to rust, or to all in an ackproof
-    /// checkout or with ACKPROOF_ROOT.
-    #[arg(long, env = select::WORKERS_VARIABLE, value_parser = select::in_checkout())]
-    workers: Option<PathBuf>,
-    /// Select the scenarios of this profile.
-    #[arg(long)]
-    profile: Option<String>,
-    /// Use this set of server versions from pins.yaml. Can be repeated.
-    #[arg(long = "set", value_delimiter = ',')]
-    sets: Vec<String>,
-    /// Use this set of client library versions from pins.yaml with each server set. Can be
-    /// repeated. Defaults to the versions in each worker's manifest.
-    #[arg(long, value_delimiter = ',')]
-    clients: Vec<String>,
-    /// Publish with this client library in every cell for its broker, regardless of the consumer.
-    #[arg(long, value_name = "LIBRARY")]
-    producer: Option<String>,
-    /// Override a server or client library version in every set, for example `kafka=4.4.0`. Can be
-    /// repeated for different names.
-    #[arg(long = "pin", value_name = "NAME=VERSION", value_delimiter = ',')]
-    pins: Vec<String>,
-    /// Select cells that match an expression. Combine `id(GLOB)`, `property(GLOB)`, `clause(GLOB)`,
-    /// `broker(GLOB)`, `client(GLOB)`, `level(GLOB)`, `all()` and `none()` with `and`, `or`, `not`
-    /// and parentheses. If repeated, a cell must match at least one expression.
-    #[arg(long = "filter", value_name = "EXPRESSION")]
-    filters: Vec<String>,
-    /// Select shard I of N, for example `2/5`. A cell's shard depends only on its id.
-    #[arg(long, value_name = "I/N")]
-    shard: Option<String>,
-    /// Skip cells that need this language, toolchain, worker or broker, and report the profile as
-    /// partial. Can be repeated.
-    #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    without: Vec<String>,
-    /// Run each negative control as a cell of its own. All of them are expected to fail.
-    #[arg(long)]
-    only_controls: bool,
-}
-
-/// Planning options that `images` does not take.
-#[derive(Debug, Args)]
-struct Chance {
-    /// Set the seed for payloads and all other generated values.
-    #[arg(long, default_value_t = 1)]
-    seed: u64,
-    /// Run each cell N times. Each repetition is a separate cell with its own seed.
-    #[arg(long, value_name = "N", default_value = "1", value_parser = one_or_more::<NonZeroU32>)]
-    repeat: NonZeroU32,
-    /// Use the existing Kafka or Pulsar cluster that this file describes, and start no broker.
-    #[arg(long, value_name = "FILE")]
-    cluster: Option<String>,
-}
-
-impl Chance {
-    const NONE: Self = Self { seed: 1, repeat: NonZeroU32::MIN, cluster: None };
-}
-
-impl Selection {
-    /// The plan, and the path of its `pins.lock`.
-    fn select(&self, chance: &Chance) -> Result<(select::Selected, PathBuf), Vec<Problem>> {
-        let workers = self.workers.as_deref();
-        let suites = Suites::load(&self.paths, workers);
-        let (file, request) = (chance.cluster.as_deref(), self.request(chance));
-        let selected = super::cluster::select(file, request, |own| suites.select(workers, own))?;
-        Ok((selected, suites.lock_file()))
-    }
-
-    fn request(&self, chance: &Chance) -> Request {
-        Request {
-            profile: self.profile.clone(),
-            sets: self.sets.clone(),
-            clients: self.clients.clone(),
-            producer: self.producer.clone(),
-            overrides: self.pins.clone(),
-            filters: self.filters.clone(),
-            subjects: if self.only_controls { Subjects::OnlyControls } else { Subjects::Scenarios },
-            seed: chance.seed,
-            repeat: chance.repeat,
-            shard: self.shard.clone(),
-            without: self.without.clone(),
-            ..Request::default()
-        }
-    }
-}
-
 /// Every verb and option, as clap knows them.
 pub fn definition() -> clap::Command {
     Command::command()
@@ -433,9 +342,8 @@ async fn dispatch(verb: Verb) -> u8 {
         }
         Verb::Export(arguments) => told(export::export(&arguments)),
         Verb::Plan { selection, chance, json } => {
-            let workers = selection.workers.as_deref();
-            let suites = Suites::load(&selection.paths, workers);
-            let selected = match suites.select(workers, &selection.request(&chance)) {
+            let suites = selection.suites();
+            let selected = match selection.plan(&suites, &chance) {
                 Ok(selected) => selected,
                 Err(problems) => return select::report(&problems),
             };

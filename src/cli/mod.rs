@@ -43,6 +43,7 @@ pub mod rerun;
 pub mod run;
 pub mod schema;
 pub mod select;
+mod selection;
 pub mod sweep;
 pub mod validate;
 mod verbosity;
