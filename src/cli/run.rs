@@ -33,7 +33,7 @@ use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{Executed, Next, ReadyWorker, Setup, execute_saving};
 use crate::run::servers::BootSetup;
 use crate::suite::manifest::Manifest;
-use crate::verdict::RunRecord;
+use crate::verdict::{RunRecord, RunReport};
 use crate::wait::millis;
 use crate::workers::build::{self, BuiltWorker};
 
@@ -120,33 +120,61 @@ pub async fn run_selected(
     selected: &Selected,
     growth: Option<Growth>,
 ) -> u8 {
+    match run_and_judge(manner, command, selected, growth).await {
+        Ok(finished) => finished.print(manner.baseline.as_ref()),
+        Err(code) => code,
+    }
+}
+
+/// A run whose reports are written.
+pub(super) struct Finished {
+    pub(super) report: RunReport,
+    pub(super) dir: PathBuf,
+}
+
+impl Finished {
+    /// Prints the results and returns the exit code.
+    pub(super) fn print(&self, baseline: Option<&Baseline>) -> u8 {
+        let code = output::report(&self.report, &self.dir);
+        let Some(baseline) = baseline else { return code };
+        match evidence::plan(&self.dir) {
+            Ok(plan) => baseline.compare_planned(&self.report, Some(&plan), code),
+            Err(error) => {
+                output::message(&format!("cannot compare with the baseline: {error}"));
+                exit::INCONCLUSIVE
+            }
+        }
+    }
+}
+
+/// Runs a plan without printing its results. An error is printed and returned as an exit code.
+pub(super) async fn run_and_judge(
+    manner: &Manner,
+    command: Vec<String>,
+    selected: &Selected,
+    growth: Option<Growth>,
+) -> Result<Finished, u8> {
     let epoch = Instant::now();
-    let settings = match Settings::from_environment() {
-        Ok(settings) => settings,
-        Err(problems) => return select::refuse(&problems),
-    };
+    let settings = Settings::from_environment().map_err(|problems| select::refuse(&problems))?;
     if let Err(missing) = super::plan_secrets::require_variables(&selected.plan) {
         output::message(&format!("{}\nnothing was run", missing.join("\n")));
-        return exit::USAGE;
+        return Err(exit::USAGE);
     }
     if let Err(missing) = programs::refuse_missing(&selected.plan) {
         output::message(&format!("{missing}; nothing was run"));
-        return exit::USAGE;
+        return Err(exit::USAGE);
     }
     let out = match evidence::claim(&manner.out).and_then(|out| out.for_plan(&selected.plan)) {
         Ok(out) => out,
         Err(error) => {
             output::message(&format!("cannot use --out: {error}"));
-            return exit::USAGE;
+            return Err(exit::USAGE);
         }
     };
-    match run_plan(manner, settings, command, &out, (selected, growth), epoch).await {
-        Ok(code) => code,
-        Err(error) => {
-            output::message(&error);
-            exit::INCONCLUSIVE
-        }
-    }
+    run_plan(manner, settings, command, &out, (selected, growth), epoch).await.map_err(|error| {
+        output::message(&error);
+        exit::INCONCLUSIVE
+    })
 }
 
 async fn run_plan(
@@ -156,7 +184,7 @@ async fn run_plan(
     claimed: &OutputDirectory,
     (selected, growth): (&Selected, Option<Growth>),
     epoch: Instant,
-) -> Result<u8, String> {
+) -> Result<Finished, String> {
     let Selected { plan, manifests } = selected;
     let run_lock = RunLock::take(manner.keep).map_err(|e| e.to_string())?;
     let out = &claimed.path;
@@ -213,7 +241,7 @@ async fn run_plan(
         format!("cannot save the run record, so there is no verdict: {e}; fix this and run again")
     })?;
     drop(run_lock);
-    finish(out, manner.baseline.as_ref())
+    finish(out)
 }
 
 /// What servers are started with.
@@ -238,7 +266,7 @@ fn boot(
 }
 
 /// Judges what is on disk and writes the reports.
-fn finish(out: &Path, baseline: Option<&Baseline>) -> Result<u8, String> {
+fn finish(out: &Path) -> Result<Finished, String> {
     let new =
         previous::restore(out).map_err(|e| format!("cannot restore the previous run: {e}"))?;
     if new != out {
@@ -248,10 +276,7 @@ fn finish(out: &Path, baseline: Option<&Baseline>) -> Result<u8, String> {
     let out = new.as_path();
     let report = evidence::judge(out).map_err(|e| format!("cannot judge: {e}"))?;
     output::write_reports(out, &report).map_err(|e| format!("cannot write reports: {e}"))?;
-    let code = output::report(&report, out);
-    let Some(baseline) = baseline else { return Ok(code) };
-    let plan = evidence::plan(out).map_err(|e| format!("cannot compare with the baseline: {e}"))?;
-    Ok(baseline.compare_planned(&report, Some(&plan), code))
+    Ok(Finished { report, dir: new })
 }
 
 async fn sweep_dead_runs(engine: &Engine, notices: &Notices) {
