@@ -13,6 +13,7 @@ mod world;
 mod commands {
     pub mod evidence;
 
+    mod bisect;
     mod cluster;
     mod coverage;
     mod diff;

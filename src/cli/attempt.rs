@@ -12,13 +12,14 @@ use std::io::{BufRead, IsTerminal, Write, stderr, stdin};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 use self::scenarios::Traffic;
 use self::service::Service;
 pub(crate) use self::service::ServiceOptions;
 use super::run::{Growth, Known, Manner, OnFailure, Shown, run_selected};
 use super::select::Selected;
+use super::selection::image_words;
 use super::{evidence, exit, output, select};
 use crate::checks::{FindingResult, named};
 use crate::env::EnvError;
@@ -229,11 +230,7 @@ fn next_time(arguments: &Arguments) -> Vec<String> {
     let (dir, workers) = (arguments.dir.display(), select::worker_argument(&arguments.workers));
     let words = ["ackproof", "run", &dir.to_string(), "--workers", &workers];
     let mut command = Vec::from(words.map(str::to_owned));
-    if arguments.images != ImageChoice::Auto
-        && let Some(images) = arguments.images.to_possible_value()
-    {
-        command.extend(["--images", images.get_name()].map(str::to_owned));
-    }
+    command.extend(image_words(arguments.images));
     command
 }
 

@@ -16,8 +16,8 @@ use super::run::Manner;
 use super::selection::{Chance, Selection};
 use super::verbosity::Verbosity;
 use super::{
-    attempt, clean, compare, completions, conform, diff, doctor, exit, explain, export, images,
-    init, interrupt, judge, list, lock, man, output,
+    attempt, bisect, clean, compare, completions, conform, diff, doctor, exit, explain, export,
+    images, init, interrupt, judge, list, lock, man, output,
 };
 use super::{plan, report, rerun, run, schema, select, sweep, validate, verify};
 use crate::env::image::ImageChoice;
@@ -88,6 +88,16 @@ enum Verb {
     Sweep {
         #[command(flatten)]
         arguments: sweep::Arguments,
+        #[command(flatten)]
+        verbosity: Verbosity,
+    },
+    /// Find the first release of a client library or server that fails a scenario.
+    ///
+    /// Exit codes: 0 found; 2 invalid command line or suite; 3 an end was not confirmed, or
+    /// skipped versions leave a range.
+    Bisect {
+        #[command(flatten)]
+        arguments: Box<bisect::Arguments>,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -272,6 +282,7 @@ pub fn main() -> u8 {
     if let Verb::Run { verbosity, .. }
     | Verb::Rerun { verbosity, .. }
     | Verb::Try { verbosity, .. }
+    | Verb::Bisect { verbosity, .. }
     | Verb::Sweep { verbosity, .. } = &command.verb
     {
         verbosity.apply();
@@ -328,6 +339,7 @@ async fn dispatch(verb: Verb) -> u8 {
         }
         Verb::Try { arguments, service, .. } => attempt::attempt_with(&arguments, &service).await,
         Verb::Sweep { arguments, .. } => sweep::sweep(arguments, select::typed()).await,
+        Verb::Bisect { arguments, .. } => bisect::bisect(&arguments).await,
         Verb::Judge { dir } => judge::judge(&dir),
         Verb::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
         Verb::List(arguments) => list::run(&arguments),

@@ -3,6 +3,7 @@
 //! It must never end the process: `main` turns what comes back into an exit code.
 
 pub mod attempt;
+mod bisect;
 pub mod clean;
 mod client_pins;
 pub mod clients;

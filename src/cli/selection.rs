@@ -1,13 +1,15 @@
 //! The options that choose cells, shared by the subcommands that plan suites.
 
+use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use super::defaults::Suites;
 use super::manner::one_or_more;
 use super::select::{self, Selected};
+use crate::env::image::ImageChoice;
 use crate::plan::{Request, Subjects};
 use crate::suite::Problem;
 
@@ -89,6 +91,28 @@ impl Selection {
         super::cluster::select(file, request, |own| suites.select(self.workers.as_deref(), own))
     }
 
+    /// The `run` command for these cells of the selection.
+    pub(super) fn run_command(&self, chance: &Chance, cells: &BTreeSet<String>) -> Vec<String> {
+        let mut words = vec![String::from("ackproof"), String::from("run")];
+        words.extend(self.paths.iter().map(|path| path.display().to_string()));
+        for (option, values) in [
+            ("--workers", Vec::from_iter(self.workers.as_deref().map(select::worker_argument))),
+            ("--profile", Vec::from_iter(self.profile.clone())),
+            ("--set", self.sets.clone()),
+            ("--clients", self.clients.clone()),
+            ("--producer", Vec::from_iter(self.producer.clone())),
+            ("--pin", self.pins.clone()),
+            ("--cluster", Vec::from_iter(chance.cluster.clone())),
+            ("--seed", vec![chance.seed.to_string()]),
+            ("--repeat", vec![chance.repeat.to_string()]),
+            ("--filter", cells.iter().map(|id| format!("id({id})")).collect()),
+        ] {
+            words.extend(values.into_iter().flat_map(|value| [option.to_owned(), value]));
+        }
+        words.extend(self.only_controls.then(|| String::from("--only-controls")));
+        words
+    }
+
     fn request(&self, chance: &Chance) -> Request {
         Request {
             profile: self.profile.clone(),
@@ -105,4 +129,10 @@ impl Selection {
             ..Request::default()
         }
     }
+}
+
+/// `--images` for a recorded command, unless it has its default.
+pub(super) fn image_words(images: ImageChoice) -> Vec<String> {
+    let value = images.to_possible_value().filter(|_| images != ImageChoice::Auto);
+    value.iter().flat_map(|value| ["--images", value.get_name()]).map(str::to_owned).collect()
 }

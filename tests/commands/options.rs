@@ -18,8 +18,10 @@ enum Effect {
     Pair(&'static [&'static str], &'static [&'static str]),
     /// A test that sees the effect, because it needs a server; its file names the option.
     Seen(&'static str),
+    /// The option is shared with this subcommand, which has the test.
+    Like(&'static str),
 }
-use Effect::{Pair, Seen};
+use Effect::{Like, Pair, Seen};
 
 const KAFKA: &str = "broker(kafka)";
 const STORY: &str = "id(redrive/interrupted@kafka*)";
@@ -194,6 +196,16 @@ const OTHERS: &[(&str, &[(&str, Effect)])] = &[
             ("dir", Pair(&["suites", "{new}"], &["suites", "src"])),
         ],
     ),
+    (
+        "bisect",
+        &[
+            ("name", Pair(&["a", "--good=1", "--bad=2"], &["b", "--good=1", "--bad=2"])),
+            ("good", Seen(BISECTED)),
+            ("bad", Seen(BISECTED)),
+            ("versions", Seen(BISECTED)),
+            ("out", Like("run")),
+        ],
+    ),
     ("schema", &[("kind", Pair(&[], &["profile"]))]),
     ("plan", &[("json", Pair(&[], &["--json"]))]),
     (
@@ -230,6 +242,7 @@ const OTHERS: &[(&str, &[(&str, Effect)])] = &[
     ("completions", &[("shell", Pair(&["bash"], &["fish"]))]),
     ("doctor", &[("workers", Pair(&[], &["--workers", "fixtures/suites/valid"]))]),
 ];
+const BISECTED: &str = "bisect_names_no_release_without_an_engine";
 const TRIED: &str = "a_command_is_tried_without_a_suite";
 const PLANNED: &str = "every_service_option_reaches_the_plan";
 const EXPLAINED: &[&str] = &["before_ack", "--suites", "suites"];
@@ -262,6 +275,9 @@ fn table() -> BTreeMap<(&'static str, &'static str), &'static Effect> {
     for verb in ["run", "rerun", "try", "sweep"] {
         add(verb, VERBOSITY);
     }
+    for (argument, _) in [SELECTION, CHANCE, CONDUCT, VERBOSITY].into_iter().flatten() {
+        table.insert(("bisect", *argument), &Like("run"));
+    }
     table
 }
 
@@ -281,6 +297,10 @@ fn arguments() -> BTreeSet<(String, String)> {
 fn every_argument_has_an_effect_in_the_table_and_the_table_has_no_other() {
     let listed = table().keys().map(|(v, a)| ((*v).to_owned(), (*a).to_owned())).collect();
     assert_eq!(arguments(), listed);
+    for ((_, argument), effect) in table() {
+        let Like(verb) = effect else { continue };
+        assert!(matches!(table()[&(*verb, argument)], Pair(..) | Seen(_)), "{argument}");
+    }
 }
 
 /// Evidence of a run in vain, and of one in which a cell passed.
