@@ -20,7 +20,7 @@ pub(crate) use self::service::ServiceOptions;
 use super::run::{Growth, Known, Manner, OnFailure, Shown, run_selected};
 use super::select::Selected;
 use super::selection::image_words;
-use super::{evidence, exit, output, select};
+use super::{evidence, exit, generated, output, select};
 use crate::checks::{FindingResult, named};
 use crate::env::EnvError;
 use crate::env::image::ImageChoice;
@@ -69,6 +69,19 @@ pub struct Arguments {
     /// Start the consumer with this command, in the current directory.
     #[arg(last = true, value_name = "COMMAND")]
     pub command: Vec<String>,
+}
+
+impl Arguments {
+    pub(super) fn broker_kind(&self) -> Result<BrokerKind, String> {
+        let question = "Which broker does the consumer use (kafka or pulsar)?";
+        let broker = self.broker.clone().or_else(|| asked(question));
+        let broker = broker.ok_or_else(|| format!("--broker is missing: {question}"))?;
+        match broker.to_lowercase().as_str() {
+            "kafka" => Ok(BrokerKind::Kafka),
+            "pulsar" => Ok(BrokerKind::Pulsar),
+            _ => Err(format!("invalid broker `{broker}`: expected kafka or pulsar")),
+        }
+    }
 }
 
 struct Attempt {
@@ -128,14 +141,7 @@ pub(crate) async fn attempt_with(arguments: &Arguments, options: &ServiceOptions
 
 impl Attempt {
     fn of(arguments: &Arguments, options: &ServiceOptions) -> Result<Self, String> {
-        let question = "Which broker does the consumer use (kafka or pulsar)?";
-        let broker = arguments.broker.clone().or_else(|| asked(question));
-        let broker = broker.ok_or_else(|| format!("--broker is missing: {question}"))?;
-        let broker = match broker.to_lowercase().as_str() {
-            "kafka" => BrokerKind::Kafka,
-            "pulsar" => BrokerKind::Pulsar,
-            _ => return Err(format!("invalid broker `{broker}`: expected kafka or pulsar")),
-        };
+        let broker = arguments.broker_kind()?;
         let question = "Message template, with {event} for the id (default: {\"event_id\": …}):";
         let ask = || (!options.has_samples()).then(|| asked(question)).flatten();
         let service =
@@ -155,7 +161,8 @@ impl Attempt {
     fn plan(&self, traffic: &Traffic) -> Result<Selected, String> {
         let text = suite::render(&self.service, &self.service.scenarios(traffic));
         let request = Request { overrides: self.pins.clone(), ..Request::default() };
-        select::select(&suite::write(&self.dir, &text)?, &self.workers, request).map_err(|all| {
+        let files = generated::write(&self.dir, "try", &text)?;
+        select::select(&files, &self.workers, request).map_err(|all| {
             all.iter()
                 .find(|own| own.is_error())
                 .map(|problem| problem.rendered.to_string())

@@ -20,6 +20,7 @@ pub mod exit;
 pub mod explain;
 mod export;
 pub mod fail_fast;
+mod generated;
 pub mod hidden;
 pub mod images;
 pub mod init;

@@ -67,15 +67,15 @@ fn a_second_try_keeps_edits_and_foreign_files() {
         let entries = std::fs::read_dir(dir.path()).expect("a folder").flatten();
         entries.flat_map(|entry| std::fs::read_to_string(entry.path())).collect()
     };
-    suite::write(dir.path(), "first").expect("written");
-    let [file, pins] = suite::write(dir.path(), "second").expect("written");
+    generated::write(dir.path(), "try", "first").expect("written");
+    let [file, pins] = generated::write(dir.path(), "try", "second").expect("written");
     assert_eq!(texts().len(), 2);
     let edited = std::fs::read_to_string(&file).expect("a suite") + " edited";
     std::fs::write(&file, &edited).and_then(|()| std::fs::write(pins, "mine")).expect("edits");
-    suite::write(dir.path(), "third").expect("written");
+    generated::write(dir.path(), "try", "third").expect("written");
     assert!(texts().contains(&edited) && texts().contains(&String::from("mine")));
     std::fs::write(&file, "foreign").expect("a file");
-    assert!(suite::write(dir.path(), "fourth").is_err());
+    assert!(generated::write(dir.path(), "try", "fourth").is_err());
 }
 
 #[test]
