@@ -14,6 +14,7 @@ mod commands {
     pub mod evidence;
 
     mod bisect;
+    mod chaos;
     mod cluster;
     mod coverage;
     mod diff;

@@ -15,8 +15,8 @@ use std::sync::{Arc, OnceLock};
 use clap::Args;
 
 use self::scenarios::Traffic;
-use self::service::Service;
-pub(crate) use self::service::ServiceOptions;
+pub(crate) use self::service::{Service, ServiceOptions};
+pub(crate) use self::suite::defaults as service_scenario;
 use super::run::{Growth, Known, Manner, OnFailure, Shown, run_selected};
 use super::select::Selected;
 use super::selection::image_words;

@@ -236,7 +236,8 @@ impl Bisection<'_> {
         }
         command.push(String::from("--strict"));
         command.extend(image_words(manner.images));
-        let run = run_and_judge(&manner, command, &selected, None).await.map_err(Untested::Exit)?;
+        let run =
+            run_and_judge(&manner, command, &selected, None, None).await.map_err(Untested::Exit)?;
         if run.report.run.cancelled {
             return Err(Untested::Exit(exit::INTERRUPTED));
         }

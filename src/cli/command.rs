@@ -16,8 +16,8 @@ use super::run::Manner;
 use super::selection::{Chance, Selection};
 use super::verbosity::Verbosity;
 use super::{
-    attempt, bisect, clean, compare, completions, conform, diff, doctor, exit, explain, export,
-    images, init, interrupt, judge, list, lock, man, output,
+    attempt, bisect, chaos, clean, compare, completions, conform, diff, doctor, exit, explain,
+    export, images, init, interrupt, judge, list, lock, man, output,
 };
 use super::{plan, report, rerun, run, schema, select, sweep, validate, verify};
 use crate::env::image::ImageChoice;
@@ -63,6 +63,16 @@ enum Verb {
         arguments: attempt::Arguments,
         #[command(flatten)]
         service: Box<attempt::ServiceOptions>,
+        #[command(flatten)]
+        verbosity: Verbosity,
+    },
+    /// Inject a seeded schedule of overlapping faults, and shrink a failure to a small suite.
+    ///
+    /// Tests a reference worker, or your own service if a command or image is given. The seed fixes
+    /// the schedule, not the timing of brokers and clients.
+    Chaos {
+        #[command(flatten)]
+        options: Box<chaos::Options>,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -283,6 +293,7 @@ pub fn main() -> u8 {
     | Verb::Rerun { verbosity, .. }
     | Verb::Try { verbosity, .. }
     | Verb::Bisect { verbosity, .. }
+    | Verb::Chaos { verbosity, .. }
     | Verb::Sweep { verbosity, .. } = &command.verb
     {
         verbosity.apply();
@@ -340,6 +351,7 @@ async fn dispatch(verb: Verb) -> u8 {
         Verb::Try { arguments, service, .. } => attempt::attempt_with(&arguments, &service).await,
         Verb::Sweep { arguments, .. } => sweep::sweep(arguments, select::typed()).await,
         Verb::Bisect { arguments, .. } => bisect::bisect(&arguments).await,
+        Verb::Chaos { options, .. } => chaos::chaos(&options).await,
         Verb::Judge { dir } => judge::judge(&dir),
         Verb::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
         Verb::List(arguments) => list::run(&arguments),

@@ -3,6 +3,7 @@
 //! It must never end the process itself: servers are removed and reports written first.
 
 use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
 use tokio::sync::watch;
 
@@ -35,16 +36,37 @@ async fn listen() {
         // Signals keep their default.
         return;
     };
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
-        _ = hangup.recv() => {}
+    // Every signal is passed on: a chaos unit settles after the first and ends at the second.
+    loop {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+            _ = hangup.recv() => {}
+        }
+        let doing = *DOING.lock().unwrap_or_else(PoisonError::into_inner);
+        output::message(&format!("interrupted: {doing} …"));
+        if let Some(came) = CAME.get() {
+            came.send_replace(true);
+        }
     }
-    let doing = *DOING.lock().unwrap_or_else(PoisonError::into_inner);
-    output::message(&format!("interrupted: {doing} …"));
-    if let Some(came) = CAME.get() {
-        came.send_replace(true);
-    }
+}
+
+pub(super) fn has_come() -> bool {
+    CAME.get().is_some_and(|came| *came.borrow())
+}
+
+/// Becomes true at the signal or after `limit`. It then closes, so that no unit waits to settle.
+pub(super) fn or_after(
+    mut signal: watch::Receiver<bool>,
+    limit: Duration,
+) -> watch::Receiver<bool> {
+    let (sender, cancel) = watch::channel(false);
+    tokio::spawn(async move {
+        let came = async { signal.wait_for(|came| *came).await.is_ok() };
+        let _ = tokio::time::timeout(limit, came).await;
+        sender.send_replace(true);
+    });
+    cancel
 }
 
 /// Does this to its end, or gives it up at the first signal and removes what it had started.

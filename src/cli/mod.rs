@@ -4,6 +4,7 @@
 
 pub mod attempt;
 mod bisect;
+mod chaos;
 pub mod clean;
 mod client_pins;
 pub mod clients;

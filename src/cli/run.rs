@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, watch};
 
@@ -120,7 +120,7 @@ pub async fn run_selected(
     selected: &Selected,
     growth: Option<Growth>,
 ) -> u8 {
-    match run_and_judge(manner, command, selected, growth).await {
+    match run_and_judge(manner, command, selected, growth, None).await {
         Ok(finished) => finished.print(manner.baseline.as_ref()),
         Err(code) => code,
     }
@@ -147,12 +147,14 @@ impl Finished {
     }
 }
 
-/// Runs a plan without printing its results. An error is printed and returned as an exit code.
+/// Runs a plan without printing its results, and cancels it after `limit`. An error is printed
+/// and returned as an exit code.
 pub(super) async fn run_and_judge(
     manner: &Manner,
     command: Vec<String>,
     selected: &Selected,
     growth: Option<Growth>,
+    limit: Option<Duration>,
 ) -> Result<Finished, u8> {
     let epoch = Instant::now();
     let settings = Settings::from_environment().map_err(|problems| select::refuse(&problems))?;
@@ -171,7 +173,8 @@ pub(super) async fn run_and_judge(
             return Err(exit::USAGE);
         }
     };
-    run_plan(manner, settings, command, &out, (selected, growth), epoch).await.map_err(|error| {
+    let run = run_plan(manner, settings, command, &out, (selected, growth), limit, epoch);
+    run.await.map_err(|error| {
         output::message(&error);
         exit::INCONCLUSIVE
     })
@@ -183,6 +186,7 @@ async fn run_plan(
     command: Vec<String>,
     claimed: &OutputDirectory,
     (selected, growth): (&Selected, Option<Growth>),
+    limit: Option<Duration>,
     epoch: Instant,
 ) -> Result<Finished, String> {
     let Selected { plan, manifests } = selected;
@@ -193,7 +197,7 @@ async fn run_plan(
     let (notices, showing) = show_progress(verbosity::progress(manner.progress, plan));
     let _ =
         notices.send(ProgressEvent::PlanReady { cells: plan.cells.len(), units: plan.units.len() });
-    let mut cancel = interrupt::on_signal("stopping units, removing servers, writing reports");
+    let mut cancel = cancellation(plan, limit);
     let engine = Engine::connect_for_servers().await;
     match &engine {
         Ok(engine) => tokio::select! {
@@ -242,6 +246,18 @@ async fn run_plan(
     })?;
     drop(run_lock);
     finish(out)
+}
+
+fn cancellation(plan: &Plan, limit: Option<Duration>) -> watch::Receiver<bool> {
+    let settles = limit.is_none() && plan.units.iter().any(|unit| unit.chaos().is_some());
+    let signal = interrupt::on_signal(match settles {
+        true => "healing faults and judging what ran (a second interrupt stops at once)",
+        false => "stopping units, removing servers, writing reports",
+    });
+    match limit {
+        Some(limit) => interrupt::or_after(signal, limit),
+        None => signal,
+    }
 }
 
 /// What servers are started with.

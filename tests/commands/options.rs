@@ -206,6 +206,15 @@ const OTHERS: &[(&str, &[(&str, Effect)])] = &[
             ("out", Like("run")),
         ],
     ),
+    (
+        "chaos",
+        &[
+            ("shard", Seen("shards_share_the_seeds_evenly_and_merge")),
+            ("shrink_for", Seen(SHRUNK)),
+            ("no_shrink", Seen(SHRUNK)),
+            ("replays", Seen(SHRUNK)),
+        ],
+    ),
     ("schema", &[("kind", Pair(&[], &["profile"]))]),
     ("plan", &[("json", Pair(&[], &["--json"]))]),
     (
@@ -243,6 +252,7 @@ const OTHERS: &[(&str, &[(&str, Effect)])] = &[
     ("doctor", &[("workers", Pair(&[], &["--workers", "fixtures/suites/valid"]))]),
 ];
 const BISECTED: &str = "bisect_names_no_release_without_an_engine";
+const SHRUNK: &str = "a_duplicate_is_found_and_shrunk_to_one_fault";
 const TRIED: &str = "a_command_is_tried_without_a_suite";
 const PLANNED: &str = "every_service_option_reaches_the_plan";
 const EXPLAINED: &[&str] = &["before_ack", "--suites", "suites"];
@@ -277,6 +287,15 @@ fn table() -> BTreeMap<(&'static str, &'static str), &'static Effect> {
     }
     for (argument, _) in [SELECTION, CHANCE, CONDUCT, VERBOSITY].into_iter().flatten() {
         table.insert(("bisect", *argument), &Like("run"));
+    }
+    for (_, argument) in table.clone().into_keys().filter(|(verb, _)| *verb == "try") {
+        table.insert(("chaos", argument), &Like("try"));
+    }
+    let in_suite = "seeds duration events faults fault_count nodes partitions consumers keys \
+        recover_within print pattern batch poison_events payload_bytes subscription \
+        consumer_options producer_options";
+    for argument in in_suite.split(' ') {
+        table.insert(("chaos", argument), &Seen("every_chaos_option_reaches_a_valid_suite"));
     }
     table
 }

@@ -17,7 +17,7 @@ use crate::suite::program::{IDS, ProgramSpec, Sample, placeholders};
 
 const SAMPLES_MAX: usize = 500;
 
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ServiceOptions {
     /// Migrate the database with this command before the service starts.
     #[arg(long, value_name = "COMMAND")]
@@ -87,21 +87,21 @@ pub(crate) struct ServiceOptions {
     settle: Option<NonZeroU16>,
     /// Allow this long for each scenario, including start-up [default: 180].
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(10..=3600))]
-    timeout: Option<u32>,
+    pub(crate) timeout: Option<u32>,
     /// Run only the scenarios whose names start with these.
     #[arg(long, value_name = "SCENARIO", value_delimiter = ',')]
     pub(super) only: Vec<String>,
     /// Override a server version, such as `kafka=4.1.2` (repeatable).
     #[arg(long = "pin", value_name = "NAME=VERSION", value_delimiter = ',')]
-    pub(super) pins: Vec<String>,
+    pub(crate) pins: Vec<String>,
     /// Run this many units in parallel. Defaults to 4 per CPU core.
     #[arg(long)]
-    pub(super) jobs: Option<NonZeroUsize>,
+    pub(crate) jobs: Option<NonZeroUsize>,
 }
 
 /// Everything that the generated suite says about the service.
 #[derive(Debug, Clone)]
-pub(super) struct Service {
+pub(crate) struct Service {
     pub broker: BrokerKind,
     pub consumer: ProgramSpec,
     pub redriver: Option<ProgramSpec>,
@@ -109,6 +109,8 @@ pub(super) struct Service {
     pub producer: Option<ProgramSpec>,
     pub state: StateSpec,
     pub events: u32,
+    /// Whether every message has an id placeholder, so that there can be any number of events.
+    pub is_template: bool,
     pub deadline_s: u32,
     /// The variables from which the suite reads its secrets.
     pub secrets: Vec<String>,
@@ -162,8 +164,29 @@ impl ServiceOptions {
         self.samples.is_some()
     }
 
-    /// The sample messages, and how many events they make.
-    fn workload(&self, message: Option<&String>) -> Result<(Vec<Sample>, u32), String> {
+    /// Whether any option describes a service, as opposed to how it is run.
+    pub(crate) fn has_service(&self, arguments: &Arguments) -> bool {
+        let (pins, jobs, timeout) = (self.pins.clone(), self.jobs, self.timeout);
+        let Arguments { schema, effects, message, env, command, .. } = arguments;
+        *self != Self { pins, jobs, timeout, ..Self::default() }
+            || [schema, effects, message].into_iter().any(Option::is_some)
+            || !env.is_empty()
+            || !command.is_empty()
+    }
+
+    /// A given option that only the scenarios of `try` use.
+    pub(crate) fn only_for_try(&self) -> Option<&'static str> {
+        let given = [
+            ("--only", !self.only.is_empty()),
+            ("--redrive", self.redrive.is_some()),
+            ("--producer", self.producer.is_some()),
+            ("--publish-timeout", self.publish_timeout.is_some()),
+        ];
+        given.into_iter().find_map(|(option, is_given)| is_given.then_some(option))
+    }
+
+    /// The sample messages, and whether they are templates.
+    fn workload(&self, message: Option<&String>) -> Result<(Vec<Sample>, bool), String> {
         let read = self.samples.as_deref().map(read_samples).transpose()?;
         let mut samples = read.unwrap_or_else(|| vec![Sample::default()]);
         for sample in &mut samples {
@@ -183,15 +206,14 @@ impl ServiceOptions {
                  to --key or to a --header",
             ));
         }
-        let events = samples.len().max(if is_template { 10 } else { 0 }) as u32;
         if samples == [Sample::default()] {
             samples.clear();
         }
-        Ok((samples, events))
+        Ok((samples, is_template))
     }
 
     /// Finds mistakes before any server is started.
-    pub(super) fn describe(
+    pub(crate) fn describe(
         &self,
         arguments: &Arguments,
         broker: BrokerKind,
@@ -217,7 +239,8 @@ impl ServiceOptions {
         let [redriver, relay, producer] = others.map(|command| {
             (!command.is_empty()).then(|| ProgramSpec { command, ..shared.clone() })
         });
-        let (samples, events) = self.workload(message.as_ref())?;
+        let (samples, is_template) = self.workload(message.as_ref())?;
+        let events = samples.len().max(if is_template { 10 } else { 1 }) as u32;
         let schema = arguments.schema.clone().unwrap_or_default();
         let consumer =
             self.named(ProgramSpec { command, migrate, schema, message, samples, ..shared });
@@ -241,6 +264,7 @@ impl ServiceOptions {
             producer,
             state,
             events,
+            is_template,
             deadline_s,
             secrets,
         })

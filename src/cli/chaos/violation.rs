@@ -1,0 +1,48 @@
+//! The kind of a failure, which shrinking must preserve.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use crate::checks::FindingResult;
+use crate::names::Outcome;
+use crate::names::event_id::ordinal_of;
+use crate::verdict::CellReport;
+
+/// One check can fail on both losses and duplicates, so these two go by the affected events.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Violation {
+    Lost,
+    Duplicated,
+    Check(String),
+}
+
+/// The violations of a failed cell with their events, most serious first.
+fn all(cell: &CellReport) -> impl Iterator<Item = (Violation, &BTreeSet<String>)> {
+    let marks = [(Violation::Lost, &cell.marks.lost), (Violation::Duplicated, &cell.marks.doubled)];
+    let marks = marks.into_iter().filter(|(_, events)| !events.is_empty());
+    let checks = cell.findings.iter().filter(|own| own.result == FindingResult::Violated);
+    let checks = checks.map(|own| (Violation::Check(own.check.clone()), &own.events));
+    marks.chain(checks).filter(move |_| cell.outcome == Outcome::Fail)
+}
+
+impl Violation {
+    pub(super) fn of(cell: &CellReport) -> Option<Self> {
+        all(cell).next().map(|(violation, _)| violation)
+    }
+
+    /// The affected events, if the cell failed in this way.
+    pub(super) fn events_in(&self, cell: &CellReport) -> Option<Vec<u32>> {
+        let (_, events) = all(cell).find(|(violation, _)| violation == self)?;
+        Some(events.iter().filter_map(|event| ordinal_of(event)).collect())
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Lost => f.write_str("lost events"),
+            Self::Duplicated => f.write_str("duplicated effects"),
+            Self::Check(name) => write!(f, "failed `{name}` check"),
+        }
+    }
+}

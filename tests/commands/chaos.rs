@@ -1,0 +1,81 @@
+//! The suites and plans that `chaos` generates, without a server.
+
+use std::fs;
+use std::path::Path;
+
+use ackproof::plan::Plan;
+
+use super::evidence::without_engine;
+use crate::program::{Ended, run};
+
+fn chaos(dir: &Path, line: &str) -> Ended {
+    let words = ["chaos", "--dir", dir.to_str().unwrap()].into_iter().chain(line.split(' '));
+    without_engine(&words.collect::<Vec<_>>())
+}
+
+#[test]
+fn every_chaos_option_reaches_a_valid_suite() {
+    let dir = tempfile::tempdir().unwrap();
+    for (line, expected) in [
+        (
+            "--broker kafka --seed 3..4,9 --duration 1m --faults kill,partition --fault-count 7 \
+             --nodes 3 --partitions 6 --consumers 5 --keys 11 --recover-within 20s \
+             --option fetch.min.bytes=2 --producer-option linger.ms=3",
+            "seed: 3|seed: 4|seed: 9|60000 ms|events: 1200|[kill, partition]|count: 7|nodes: 3|\
+             partitions: 6|count: 5|keys: 11|20000 ms|fetch.min.bytes|linger.ms|first_effect",
+        ),
+        (
+            "--broker pulsar --events 100 --pattern no-inbox --batch 50 --poison-events 2 \
+             --payload-bytes 300 --subscription key_shared",
+            "events: 100|no-inbox|batch_events: 50|[26, 76]|dead_letters|bytes: 300|key_shared",
+        ),
+        ("--broker kafka --pattern announce-without-effect", "events: 600|reads|offsets"),
+        ("--broker pulsar --poison bad --dlq dead --single-instance -- true", "state|[301]"),
+    ] {
+        let printed = chaos(dir.path(), &format!("--print {line}"));
+        let suite = &printed.expect_code(0).stdout;
+        expected.split('|').for_each(|part| assert!(suite.contains(part), "{part}\n{suite}"));
+        let file = printed.path("printed.yaml");
+        fs::write(&file, suite).unwrap();
+        run(&["plan", file.to_str().unwrap()]).expect_code(0);
+    }
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn chaos_rejects_options_that_it_would_ignore() {
+    let dir = tempfile::tempdir().unwrap();
+    for (line, message) in [
+        ("--effects payments", "no service given"),
+        ("--group billing", "no service given"),
+        ("--pattern inbox -- true", "cannot be used with"),
+        ("--only sigterm -- true", "does not support --only"),
+        ("--poison-events 2 -- true", "needs --poison"),
+        ("--seed 9..1", "expected numbers or ranges"),
+        ("--seed 0..18446744073709551615", "at most 100 seeds"),
+        ("--faults unload", "requires Pulsar"),
+        ("--workers java --batch 5", "--workers rust"),
+    ] {
+        let ended = chaos(dir.path(), &format!("--broker kafka {line}"));
+        assert!(ended.expect_code(2).stderr.contains(message), "{}", ended.stderr);
+    }
+}
+
+#[test]
+fn shards_share_the_seeds_evenly_and_merge() {
+    let dir = tempfile::tempdir().unwrap();
+    let [first, second, merged] =
+        ["1/out", "2/out", "merged"].map(|name| format!("{}/{name}", dir.path().display()));
+    for (shard, seeds) in [("1", [1, 3]), ("2", [2, 4])] {
+        let own = dir.path().join(shard);
+        chaos(&own, &format!("--broker kafka --seed 1..4 --shard {shard}/2")).expect_code(3);
+        let plan = fs::read(own.join("out/plan.json")).unwrap();
+        let plan: Plan = serde_json::from_slice(&plan).unwrap();
+        let scenarios: Vec<String> = plan.cells.into_iter().map(|cell| cell.scenario).collect();
+        assert_eq!(scenarios, seeds.map(|seed| format!("chaos/seed-{seed}")));
+    }
+    let partial = run(&["report", "merge", &first, "--out", &merged]);
+    assert!(partial.stderr.contains("missing: shard 2/2"), "{}", partial.stderr);
+    let whole = run(&["report", "merge", &first, &second, "--out", &merged]);
+    assert!(!whole.expect_code(3).stderr.contains("missing"), "{}", whole.stderr);
+}
