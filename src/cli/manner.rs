@@ -26,7 +26,7 @@ pub struct MannerArguments {
 }
 
 /// How units are run, whatever their outcomes.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Conduct {
     /// Choose the source of server images.
     #[arg(long, value_enum, default_value = "auto")]
