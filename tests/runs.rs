@@ -22,6 +22,7 @@ mod runs {
     mod programs;
     mod secrets;
     mod services;
+    mod shrinking;
     mod stories;
     mod sweep;
 }

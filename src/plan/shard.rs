@@ -48,6 +48,11 @@ impl Shard {
 
     /// Whether a cell is of this part, by the hash of its id alone.
     pub(super) fn takes(self, cell: &str) -> bool {
+        // A hash would spread a few seeds unevenly and leave some shards empty.
+        let seed = cell.strip_prefix("chaos/seed-").and_then(|rest| rest.split_once('@'));
+        if let Some(seed) = seed.and_then(|(seed, _)| seed.parse::<u64>().ok()) {
+            return seed % self.of == self.index % self.of;
+        }
         let digest = Sha256::digest(cell);
         let first = digest.iter().take(8).fold(0_u64, |n, byte| n << 8 | u64::from(*byte));
         first % self.of == self.index - 1
