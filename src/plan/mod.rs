@@ -16,8 +16,8 @@ pub(crate) mod fingerprint;
 pub(crate) mod images;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod official;
-mod reference;
 mod optional;
+mod reference;
 mod request;
 mod server_features;
 mod shard;
