@@ -14,18 +14,18 @@ scenarios:
       confluent-kafka: {compression.type: none, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {kafka-clients: {max.poll.records: 1}},
       options: {kafka: {session.timeout.ms: 6000}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
     checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
       {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
+      then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
     about: Combines commit=sync, protocol=classic, stop=sigterm, codec=none, poll=1, partitions=1, finish=none. A worker
       without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: kafka-sync-cooperative-sigkill-gzip
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
@@ -39,17 +39,17 @@ scenarios:
       destination: billing, client_options: {kafka-clients: {max.poll.records: 5,
       partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor}},
       options: {kafka: {session.timeout.ms: 6000, partition.assignment.strategy: cooperative-sticky}}}}
-    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
     checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
     about: Combines commit=sync, protocol=cooperative, stop=sigkill, codec=gzip, poll=5, partitions=3, finish=flush. A
       worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-async-consumer-sigterm-snappy
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-async-consumer-rebalance-snappy
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
     needs: [manual_commit, consumer_protocol]
@@ -60,19 +60,21 @@ scenarios:
       finish_call: close}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: close},
       confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {kafka-clients: {max.poll.records: 1, commit: async},
-      rdkafka: {commit: async}}, options: {kafka: {group.protocol: consumer}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
-      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    about: Combines commit=async, protocol=consumer, stop=sigterm, codec=snappy, poll=1, partitions=3, finish=close. A
+      rdkafka: {commit: async}}, options: {kafka: {group.protocol: consumer}}, handler: [{of: all, does: {slow: 300
+      ms}}]}, second: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {kafka-clients: {max.poll.records: 1, commit: async}, rdkafka: {commit: async}},
+      options: {kafka: {group.protocol: consumer}}, handler: [{of: all, does: {slow: 300 ms}}]}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    phases: [{name: alone, start: [consumer, producer], until: {assigned: consumer}}, {name: flow, start: [second],
+      until: drained}]
+    about: Combines commit=async, protocol=consumer, stop=rebalance, codec=snappy, poll=1, partitions=3, finish=close. A
       worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []},
+      second: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: kafka-auto-classic-sigkill-lz4
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
@@ -86,236 +88,226 @@ scenarios:
       destination: billing, client_options: {kafka-clients: {max.poll.records: 5},
       rdkafka: {enable.auto.offset.store: false}, confluent-kafka: {enable.auto.offset.store: false}},
       options: {kafka: {session.timeout.ms: 6000, enable.auto.commit: true, auto.commit.interval.ms: 200}}}}
-    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
     checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
     about: Combines commit=auto, protocol=classic, stop=sigkill, codec=lz4, poll=5, partitions=1, finish=close. A worker
       without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-threads-cooperative-sigterm-lz4
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-threads-cooperative-rebalance-snappy
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
     needs: [manual_commit, cooperative_rebalance]
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
     workload: {events: 18, keys: 6, payload_bytes: 1024}
-    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: lz4, linger.ms: 200,
-      finish_call: flush}, rdkafka: {compression.type: lz4, linger.ms: 200, finish_call: flush},
-      confluent-kafka: {compression.type: lz4, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1, handler_threads: 4,
+    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: snappy, linger.ms: 200,
+      finish_call: none}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: none},
+      confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 5, handler_threads: 4,
       partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor},
       rdkafka: {handler_threads: 4}}, options: {kafka: {session.timeout.ms: 6000,
-      partition.assignment.strategy: cooperative-sticky}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}}, {conserved: {}},
-      {drained: {}}]
-    about: Combines commit=threads, protocol=cooperative, stop=sigterm, codec=lz4, poll=1, partitions=1, finish=flush. A
-      worker without one of these options uses its default.
+      partition.assignment.strategy: cooperative-sticky}}, handler: [{of: all, does: {slow: 300 ms}}]},
+      second: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {kafka-clients: {max.poll.records: 5, handler_threads: 4,
+      partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor},
+      rdkafka: {handler_threads: 4}}, options: {kafka: {session.timeout.ms: 6000,
+      partition.assignment.strategy: cooperative-sticky}}, handler: [{of: all, does: {slow: 300 ms}}]}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {conserved: {}}, {drained: {}}]
+    phases: [{name: alone, start: [consumer, producer], until: {assigned: consumer}}, {name: flow, start: [second],
+      until: drained}]
+    about: Combines commit=threads, protocol=cooperative, stop=rebalance, codec=snappy, poll=5, partitions=1,
+      finish=none. A worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-threads-consumer-sigkill-none
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []},
+      second: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-threads-consumer-sigterm-lz4
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
     needs: [manual_commit, consumer_protocol]
     topology: {partitions: 3, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
     workload: {events: 18, keys: 6, payload_bytes: 1024}
-    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: none, linger.ms: 200,
-      finish_call: none}, rdkafka: {compression.type: none, linger.ms: 200, finish_call: none},
-      confluent-kafka: {compression.type: none, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 5, handler_threads: 4},
+    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: lz4, linger.ms: 200,
+      finish_call: flush}, rdkafka: {compression.type: lz4, linger.ms: 200, finish_call: flush},
+      confluent-kafka: {compression.type: lz4, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 1, handler_threads: 4},
       rdkafka: {handler_threads: 4}}, options: {kafka: {group.protocol: consumer}}}}
-    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {conserved: {}}, {drained: {}}]
-    about: Combines commit=threads, protocol=consumer, stop=sigkill, codec=none, poll=5, partitions=3, finish=none. A
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}}, {conserved: {}},
+      {drained: {}}]
+    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
+      then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
+    about: Combines commit=threads, protocol=consumer, stop=sigterm, codec=lz4, poll=1, partitions=3, finish=flush. A
       worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-async-classic-sigkill-snappy
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-async-consumer-sigterm-gzip
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
-    needs: [manual_commit]
-    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
-      server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
-    workload: {events: 18, keys: 6, payload_bytes: 1024}
-    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: snappy, linger.ms: 200,
-      finish_call: flush}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: flush},
-      confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 5, commit: async},
-      rdkafka: {commit: async}}, options: {kafka: {session.timeout.ms: 6000}}}}
-    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    about: Combines commit=async, protocol=classic, stop=sigkill, codec=snappy, poll=5, partitions=1, finish=flush. A
-      worker without one of these options uses its default.
-    level: informational
-    brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
-    limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-auto-consumer-sigterm-gzip
-    title: An interrupted consumer processes every record once
-    clauses: [CON-4]
-    needs: [auto_commit, consumer_protocol]
+    needs: [manual_commit, consumer_protocol]
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
     workload: {events: 18, keys: 6, payload_bytes: 1024}
     workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: gzip, linger.ms: 200,
       finish_call: none}, rdkafka: {compression.type: gzip, linger.ms: 200, finish_call: none},
       confluent-kafka: {compression.type: gzip, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1},
-      rdkafka: {enable.auto.offset.store: false}, confluent-kafka: {enable.auto.offset.store: false}},
-      options: {kafka: {enable.auto.commit: true, auto.commit.interval.ms: 200, group.protocol: consumer}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 5, commit: async},
+      rdkafka: {commit: async}}, options: {kafka: {group.protocol: consumer}}}}
     checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
       {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    about: Combines commit=auto, protocol=consumer, stop=sigterm, codec=gzip, poll=1, partitions=1, finish=none. A
+    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
+      then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
+    about: Combines commit=async, protocol=consumer, stop=sigterm, codec=gzip, poll=5, partitions=1, finish=none. A
       worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-async-cooperative-sigterm-lz4
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-auto-classic-rebalance-none
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
-    needs: [manual_commit, cooperative_rebalance]
-    topology: {partitions: 3, destinations: {billing: {subscription: shared}},
-      server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
-    workload: {events: 18, keys: 6, payload_bytes: 1024}
-    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: lz4, linger.ms: 200,
-      finish_call: none}, rdkafka: {compression.type: lz4, linger.ms: 200, finish_call: none},
-      confluent-kafka: {compression.type: lz4, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 5, commit: async,
-      partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor},
-      rdkafka: {commit: async}}, options: {kafka: {session.timeout.ms: 6000,
-      partition.assignment.strategy: cooperative-sticky}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
-      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    about: Combines commit=async, protocol=cooperative, stop=sigterm, codec=lz4, poll=5, partitions=3, finish=none. A
-      worker without one of these options uses its default.
-    level: informational
-    brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
-    limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-auto-cooperative-sigkill-none
-    title: An interrupted consumer processes every record once
-    clauses: [CON-4]
-    needs: [auto_commit, cooperative_rebalance]
+    needs: [auto_commit]
     topology: {partitions: 3, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
     workload: {events: 18, keys: 6, payload_bytes: 1024}
     workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: none, linger.ms: 200,
       finish_call: flush}, rdkafka: {compression.type: none, linger.ms: 200, finish_call: flush},
       confluent-kafka: {compression.type: none, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1,
-      partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor},
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 1},
       rdkafka: {enable.auto.offset.store: false}, confluent-kafka: {enable.auto.offset.store: false}},
-      options: {kafka: {session.timeout.ms: 6000, enable.auto.commit: true, auto.commit.interval.ms: 200,
-      partition.assignment.strategy: cooperative-sticky}}}}
-    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
+      options: {kafka: {session.timeout.ms: 6000, enable.auto.commit: true, auto.commit.interval.ms: 200}},
+      handler: [{of: all, does: {slow: 300 ms}}]}, second: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {kafka-clients: {max.poll.records: 1}, rdkafka: {enable.auto.offset.store: false},
+      confluent-kafka: {enable.auto.offset.store: false}}, options: {kafka: {session.timeout.ms: 6000,
+      enable.auto.commit: true, auto.commit.interval.ms: 200}}, handler: [{of: all, does: {slow: 300 ms}}]}}
     checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    about: Combines commit=auto, protocol=cooperative, stop=sigkill, codec=none, poll=1, partitions=3, finish=flush. A
+    phases: [{name: alone, start: [consumer, producer], until: {assigned: consumer}}, {name: flow, start: [second],
+      until: drained}]
+    about: Combines commit=auto, protocol=classic, stop=rebalance, codec=none, poll=1, partitions=3, finish=flush. A
       worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-threads-classic-sigterm-gzip
-    title: An interrupted consumer processes every record once
-    clauses: [CON-4]
-    needs: [manual_commit]
-    topology: {partitions: 3, destinations: {billing: {subscription: shared}},
-      server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
-    workload: {events: 18, keys: 6, payload_bytes: 1024}
-    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: gzip, linger.ms: 200,
-      finish_call: close}, rdkafka: {compression.type: gzip, linger.ms: 200, finish_call: close},
-      confluent-kafka: {compression.type: gzip, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1, handler_threads: 4},
-      rdkafka: {handler_threads: 4}}, options: {kafka: {session.timeout.ms: 6000}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}}, {conserved: {}},
-      {drained: {}}]
-    about: Combines commit=threads, protocol=classic, stop=sigterm, codec=gzip, poll=1, partitions=3, finish=close. A
-      worker without one of these options uses its default.
-    level: informational
-    brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
-    limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-sync-cooperative-sigterm-snappy
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []},
+      second: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-async-cooperative-sigkill-none
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
     needs: [manual_commit, cooperative_rebalance]
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
     workload: {events: 18, keys: 6, payload_bytes: 1024}
-    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: snappy, linger.ms: 200,
-      finish_call: close}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: close},
-      confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1,
-      partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor}},
-      options: {kafka: {session.timeout.ms: 6000, partition.assignment.strategy: cooperative-sticky}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
-      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    about: Combines commit=sync, protocol=cooperative, stop=sigterm, codec=snappy, poll=1, partitions=1, finish=close. A
+    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: none, linger.ms: 200,
+      finish_call: flush}, rdkafka: {compression.type: none, linger.ms: 200, finish_call: flush},
+      confluent-kafka: {compression.type: none, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 1, commit: async,
+      partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor},
+      rdkafka: {commit: async}}, options: {kafka: {session.timeout.ms: 6000,
+      partition.assignment.strategy: cooperative-sticky}}}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
+    about: Combines commit=async, protocol=cooperative, stop=sigkill, codec=none, poll=1, partitions=1, finish=flush. A
       worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-sync-consumer-sigterm-lz4
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-auto-cooperative-sigterm-gzip
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
-    needs: [manual_commit, consumer_protocol]
+    needs: [auto_commit, cooperative_rebalance]
+    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
+      server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
+    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: gzip, linger.ms: 200,
+      finish_call: close}, rdkafka: {compression.type: gzip, linger.ms: 200, finish_call: close},
+      confluent-kafka: {compression.type: gzip, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 1,
+      partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor},
+      rdkafka: {enable.auto.offset.store: false}, confluent-kafka: {enable.auto.offset.store: false}},
+      options: {kafka: {session.timeout.ms: 6000, enable.auto.commit: true, auto.commit.interval.ms: 200,
+      partition.assignment.strategy: cooperative-sticky}}}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
+      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
+      then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
+    about: Combines commit=auto, protocol=cooperative, stop=sigterm, codec=gzip, poll=1, partitions=1, finish=close. A
+      worker without one of these options uses its default.
+    level: informational
+    brokers: [kafka]
+    limits: {deadline_s: 60, deliveries: 100}
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-auto-consumer-sigkill-none
+    title: An interrupted consumer processes every record once
+    clauses: [CON-4]
+    needs: [auto_commit, consumer_protocol]
+    topology: {partitions: 3, destinations: {billing: {subscription: shared}},
+      server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
+    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: none, linger.ms: 200,
+      finish_call: none}, rdkafka: {compression.type: none, linger.ms: 200, finish_call: none},
+      confluent-kafka: {compression.type: none, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 5},
+      rdkafka: {enable.auto.offset.store: false}, confluent-kafka: {enable.auto.offset.store: false}},
+      options: {kafka: {enable.auto.commit: true, auto.commit.interval.ms: 200, group.protocol: consumer}}}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
+    about: Combines commit=auto, protocol=consumer, stop=sigkill, codec=none, poll=5, partitions=3, finish=none. A
+      worker without one of these options uses its default.
+    level: informational
+    brokers: [kafka]
+    limits: {deadline_s: 60, deliveries: 100}
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-sync-cooperative-rebalance-lz4
+    title: An interrupted consumer processes every record once
+    clauses: [CON-4]
+    needs: [manual_commit, cooperative_rebalance]
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
     workload: {events: 18, keys: 6, payload_bytes: 1024}
     workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: lz4, linger.ms: 200,
-      finish_call: flush}, rdkafka: {compression.type: lz4, linger.ms: 200, finish_call: flush},
+      finish_call: none}, rdkafka: {compression.type: lz4, linger.ms: 200, finish_call: none},
       confluent-kafka: {compression.type: lz4, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1}},
-      options: {kafka: {group.protocol: consumer}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
-      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    about: Combines commit=sync, protocol=consumer, stop=sigterm, codec=lz4, poll=1, partitions=1, finish=flush. A
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 1,
+      partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor}},
+      options: {kafka: {session.timeout.ms: 6000, partition.assignment.strategy: cooperative-sticky}},
+      handler: [{of: all, does: {slow: 300 ms}}]}, second: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {kafka-clients: {max.poll.records: 1,
+      partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor}},
+      options: {kafka: {session.timeout.ms: 6000, partition.assignment.strategy: cooperative-sticky}},
+      handler: [{of: all, does: {slow: 300 ms}}]}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    phases: [{name: alone, start: [consumer, producer], until: {assigned: consumer}}, {name: flow, start: [second],
+      until: drained}]
+    about: Combines commit=sync, protocol=cooperative, stop=rebalance, codec=lz4, poll=1, partitions=1, finish=none. A
       worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-async-classic-sigterm-none
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []},
+      second: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-threads-classic-sigkill-none
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
     needs: [manual_commit]
@@ -325,20 +317,114 @@ scenarios:
     workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: none, linger.ms: 200,
       finish_call: close}, rdkafka: {compression.type: none, linger.ms: 200, finish_call: close},
       confluent-kafka: {compression.type: none, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1, commit: async},
-      rdkafka: {commit: async}}, options: {kafka: {session.timeout.ms: 6000}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
-      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    about: Combines commit=async, protocol=classic, stop=sigterm, codec=none, poll=1, partitions=1, finish=close. A
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 1, handler_threads: 4},
+      rdkafka: {handler_threads: 4}}, options: {kafka: {session.timeout.ms: 6000}}}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {conserved: {}}, {drained: {}}]
+    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
+    about: Combines commit=threads, protocol=classic, stop=sigkill, codec=none, poll=1, partitions=1, finish=close. A
       worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-sync-classic-sigterm-snappy
+    title: An interrupted consumer processes every record once
+    clauses: [CON-4]
+    needs: [manual_commit]
+    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
+      server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
+    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: snappy, linger.ms: 200,
+      finish_call: flush}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: flush},
+      confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 1}},
+      options: {kafka: {session.timeout.ms: 6000}}}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
+      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
+      then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
+    about: Combines commit=sync, protocol=classic, stop=sigterm, codec=snappy, poll=1, partitions=1, finish=flush. A
+      worker without one of these options uses its default.
+    level: informational
+    brokers: [kafka]
+    limits: {deadline_s: 60, deliveries: 100}
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-sync-classic-rebalance-gzip
+    title: An interrupted consumer processes every record once
+    clauses: [CON-4]
+    needs: [manual_commit]
+    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
+      server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
+    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: gzip, linger.ms: 200,
+      finish_call: close}, rdkafka: {compression.type: gzip, linger.ms: 200, finish_call: close},
+      confluent-kafka: {compression.type: gzip, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 1}},
+      options: {kafka: {session.timeout.ms: 6000}}, handler: [{of: all, does: {slow: 300 ms}}]},
+      second: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {kafka-clients: {max.poll.records: 1}}, options: {kafka: {session.timeout.ms: 6000}},
+      handler: [{of: all, does: {slow: 300 ms}}]}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    phases: [{name: alone, start: [consumer, producer], until: {assigned: consumer}}, {name: flow, start: [second],
+      until: drained}]
+    about: Combines commit=sync, protocol=classic, stop=rebalance, codec=gzip, poll=1, partitions=1, finish=close. A
+      worker without one of these options uses its default.
+    level: informational
+    brokers: [kafka]
+    limits: {deadline_s: 60, deliveries: 100}
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []},
+      second: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-sync-consumer-sigkill-snappy
+    title: An interrupted consumer processes every record once
+    clauses: [CON-4]
+    needs: [manual_commit, consumer_protocol]
+    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
+      server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
+    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: snappy, linger.ms: 200,
+      finish_call: none}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: none},
+      confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 1}},
+      options: {kafka: {group.protocol: consumer}}}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
+    about: Combines commit=sync, protocol=consumer, stop=sigkill, codec=snappy, poll=1, partitions=1, finish=none. A
+      worker without one of these options uses its default.
+    level: informational
+    brokers: [kafka]
+    limits: {deadline_s: 60, deliveries: 100}
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-async-classic-sigterm-lz4
+    title: An interrupted consumer processes every record once
+    clauses: [CON-4]
+    needs: [manual_commit]
+    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
+      server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
+    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: lz4, linger.ms: 200,
+      finish_call: none}, rdkafka: {compression.type: lz4, linger.ms: 200, finish_call: none},
+      confluent-kafka: {compression.type: lz4, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {kafka-clients: {max.poll.records: 1, commit: async},
+      rdkafka: {commit: async}}, options: {kafka: {session.timeout.ms: 6000}}}}
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
+      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
+      then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
+    about: Combines commit=async, protocol=classic, stop=sigterm, codec=lz4, poll=1, partitions=1, finish=none. A worker
+      without one of these options uses its default.
+    level: informational
+    brokers: [kafka]
+    limits: {deadline_s: 60, deliveries: 100}
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: kafka-auto-classic-sigterm-snappy
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
@@ -352,19 +438,19 @@ scenarios:
       destination: billing, client_options: {kafka-clients: {max.poll.records: 1},
       rdkafka: {enable.auto.offset.store: false}, confluent-kafka: {enable.auto.offset.store: false}},
       options: {kafka: {session.timeout.ms: 6000, enable.auto.commit: true, auto.commit.interval.ms: 200}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
     checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
       {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
+      then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
     about: Combines commit=auto, protocol=classic, stop=sigterm, codec=snappy, poll=1, partitions=1, finish=none. A
       worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-async-classic-sigterm-gzip
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: kafka-threads-classic-sigterm-gzip
     title: An interrupted consumer processes every record once
     clauses: [CON-4]
     needs: [manual_commit]
@@ -374,41 +460,17 @@ scenarios:
     workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: gzip, linger.ms: 200,
       finish_call: none}, rdkafka: {compression.type: gzip, linger.ms: 200, finish_call: none},
       confluent-kafka: {compression.type: gzip, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1, commit: async},
-      rdkafka: {commit: async}}, options: {kafka: {session.timeout.ms: 6000}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
-      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    about: Combines commit=async, protocol=classic, stop=sigterm, codec=gzip, poll=1, partitions=1, finish=none. A
-      worker without one of these options uses its default.
-    level: informational
-    brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
-    limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: kafka-threads-classic-sigterm-snappy
-    title: An interrupted consumer processes every record once
-    clauses: [CON-4]
-    needs: [manual_commit]
-    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
-      server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
-    workload: {events: 18, keys: 6, payload_bytes: 1024}
-    workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: snappy, linger.ms: 200,
-      finish_call: none}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: none},
-      confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {kafka-clients: {max.poll.records: 1, handler_threads: 4},
       rdkafka: {handler_threads: 4}}, options: {kafka: {session.timeout.ms: 6000}}}}
-    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
-      then: restart}}]
     checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}}, {conserved: {}},
       {drained: {}}]
-    about: Combines commit=threads, protocol=classic, stop=sigterm, codec=snappy, poll=1, partitions=1, finish=none. A
+    faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
+      then: restart}}]
+    phases: [{name: flow, start: [consumer, producer], until: drained}]
+    about: Combines commit=threads, protocol=classic, stop=sigterm, codec=gzip, poll=1, partitions=1, finish=none. A
       worker without one of these options uses its default.
     level: informational
     brokers: [kafka]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]

@@ -11,20 +11,21 @@ scenarios:
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
       client_options: {pulsar-client-java: {ack_call: message, receive_call: sync, ack_receipt: true,
-      handler_threads: 1, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack, times: 1}]}}
+      handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: nack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000}}, {effects: {of: poison, count: {exactly: 1}}},
       {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=nack, format=single, ack=message, receive=sync, subscription=shared, partitions=1,
-      threads=1, receipt=true. A worker without one of these options uses its default.
+      threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-nack-batch-id-async
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -35,20 +36,21 @@ scenarios:
     workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
       client_options: {pulsar-client-java: {finish_call: flush, batch_by: key}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: id, receive_call: async,
-      ack_receipt: false, handler_threads: 4, nack_delay_ms: 2000}, pulsar: {handler_threads: 4},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack, times: 1}]}}
+      ack_receipt: false, handler_threads: 4, nack_delay_ms: 2000, receiver_queue: 4}, pulsar: {handler_threads: 4},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 4}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 4}}, handler: [{of: poison, does: nack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
       {conserved: {}}, {drained: {}}]
     about: Combines failure=nack, format=batch, ack=id, receive=async, subscription=key_shared, partitions=2, threads=4,
-      receipt=false. A worker without one of these options uses its default.
+      receipt=false, queue=4. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-nackid-zipped-list-batch
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -59,20 +61,21 @@ scenarios:
     workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
       client_options: {pulsar-client-java: {finish_call: flush, compression: zstd}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: list, receive_call: batch,
-      ack_receipt: false, handler_threads: 4, nack_call: id, nack_delay_ms: 2000}, pulsar: {handler_threads: 4},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack, times: 1}]}}
+      ack_receipt: false, handler_threads: 1, nack_call: id, nack_delay_ms: 2000, receiver_queue: 4},
+      pulsar: {handler_threads: 1}, pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 4},
+      pulsar-client-go: {nack_delay_ms: 2000, receiver_queue: 4}}, handler: [{of: poison, does: nack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
       {conserved: {}}, {drained: {}}]
     about: Combines failure=nackid, format=zipped, ack=list, receive=batch, subscription=shared, partitions=1,
-      threads=4, receipt=false. A worker without one of these options uses its default.
+      threads=1, receipt=false, queue=4. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-timeout-zipped-async-listener
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -84,66 +87,70 @@ scenarios:
       client_options: {pulsar-client-java: {finish_call: flush, batch_by: key, compression: snappy}}},
       consumer: {role: consumer, pattern: inbox, destination: billing,
       client_options: {pulsar-client-java: {ack_call: async, receive_call: listener, ack_receipt: true,
-      handler_threads: 1, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {ack_timeout_ms: 10000, nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}},
-      options: {pulsar: {ack_timeout_ms: 4000}}, handler: [{of: poison, does: forget_ack, times: 1}]}}
+      handler_threads: 4, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 4},
+      pulsar-client-python: {ack_timeout_ms: 10000, nack_delay_ms: 2000, receiver_queue: 1000},
+      pulsar-client-go: {nack_delay_ms: 2000, receiver_queue: 1000}}, options: {pulsar: {ack_timeout_ms: 4000}},
+      handler: [{of: poison, does: forget_ack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
       {conserved: {}}, {drained: {}}]
     about: Combines failure=timeout, format=zipped, ack=async, receive=listener, subscription=key_shared, partitions=2,
-      threads=1, receipt=true. A worker without one of these options uses its default.
+      threads=4, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-retry-chunked-message-sync
     title: Only failed messages are redelivered
     clauses: [ACK-1]
-    needs: [retry_topic, key_shared, chunking]
-    topology: {partitions: 2, destinations: {billing: {subscription: key_shared}},
+    needs: [retry_topic, shared, chunking]
+    topology: {partitions: 2, destinations: {billing: {subscription: shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 250000, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
       client_options: {pulsar-client-java: {ack_call: message, receive_call: sync, ack_receipt: false,
-      handler_threads: 4, retry_call: message, nack_delay_ms: 2000}, pulsar: {handler_threads: 4},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: {reconsume_later: 3 s}, times: 1}]}}
+      handler_threads: 4, retry_call: message, nack_delay_ms: 2000, receiver_queue: 4}, pulsar: {handler_threads: 4},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 4}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 4}}, handler: [{of: poison, does: {reconsume_later: 3 s}, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
-    about: Combines failure=retry, format=chunked, ack=message, receive=sync, subscription=key_shared, partitions=2,
-      threads=4, receipt=false. A worker without one of these options uses its default.
+    about: Combines failure=retry, format=chunked, ack=message, receive=sync, subscription=shared, partitions=2,
+      threads=4, receipt=false, queue=4. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-retry-chunked-id-async
     title: Only failed messages are redelivered
     clauses: [ACK-1]
-    needs: [retry_topic, shared, chunking]
-    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
+    needs: [retry_topic, key_shared, chunking]
+    topology: {partitions: 1, destinations: {billing: {subscription: key_shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 250000, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
       client_options: {pulsar-client-java: {ack_call: id, receive_call: async, ack_receipt: true, handler_threads: 1,
-      retry_call: message, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: {reconsume_later: 3 s}, times: 1}]}}
+      retry_call: message, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: {reconsume_later: 3 s}, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
-    about: Combines failure=retry, format=chunked, ack=id, receive=async, subscription=shared, partitions=1, threads=1,
-      receipt=true. A worker without one of these options uses its default.
+    about: Combines failure=retry, format=chunked, ack=id, receive=async, subscription=key_shared, partitions=1,
+      threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-dlq-single-list-batch
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -153,21 +160,23 @@ scenarios:
       dead_letter: {topic: created, subscription: created}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
-      client_options: {pulsar-client-java: {ack_call: list, receive_call: batch, ack_receipt: true, handler_threads: 1,
-      nack_delay_ms: 2000}, pulsar: {handler_threads: 1}, pulsar-client-python: {nack_delay_ms: 2000},
-      pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison, does: nack}], dead_letter: {mode: client,
-      max_deliveries: 2, on_failure: retry}}}
+      client_options: {pulsar-client-java: {ack_call: list, receive_call: batch, ack_receipt: true, handler_threads: 4,
+      nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 4},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: nack}], dead_letter: {mode: client, max_deliveries: 2,
+      on_failure: retry}}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{dead_letters: {of: poison, copies: {exactly: 1}, fidelity: id}}, {effects: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison,
       count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=dlq, format=single, ack=list, receive=batch, subscription=key_shared, partitions=2,
-      threads=1, receipt=true. A worker without one of these options uses its default.
+      threads=4, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-dlq-batch-async-listener
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -179,20 +188,72 @@ scenarios:
     workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
       client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {pulsar-client-java: {ack_call: async, receive_call: listener,
-      ack_receipt: false, handler_threads: 4, nack_delay_ms: 2000}, pulsar: {handler_threads: 4},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack}], dead_letter: {mode: client, max_deliveries: 2, on_failure: retry}}}
+      ack_receipt: false, handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 4}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 4}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 4}}, handler: [{of: poison, does: nack}], dead_letter: {mode: client, max_deliveries: 2,
+      on_failure: retry}}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{dead_letters: {of: poison, copies: {exactly: 1}, fidelity: id}}, {effects: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison,
       count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=dlq, format=batch, ack=async, receive=listener, subscription=shared, partitions=1,
-      threads=4, receipt=false. A worker without one of these options uses its default.
+      threads=1, receipt=false, queue=4. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: pulsar-nackid-batch-message-sync
+    title: Only failed messages are redelivered
+    clauses: [ACK-1]
+    needs: [negative_ack, key_shared]
+    topology: {partitions: 1, destinations: {billing: {subscription: key_shared}},
+      server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
+    workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3]}
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+      client_options: {pulsar-client-java: {finish_call: flush, batch_by: key}}}, consumer: {role: consumer,
+      pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: message, receive_call: sync,
+      ack_receipt: true, handler_threads: 4, nack_call: id, nack_delay_ms: 2000, receiver_queue: 1000},
+      pulsar: {handler_threads: 4}, pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000},
+      pulsar-client-go: {nack_delay_ms: 2000, receiver_queue: 1000}}, handler: [{of: poison, does: nack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
+    checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
+      {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
+      {conserved: {}}, {drained: {}}]
+    about: Combines failure=nackid, format=batch, ack=message, receive=sync, subscription=key_shared, partitions=1,
+      threads=4, receipt=true, queue=1000. A worker without one of these options uses its default.
+    level: informational
+    brokers: [pulsar]
+    limits: {deadline_s: 60, deliveries: 100}
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: pulsar-timeout-single-id-async
+    title: Only failed messages are redelivered
+    clauses: [ACK-1]
+    needs: [ack_timeout, shared]
+    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
+      server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
+    workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
+    workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {pulsar-client-java: {ack_call: id, receive_call: async, ack_receipt: false, handler_threads: 1,
+      nack_delay_ms: 2000, receiver_queue: 4}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {ack_timeout_ms: 10000, nack_delay_ms: 2000, receiver_queue: 4},
+      pulsar-client-go: {nack_delay_ms: 2000, receiver_queue: 4}}, options: {pulsar: {ack_timeout_ms: 4000}},
+      handler: [{of: poison, does: forget_ack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
+    checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
+      count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
+      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+    about: Combines failure=timeout, format=single, ack=id, receive=async, subscription=shared, partitions=1, threads=1,
+      receipt=false, queue=4. A worker without one of these options uses its default.
+    level: informational
+    brokers: [pulsar]
+    limits: {deadline_s: 60, deliveries: 100}
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-nackid-single-id-listener
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -201,91 +262,22 @@ scenarios:
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
-      client_options: {pulsar-client-java: {ack_call: id, receive_call: listener, ack_receipt: false,
-      handler_threads: 1, nack_call: id, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack, times: 1}]}}
+      client_options: {pulsar-client-java: {ack_call: id, receive_call: listener, ack_receipt: true, handler_threads: 1,
+      nack_call: id, nack_delay_ms: 2000, receiver_queue: 4}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 4}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 4}}, handler: [{of: poison, does: nack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000}}, {effects: {of: poison, count: {exactly: 1}}},
       {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=nackid, format=single, ack=id, receive=listener, subscription=shared, partitions=2,
-      threads=1, receipt=false. A worker without one of these options uses its default.
+      threads=1, receipt=true, queue=4. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: pulsar-timeout-batch-message-batch
-    title: Only failed messages are redelivered
-    clauses: [ACK-1]
-    needs: [ack_timeout, shared]
-    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
-      server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
-    workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
-      client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {pulsar-client-java: {ack_call: message, receive_call: batch,
-      ack_receipt: true, handler_threads: 4, nack_delay_ms: 2000}, pulsar: {handler_threads: 4},
-      pulsar-client-python: {ack_timeout_ms: 10000, nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}},
-      options: {pulsar: {ack_timeout_ms: 4000}}, handler: [{of: poison, does: forget_ack, times: 1}]}}
-    checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
-      {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
-      {conserved: {}}, {drained: {}}]
-    about: Combines failure=timeout, format=batch, ack=message, receive=batch, subscription=shared, partitions=1,
-      threads=4, receipt=true. A worker without one of these options uses its default.
-    level: informational
-    brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
-    limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: pulsar-nackid-single-async-async
-    title: Only failed messages are redelivered
-    clauses: [ACK-1]
-    needs: [negative_ack, key_shared]
-    topology: {partitions: 1, destinations: {billing: {subscription: key_shared}},
-      server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
-    workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
-    workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
-      client_options: {pulsar-client-java: {ack_call: async, receive_call: async, ack_receipt: true, handler_threads: 4,
-      nack_call: id, nack_delay_ms: 2000}, pulsar: {handler_threads: 4}, pulsar-client-python: {nack_delay_ms: 2000},
-      pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison, does: nack, times: 1}]}}
-    checks: [{gaps: {of: poison, between: all, at_most_ms: 25000}}, {effects: {of: poison, count: {exactly: 1}}},
-      {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}},
-      {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
-    about: Combines failure=nackid, format=single, ack=async, receive=async, subscription=key_shared, partitions=1,
-      threads=4, receipt=true. A worker without one of these options uses its default.
-    level: informational
-    brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
-    limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: pulsar-timeout-batch-list-sync
-    title: Only failed messages are redelivered
-    clauses: [ACK-1]
-    needs: [ack_timeout, shared]
-    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
-      server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
-    workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
-      client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {pulsar-client-java: {ack_call: list, receive_call: sync,
-      ack_receipt: false, handler_threads: 1, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {ack_timeout_ms: 10000, nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}},
-      options: {pulsar: {ack_timeout_ms: 4000}}, handler: [{of: poison, does: forget_ack, times: 1}]}}
-    checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
-      {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
-      {conserved: {}}, {drained: {}}]
-    about: Combines failure=timeout, format=batch, ack=list, receive=sync, subscription=shared, partitions=1, threads=1,
-      receipt=false. A worker without one of these options uses its default.
-    level: informational
-    brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
-    limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-nack-chunked-list-listener
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -294,21 +286,22 @@ scenarios:
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 250000, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
-      client_options: {pulsar-client-java: {ack_call: list, receive_call: listener, ack_receipt: true,
-      handler_threads: 1, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack, times: 1}]}}
+      client_options: {pulsar-client-java: {ack_call: list, receive_call: listener, ack_receipt: false,
+      handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: nack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000}}, {effects: {of: poison, count: {exactly: 1}}},
       {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=nack, format=chunked, ack=list, receive=listener, subscription=shared, partitions=1,
-      threads=1, receipt=true. A worker without one of these options uses its default.
+      threads=1, receipt=false, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-dlq-zipped-message-async
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -320,20 +313,22 @@ scenarios:
     workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
       client_options: {pulsar-client-java: {finish_call: flush, compression: lz4}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: message,
-      receive_call: async, ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack}], dead_letter: {mode: client, max_deliveries: 2, on_failure: retry}}}
+      receive_call: async, ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000},
+      pulsar: {handler_threads: 1}, pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000},
+      pulsar-client-go: {nack_delay_ms: 2000, receiver_queue: 1000}}, handler: [{of: poison, does: nack}],
+      dead_letter: {mode: client, max_deliveries: 2, on_failure: retry}}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{dead_letters: {of: poison, copies: {exactly: 1}, fidelity: id}}, {effects: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison,
       count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=dlq, format=zipped, ack=message, receive=async, subscription=shared, partitions=1,
-      threads=1, receipt=true. A worker without one of these options uses its default.
+      threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-nack-chunked-async-batch
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -343,19 +338,47 @@ scenarios:
     workload: {events: 6, keys: 2, payload_bytes: 250000, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
       client_options: {pulsar-client-java: {ack_call: async, receive_call: batch, ack_receipt: true, handler_threads: 1,
-      nack_delay_ms: 2000}, pulsar: {handler_threads: 1}, pulsar-client-python: {nack_delay_ms: 2000},
-      pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison, does: nack, times: 1}]}}
+      nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: nack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000}}, {effects: {of: poison, count: {exactly: 1}}},
       {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=nack, format=chunked, ack=async, receive=batch, subscription=shared, partitions=1,
-      threads=1, receipt=true. A worker without one of these options uses its default.
+      threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: pulsar-timeout-batch-message-batch
+    title: Only failed messages are redelivered
+    clauses: [ACK-1]
+    needs: [ack_timeout, shared]
+    topology: {partitions: 1, destinations: {billing: {subscription: shared}},
+      server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
+    workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+      client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {pulsar-client-java: {ack_call: message, receive_call: batch,
+      ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {ack_timeout_ms: 10000, nack_delay_ms: 2000, receiver_queue: 1000},
+      pulsar-client-go: {nack_delay_ms: 2000, receiver_queue: 1000}}, options: {pulsar: {ack_timeout_ms: 4000}},
+      handler: [{of: poison, does: forget_ack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
+    checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
+      {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
+      {conserved: {}}, {drained: {}}]
+    about: Combines failure=timeout, format=batch, ack=message, receive=batch, subscription=shared, partitions=1,
+      threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
+    level: informational
+    brokers: [pulsar]
+    limits: {deadline_s: 60, deliveries: 100}
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-dlq-zipped-id-sync
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -367,67 +390,72 @@ scenarios:
     workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
       client_options: {pulsar-client-java: {finish_call: flush, compression: zlib}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: id, receive_call: sync,
-      ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack}], dead_letter: {mode: client, max_deliveries: 2, on_failure: retry}}}
+      ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: nack}], dead_letter: {mode: client, max_deliveries: 2,
+      on_failure: retry}}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{dead_letters: {of: poison, copies: {exactly: 1}, fidelity: id}}, {effects: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison,
       count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=dlq, format=zipped, ack=id, receive=sync, subscription=shared, partitions=1, threads=1,
-      receipt=true. A worker without one of these options uses its default.
+      receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: pulsar-nackid-batch-message-sync
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: pulsar-nackid-single-async-async
     title: Only failed messages are redelivered
     clauses: [ACK-1]
     needs: [negative_ack, shared]
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
-    workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
-      client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {pulsar-client-java: {ack_call: message, receive_call: sync,
-      ack_receipt: true, handler_threads: 1, nack_call: id, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack, times: 1}]}}
-    checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
-      {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
-      {conserved: {}}, {drained: {}}]
-    about: Combines failure=nackid, format=batch, ack=message, receive=sync, subscription=shared, partitions=1,
-      threads=1, receipt=true. A worker without one of these options uses its default.
+    workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
+    workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {pulsar-client-java: {ack_call: async, receive_call: async, ack_receipt: true, handler_threads: 1,
+      nack_call: id, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: nack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
+    checks: [{gaps: {of: poison, between: all, at_most_ms: 25000}}, {effects: {of: poison, count: {exactly: 1}}},
+      {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}},
+      {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+    about: Combines failure=nackid, format=single, ack=async, receive=async, subscription=shared, partitions=1,
+      threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
-  - id: pulsar-timeout-single-id-async
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
+  - id: pulsar-timeout-batch-list-sync
     title: Only failed messages are redelivered
     clauses: [ACK-1]
     needs: [ack_timeout, shared]
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
-    workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
-      client_options: {pulsar-client-java: {ack_call: id, receive_call: async, ack_receipt: true, handler_threads: 1,
-      nack_delay_ms: 2000}, pulsar: {handler_threads: 1}, pulsar-client-python: {ack_timeout_ms: 10000,
-      nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, options: {pulsar: {ack_timeout_ms: 4000}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+      client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
+      destination: billing, client_options: {pulsar-client-java: {ack_call: list, receive_call: sync, ack_receipt: true,
+      handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {ack_timeout_ms: 10000, nack_delay_ms: 2000, receiver_queue: 1000},
+      pulsar-client-go: {nack_delay_ms: 2000, receiver_queue: 1000}}, options: {pulsar: {ack_timeout_ms: 4000}},
       handler: [{of: poison, does: forget_ack, times: 1}]}}
-    checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
-      count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
-      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
-    about: Combines failure=timeout, format=single, ack=id, receive=async, subscription=shared, partitions=1, threads=1,
-      receipt=true. A worker without one of these options uses its default.
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
+    checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
+      {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
+      {conserved: {}}, {drained: {}}]
+    about: Combines failure=timeout, format=batch, ack=list, receive=sync, subscription=shared, partitions=1, threads=1,
+      receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-retry-single-message-listener
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -437,20 +465,21 @@ scenarios:
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
       client_options: {pulsar-client-java: {ack_call: message, receive_call: listener, ack_receipt: true,
-      handler_threads: 1, retry_call: message, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: {reconsume_later: 3 s}, times: 1}]}}
+      handler_threads: 1, retry_call: message, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: {reconsume_later: 3 s}, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=retry, format=single, ack=message, receive=listener, subscription=shared, partitions=1,
-      threads=1, receipt=true. A worker without one of these options uses its default.
+      threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-retry-batch-id-batch
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -461,20 +490,21 @@ scenarios:
     workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
       client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {pulsar-client-java: {ack_call: id, receive_call: batch, ack_receipt: true,
-      handler_threads: 1, retry_call: message, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: {reconsume_later: 3 s}, times: 1}]}}
+      handler_threads: 1, retry_call: message, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: {reconsume_later: 3 s}, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=retry, format=batch, ack=id, receive=batch, subscription=shared, partitions=1, threads=1,
-      receipt=true. A worker without one of these options uses its default.
+      receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-retry-zipped-list-async
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -485,20 +515,22 @@ scenarios:
     workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
       client_options: {pulsar-client-java: {finish_call: flush, compression: zstd}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: list, receive_call: async,
-      ack_receipt: true, handler_threads: 1, retry_call: properties, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: {reconsume_later: 3 s}, times: 1}]}}
+      ack_receipt: true, handler_threads: 1, retry_call: properties, nack_delay_ms: 2000, receiver_queue: 1000},
+      pulsar: {handler_threads: 1}, pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000},
+      pulsar-client-go: {nack_delay_ms: 2000, receiver_queue: 1000}}, handler: [{of: poison, does: {reconsume_later: 3
+      s}, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=retry, format=zipped, ack=list, receive=async, subscription=shared, partitions=1, threads=1,
-      receipt=true. A worker without one of these options uses its default.
+      receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-nack-zipped-async-sync
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -509,20 +541,21 @@ scenarios:
     workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
       client_options: {pulsar-client-java: {finish_call: flush, compression: snappy}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: async, receive_call: sync,
-      ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack, times: 1}]}}
+      ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: nack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
       {conserved: {}}, {drained: {}}]
     about: Combines failure=nack, format=zipped, ack=async, receive=sync, subscription=shared, partitions=1, threads=1,
-      receipt=true. A worker without one of these options uses its default.
+      receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-nackid-chunked-message-sync
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -532,20 +565,21 @@ scenarios:
     workload: {events: 6, keys: 2, payload_bytes: 250000, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
       client_options: {pulsar-client-java: {ack_call: message, receive_call: sync, ack_receipt: true,
-      handler_threads: 1, nack_call: id, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: nack, times: 1}]}}
+      handler_threads: 1, nack_call: id, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: nack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000}}, {effects: {of: poison, count: {exactly: 1}}},
       {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=nackid, format=chunked, ack=message, receive=sync, subscription=shared, partitions=1,
-      threads=1, receipt=true. A worker without one of these options uses its default.
+      threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-timeout-chunked-message-sync
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -555,20 +589,22 @@ scenarios:
     workload: {events: 6, keys: 2, payload_bytes: 250000, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
       client_options: {pulsar-client-java: {ack_call: message, receive_call: sync, ack_receipt: true,
-      handler_threads: 1, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {ack_timeout_ms: 10000, nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}},
-      options: {pulsar: {ack_timeout_ms: 4000}}, handler: [{of: poison, does: forget_ack, times: 1}]}}
+      handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {ack_timeout_ms: 10000, nack_delay_ms: 2000, receiver_queue: 1000},
+      pulsar-client-go: {nack_delay_ms: 2000, receiver_queue: 1000}}, options: {pulsar: {ack_timeout_ms: 4000}},
+      handler: [{of: poison, does: forget_ack, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=timeout, format=chunked, ack=message, receive=sync, subscription=shared, partitions=1,
-      threads=1, receipt=true. A worker without one of these options uses its default.
+      threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]
   - id: pulsar-retry-single-async-sync
     title: Only failed messages are redelivered
     clauses: [ACK-1]
@@ -578,17 +614,18 @@ scenarios:
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
     workers: {producer: {role: producer}, consumer: {role: consumer, pattern: inbox, destination: billing,
       client_options: {pulsar-client-java: {ack_call: async, receive_call: sync, ack_receipt: true, handler_threads: 1,
-      retry_call: async, nack_delay_ms: 2000}, pulsar: {handler_threads: 1},
-      pulsar-client-python: {nack_delay_ms: 2000}, pulsar-client-go: {nack_delay_ms: 2000}}, handler: [{of: poison,
-      does: {reconsume_later: 3 s}, times: 1}]}}
+      retry_call: async, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
+      pulsar-client-python: {nack_delay_ms: 2000, receiver_queue: 1000}, pulsar-client-go: {nack_delay_ms: 2000,
+      receiver_queue: 1000}}, handler: [{of: poison, does: {reconsume_later: 3 s}, times: 1}]}}
+    phases: [{name: flow, start: [consumer, producer], until: drained}, {name: observe, until: {after_ms: 3000}},
+      {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=retry, format=single, ack=async, receive=sync, subscription=shared, partitions=1, threads=1,
-      receipt=true. A worker without one of these options uses its default.
+      receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
     brokers: [pulsar]
-    phases: [{name: flow, start: [consumer, producer], until: drained}]
     limits: {deadline_s: 60, deliveries: 100}
-    controls: [{id: no-effect, defect: wrong_worker, change: {workers: {consumer: {pattern: announce-without-effect,
-      handler: []}}}, caught_by: conserved, strikes: all}]
+    controls: [{id: no-effect, defect: wrong_worker, caught_by: conserved,
+      change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, strikes: all}]

@@ -137,6 +137,34 @@ scenarios:
       - drained: {}
 
   - <<: *client-scenario
+    id: pulsar-nack-with-timeout
+    title: A nack by ${call} cancels the ACK timeout
+    about: >
+      A batch is nacked with a delay that is longer than the ACK timeout. Only the delay applies.
+    clauses: [RTY-3]
+    brokers: [pulsar]
+    matrix: {call: [message, id], partitions: [1, 2]}
+    topology:
+      <<: *on-pulsar
+      partitions: ${partitions}
+    needs: [negative_ack, nack_delay, ack_timeout]
+    workload: {events: 2, keys: 1, payload_bytes: 128, poison: [1, 2]}
+    workers:
+      producer: {role: producer, options: {pulsar: {batch_size: 2, batch_timeout_ms: 500}}}
+      consumer:
+        <<: *consumer
+        handler: [{of: poison, does: nack, times: 1}]
+        options: {pulsar: {ack_timeout_ms: 10000, nack_delay_ms: 18000}}
+        client_options: {pulsar-client-java: {nack_call: "${call}"}}
+    checks:
+      - gaps: {of: poison, between: all, at_least_ms: 15000}
+      - conserved: {}
+      - effects: {of: all, count: {exactly: 1}}
+      - drained: {}
+    controls:
+      - {<<: *no-effect, change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, caught_by: conserved}
+
+  - <<: *client-scenario
     id: pulsar-cumulative
     title: A cumulative ACK inside a batch leaves the later messages
     about: >
