@@ -224,7 +224,8 @@ impl Injection {
 
     async fn stall(&self, slow: &Process) -> Healing {
         let (stage, began) = (&self.stage, Instant::now());
-        let is_moved = |event: &String| !stage.board.received_after(event, slow).is_empty();
+        let is_peer = |other: &Process| stage.spec_name(other) == stage.spec_name(slow);
+        let is_moved = |event: &String| stage.board.received_after(event, slow).iter().any(is_peer);
         let mut held: Vec<String> = self.event.iter().cloned().collect();
         if held.is_empty() {
             // The frame names no event, so any recent delivery to the process may be the one.
