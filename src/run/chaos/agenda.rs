@@ -45,6 +45,8 @@ pub(super) struct Agenda {
     anonymous: u32,
     /// Distinct events that the consumer has reached.
     pub progress: u32,
+    /// Events that were never published. They count as reached.
+    pub unsent: u32,
     pub started: u32,
 }
 
@@ -133,7 +135,7 @@ impl Agenda {
     }
 
     fn due(&self) -> usize {
-        self.pending.partition_point(|entry| entry.step.event <= self.progress)
+        self.pending.partition_point(|entry| entry.step.event <= self.progress + self.unsent)
     }
 
     fn start(&mut self, index: usize, process: Option<&Process>) -> Option<Entry> {
@@ -177,8 +179,9 @@ impl Agenda {
     /// although no fault is active keeps none.
     pub fn next_event(&self) -> Option<u32> {
         let mut steps = self.pending.iter().map(|entry| &entry.step);
-        let next =
-            steps.find(|own| self.is_active() || own.at.is_none() || own.event > self.progress);
+        let next = steps.find(|own| {
+            self.is_active() || own.at.is_none() || own.event > self.progress + self.unsent
+        });
         next.map(|step| step.event)
     }
 }
@@ -233,6 +236,13 @@ mod tests {
         assert_eq!(started(&mut agenda), ["/freeze-1", "/broker_restart-3", "/cut-5"]);
         agenda.finish("/freeze-1");
         assert_eq!(started(&mut agenda), ["/kill-2"]);
+    }
+
+    #[test]
+    fn failed_publishes_do_not_postpone_a_step() {
+        let mut agenda = agenda(&[Step::new(Kind::Cut, 9)]);
+        (agenda.progress, agenda.unsent) = (4, 5);
+        assert!(agenda.at_time(Instant::now(), &[]).is_some());
     }
 
     #[test]

@@ -25,6 +25,7 @@ use crate::wire::BrokerError;
 use crate::workers::protocol::STREAMED_WORKLOAD;
 
 const TICK: Duration = Duration::from_millis(10);
+const NUDGE_EVERY: Duration = Duration::from_millis(500);
 const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 /// The producer's largest lead over the consumer, in events. It bounds the wait after Ctrl-C.
 const LEAD: u32 = 20_000;
@@ -179,15 +180,15 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
     // A service receives messages long before it handles them, so only its frames count.
     let reports = stage.unit.workers.get(&spec.worker).is_some_and(|own| own.program.is_none());
     let (began, mut moved, mut last) = (Instant::now(), Instant::now(), None);
-    let (mut allowed, mut has_resent, mut has_restarted) = (1, false, false);
+    let (mut allowed, mut nudged, mut has_resent, mut has_restarted) = (1, began, false, false);
     loop {
         let received = if reports { board.events_received() } else { 0 };
+        let (unsent, ready, counters) = (unsent(stage), ready(stage, spec), board.counters());
         let (progress, next) = {
             let agenda = &mut chaos.lock().agenda;
-            agenda.progress = agenda.progress.max(received);
-            (agenda.progress, agenda.next_event())
+            (agenda.progress, agenda.unsent) = (agenda.progress.max(received), unsent);
+            (agenda.progress + unsent, agenda.next_event())
         };
-        let (ready, counters) = (ready(stage, spec), board.counters());
         let timed =
             (progress < events).then(|| chaos.lock().agenda.at_time(Instant::now(), &ready));
         if let Some((entry, process)) = timed.flatten() {
@@ -205,10 +206,15 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
                 due(spec, events, began.elapsed()).min(kept(spec, events, progress, next, moved))
             }
         };
+        // An error response needs a request to answer.
+        if chaos.lock().error.is_some() && nudged.elapsed() > NUDGE_EVERY {
+            (allowed, nudged) = (u32::saturating_add(allowed, 1), Instant::now());
+        }
         allowed = limit.max(allowed);
         board.feed.allow(allowed);
         if !chaos.is_active() && has_published(stage) {
-            let is_idle = moved.elapsed() > IDLE && u64::from(progress) >= counters.confirmed;
+            let is_idle =
+                moved.elapsed() > IDLE && u64::from(progress - unsent) >= counters.confirmed;
             if !has_resent && stage.unit.state().is_some() && counters.confirmed < u64::from(events)
             {
                 has_resent = true;
@@ -222,6 +228,16 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
         }
         wait::late(Instant::now() + TICK).await;
     }
+}
+
+/// Events whose publish failed, so that the consumer will not reach them.
+fn unsent(stage: &Stage) -> u32 {
+    let producers =
+        stage.all().into_iter().filter(|own| stage.role(&own.process) == Some(Role::Producer));
+    let results = producers.map(|own| stage.board.publish_results(&own.process)).max().unwrap_or(0);
+    let counters = stage.board.counters();
+    let arrived = counters.confirmed.max(counters.received);
+    u32::try_from(results.min(counters.planned).saturating_sub(arrived)).unwrap_or(0)
 }
 
 /// How many events the schedule's duration allows by now.
