@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{LeaseKind, Plan, Unit};
+use super::{LeaseKind, Plan, Unit, UnitKind};
 use crate::evidence::seal::sha256_of;
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
@@ -54,10 +54,13 @@ pub(super) fn attach(mut plan: Plan) -> Plan {
         if units.get(&*cell.subject).is_none_or(|unit| unit.chaos().is_none()) {
             continue;
         }
-        for control in &mut cell.controls {
-            let Some(full) = units.get(&*control.unit) else { continue };
+        let controls = cell.controls.iter_mut().map(|own| (&mut own.unit, Some(&own.caught_by)));
+        // With `--only-controls`, the subject is a control.
+        for (id, caught_by) in controls.chain([(&mut cell.subject, None)]) {
+            let Some(full) = units.get(id.as_str()) else { continue };
+            let UnitKind::Control(name) = &full.kind else { continue };
             let mut unit = small(full);
-            unit.checks.retain(|check| check.name() == control.caught_by);
+            unit.checks.retain(|check| caught_by.is_none_or(|own| *own == check.name()));
             if let Some(state) = unit.state() {
                 if full.chaos().is_none() && full.workload.events <= STATE_CONTROL_EVENTS {
                     continue;
@@ -70,7 +73,7 @@ pub(super) fn attach(mut plan: Plan) -> Plan {
                 }
                 unit.change_state(|spec| spec.references.clone_from(&references));
             }
-            control.unit = add(unit, &format!("~{}", control.id));
+            *id = add(unit, &format!("~{name}"));
         }
     }
     plan.units.splice(..0, added.into_values());
