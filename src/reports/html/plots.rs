@@ -116,8 +116,8 @@ fn line(values: &[Option<u64>], top: u64) -> String {
     let points = values.iter().enumerate().filter_map(|(index, value)| {
         let x = (LEFT + WIDTH * (index as f64 + 0.5) / values.len() as f64).round();
         let y = y((*value)?, top);
-        // `h1` keeps a point between two gaps visible.
-        let continues = index > 0 && values[index - 1].is_some();
+        // A single empty interval is sampling jitter. `h1` keeps an isolated point visible.
+        let continues = values[index.saturating_sub(2)..index].iter().any(Option::is_some);
         Some(if continues { format!("L{x} {y}") } else { format!("M{x} {y}h1") })
     });
     points.collect()
@@ -142,6 +142,7 @@ mod tests {
     fn a_line_breaks_where_nothing_was_measured() {
         let values = [Some(0), Some(10), None, None, Some(5)];
         assert_eq!(line(&values, 10), "M154 120h1L334 10M874 65h1");
+        assert_eq!(line(&[Some(0), None, Some(10)], 10), "M214 120h1L814 10");
     }
 
     #[test]
