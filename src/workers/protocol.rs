@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::{BrokerKind, CallOutcome, Operation, Point, Position, Properties, Role};
+use crate::names::{BrokerKind, CallOutcome, Operation, Place, Point, Position, Properties, Role};
 use crate::suite::handler::{Behaviour, HandlerRule};
 use crate::suite::model::{Limits, OnDeadLetterFailure, SubscriptionType};
 use crate::suite::workload::Attribute;
@@ -279,13 +279,22 @@ pub struct LoadedClient {
 /// # Errors
 /// When it is no message; the text shows the line and says what to look at.
 pub fn parse(line: &str) -> Result<FromWorker, String> {
-    serde_json::from_str(line).map_err(|error| {
+    serde_json::from_str(line).map(without_unknown_offset).map_err(|error| {
         let shown: String = line.chars().take(200).flat_map(char::escape_default).collect();
         format!(
             "stdout line is not a valid protocol {PROTOCOL_VERSION} message: {error}; the line: \
              {shown}; write log output to stderr (see docs/worker-protocol.md)"
         )
     })
+}
+
+/// Kafka clients report a negative offset for a record that was acknowledged without one, for
+/// example after a timeout, when only a later batch of an idempotent producer got a response.
+fn without_unknown_offset(mut message: FromWorker) -> FromWorker {
+    if let FromWorker::Result { position, .. } = &mut message {
+        position.take_if(|own| matches!(own.place, Place::Offset { offset: ..0, .. }));
+    }
+    message
 }
 
 #[cfg(test)]
@@ -305,6 +314,18 @@ mod tests {
             "redelivery_count":null,"position":"u-orders/0@6","held":true}"#;
         let message = parse(&line.replace('\n', "")).expect("a message");
         assert!(matches!(message, FromWorker::At { point: Point::BeforeAck, held: true, .. }));
+    }
+
+    #[test]
+    fn a_negative_offset_is_not_a_position() {
+        for (offset, is_known) in [(-1001, false), (-1, false), (0, true)] {
+            let line = serde_json::json!({
+                "type": "result", "operation": "publish", "event": "e-0001", "outcome": "ok",
+                "position": format!("orders/0@{offset}"),
+            });
+            let message = parse(&line.to_string()).expect("a message");
+            assert_eq!(matches!(message, FromWorker::Result { position: Some(_), .. }), is_known);
+        }
     }
 
     #[test]
