@@ -16,6 +16,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::source::Loaded;
 use crate::names::{Grade, Operation, wire_name};
+use crate::spec::chaos::ChaosSpec;
 
 mod frames;
 mod moments;
@@ -175,10 +176,15 @@ pub(super) fn course(
     let own = known.iter().filter(|((event, _), _)| told.contains(event));
     let own = own.map(|(key, own)| (key.clone(), totals.replaced.get(key).unwrap_or(own).clone()));
     let accounts = &own.collect::<Accounts>();
-    let (mut lanes, mut all) = moments(history, &told, accounts);
+    let is_chaos = scope.is_some_and(|scope| ChaosSpec::of(&scope.faults).is_some());
+    let timeline = |told: &[String]| {
+        let (lanes, all) = moments(history, told, accounts);
+        (lanes, if is_chaos { around(told, all) } else { all })
+    };
+    let (mut lanes, mut all) = timeline(&told);
     while all.len() > MOMENTS && told.len() > 1 {
         told.truncate(told.len().div_ceil(2));
-        (lanes, all) = moments(history, &told, accounts);
+        (lanes, all) = timeline(&told);
     }
     Ok(Course {
         frames: frames::frames(history, &lanes, &all),
@@ -189,6 +195,19 @@ pub(super) fn course(
         attempts: totals.attempts,
         balances: scope.map(|_| balances(totals.places)).unwrap_or_default(),
     })
+}
+
+/// Keeps the steps of these events and their neighbours, which hundreds of faults would displace.
+fn around(events: &[String], moments: Vec<Moment>) -> Vec<Moment> {
+    const NEIGHBOURS: usize = 4;
+    if moments.len() <= MOMENTS {
+        return moments;
+    }
+    let is_near = |at: &usize| {
+        let near = moments.iter().take(at + NEIGHBOURS + 1).skip(at.saturating_sub(NEIGHBOURS));
+        near.flat_map(|moment| &moment.events).any(|event| events.contains(event))
+    };
+    (0..moments.len()).filter(is_near).map(|at| moments[at].clone()).collect()
 }
 
 /// Events that something is wrong with, then those that were struck, came again or became letters.
@@ -268,4 +287,23 @@ fn place(account: &Account) -> Option<(String, Grade)> {
 fn places(account: &Account) -> String {
     let names = account.dispositions.iter().map(|own| wire_name(own).replace('_', " "));
     names.collect::<Vec<_>>().join(" and ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_event_in_the_middle_of_many_faults_stays_in_the_timeline() {
+        let moment = |at_us: u64| Moment {
+            at_us,
+            kind: MomentKind::Fault,
+            lane: None,
+            to: None,
+            events: vec![at_us.to_string()],
+            words: String::new(),
+        };
+        let kept = around(&[String::from("500")], (0..1000).map(moment).collect());
+        assert!(kept.iter().map(|moment| moment.at_us).eq(496..=504));
+    }
 }
