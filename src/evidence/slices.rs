@@ -106,7 +106,7 @@ pub(crate) struct Slices {
 }
 
 impl Slices {
-    /// Returns `None` if the file is small, or an event has records before it is planned.
+    /// Returns `None` if the file is small, or if its keys are not independent.
     pub(super) fn read(path: &Path) -> Result<Option<Self>, HistoryError> {
         let failed = |source| unreadable(path, source);
         let count = (path.metadata().map_err(failed)?.len() / SLICE_BYTES).min(MOST) as usize;
@@ -117,6 +117,7 @@ impl Slices {
         all.slices.resize_with(count, Slice::default);
         let mut compressor = Compressor::new(COMPRESSION_LEVEL).map_err(failed)?;
         let mut keys: HashMap<String, usize> = HashMap::new();
+        let mut unplanned: BTreeSet<String> = BTreeSet::new();
         let (mut global, mut is_separable) = (Vec::new(), true);
         scan(path, |line| {
             let Some(event) = line.event else {
@@ -127,13 +128,16 @@ impl Slices {
                 let (key, next) = (field(line.text, r#""key":"#), keys.len() % count);
                 let route = *keys.entry(key.unwrap_or_default().to_owned()).or_insert(next);
                 is_separable &= key.is_some() && all.routes.insert(event.into(), route).is_none();
+                is_separable &= !unplanned.contains(event);
                 all.planned += 1;
                 all.slices[route].ordinals.push(all.planned);
                 route
             } else if let Some(route) = all.routes.get(event) {
                 *route
             } else {
-                all.routes.insert(event.into(), 0);
+                // `dead_letters` matches a letter with an unknown id against every payload.
+                is_separable &= field(line.text, r#""topic":"#) != Some("dead_letter");
+                unplanned.insert(event.to_owned());
                 0
             };
             all.slices[route].push(line.text, &mut compressor).map_err(failed)

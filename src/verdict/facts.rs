@@ -42,9 +42,21 @@ const SLICED: [&str; 14] = [
 ];
 
 pub(super) fn can_slice(unit: &Unit) -> bool {
-    use FaultSpec::{Cut, Restart, Stall, Swap};
-    // These receipts depend on events that the fault does not name.
-    let needs_all = |fault: &FaultSpec| matches!(fault, Cut(_) | Restart(_) | Stall(_) | Swap(_));
+    let needs_all = |fault: &FaultSpec| match fault {
+        // These receipts depend on events that the fault does not name.
+        FaultSpec::Cut(_) | FaultSpec::Restart(_) | FaultSpec::Stall(_) | FaultSpec::Swap(_) => {
+            true
+        }
+        FaultSpec::Admin(_)
+        | FaultSpec::Barrier(_)
+        | FaultSpec::Chaos(_)
+        | FaultSpec::Frame(_)
+        | FaultSpec::Freeze(_)
+        | FaultSpec::Kill(_)
+        | FaultSpec::Skew(_)
+        | FaultSpec::Terminate(_)
+        | FaultSpec::Withhold(_) => false,
+    };
     unit.checks.iter().all(|check| SLICED.contains(&check.name()))
         && !unit.scope.faults.iter().any(needs_all)
 }

@@ -173,14 +173,16 @@ fn a_check_across_keys_gets_the_whole_history() {
 }
 
 #[test]
-fn an_event_that_is_planned_late_gets_the_whole_history() {
-    let early = keyed(read(TopicRole::Source, ReadWhy::During, &[(2, "0@1")]));
-    let world = world(9, 2, |event| match event {
-        Event::Unit { .. } => [vec![event], early.clone()].concat(),
-        other => vec![other],
-    });
-    let [whole, sliced] = both(world, 2);
-    assert_eq!((&sliced, sliced.outcome), (&whole, Outcome::Pass));
+fn a_late_plan_or_a_dead_letter_with_a_new_id_gets_the_whole_history() {
+    for (topic, ordinal) in [(TopicRole::Source, 2), (TopicRole::DeadLetter, 99)] {
+        let early = keyed(read(topic, ReadWhy::During, &[(ordinal, "0@1")]));
+        let world = world(9, 2, |event| match event {
+            Event::Unit { .. } => [vec![event], early.clone()].concat(),
+            other => vec![other],
+        });
+        let [whole, sliced] = both(world, 2);
+        assert_eq!(sliced, whole);
+    }
 }
 
 #[test]
