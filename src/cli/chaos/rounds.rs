@@ -114,9 +114,15 @@ impl Rounds<'_> {
         generated::write_file(&files[0], "chaos", suite)?;
         let request = Request { repeat, ..self.request() };
         let command = options.run_command(&files, &request);
-        let selected = select::select(&files, &options.shared.workers, request).map_err(|all| {
-            all.iter().map(|problem| problem.rendered.to_string()).collect::<Vec<_>>().join("\n")
-        })?;
+        // Without lint warnings, which a candidate that has no fault always gets.
+        let loaded = select::load(&files, &options.shared.workers);
+        let selected =
+            select::plan_valid(&loaded, &options.shared.workers, request).map_err(|all| {
+                all.iter()
+                    .map(|problem| problem.rendered.to_string())
+                    .collect::<Vec<_>>()
+                    .join("\n")
+            })?;
         let manner = options.manner(out, Shown::Nothing);
         match run_and_judge(&manner, command, &selected, None, Some(limit)).await {
             Ok(run) => Ok(run.report.cells),
