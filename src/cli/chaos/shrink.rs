@@ -82,8 +82,8 @@ impl Failure {
             let aimed = |at| Step { at: Some(at), delay: None, ..step.clone() };
             singles.extend(aims.into_iter().map(aimed));
         }
-        // A kill is the easiest to explain. Server restarts cannot run in parallel.
-        singles.sort_by_key(|step| (step.fault != Kind::Kill, step.fault.server().is_some()));
+        // Server restarts cannot run in parallel.
+        singles.sort_by_key(|step| step.fault.server().is_some());
         let mut all = vec![case.compact(Vec::new())];
         all.extend(singles.into_iter().map(|step| case.compact(vec![step])));
         for (rank, second) in suspects.iter().enumerate().take(SUSPECTS / 2) {
@@ -126,9 +126,12 @@ impl Shrinker {
         Self { original, found: Vec::new(), tried: Vec::new() }
     }
 
-    /// The failure with the fewest faults, and then the fewest events.
+    /// The failure with the fewest faults, and then the fewest events. Kills win a tie, because
+    /// they depend least on timing.
     pub(super) fn best(&self) -> &Failure {
-        self.found.iter().min_by_key(|own| own.case.size()).unwrap_or(&self.original)
+        let only_kills = |case: &Case| case.steps.iter().all(|step| step.fault == Kind::Kill);
+        let best = self.found.iter().min_by_key(|own| (own.case.size(), !only_kills(&own.case)));
+        best.unwrap_or(&self.original)
     }
 
     /// The candidates to run next. Empty when nothing smaller is left to try.
