@@ -237,7 +237,8 @@ fn unsent(stage: &Stage) -> u32 {
     let results = producers.map(|own| stage.board.publish_results(&own.process)).max().unwrap_or(0);
     let counters = stage.board.counters();
     let arrived = counters.confirmed.max(counters.received);
-    u32::try_from(results.min(counters.planned).saturating_sub(arrived)).unwrap_or(0)
+    u32::try_from(results.min(stage.board.feed.planned().into()).saturating_sub(arrived))
+        .unwrap_or(0)
 }
 
 /// How many events the schedule's duration allows by now.
