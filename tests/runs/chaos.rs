@@ -17,5 +17,8 @@ fn a_correct_consumer_passes_a_seed_and_a_faulty_one_fails_a_step() {
         assert_eq!(cell["outcome"], "fail", "{broker}: {}", cell["reason"]);
         assert!(cell["marks"]["doubled"].to_string().contains("e-0007"), "{}", cell["marks"]);
     }
+    let cell = ended.cell("chaos/last-commit@kafka");
+    assert_eq!(cell["outcome"], "pass", "{}", cell["reason"]);
+    assert!(cell["reason"].to_string().contains("restarted to commit"), "{}", cell["reason"]);
     run(&["verify", ended.out.path().to_str().expect("UTF-8")]).expect_code(0);
 }
