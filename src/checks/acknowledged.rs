@@ -39,7 +39,7 @@ impl Check for AcknowledgedSpec {
             Ok(cursors) => cursors,
             Err(why) => return tally.unknown(why),
         };
-        let positions = source_positions(history);
+        let positions = history.cached(source_positions);
         let mut by_count: BTreeMap<u64, u64> = BTreeMap::new();
         for event in history.ids(self.of) {
             let Some(own) = positions.get(&event) else {

@@ -76,10 +76,11 @@ pub fn message(position: &Position) -> Position {
 
 /// Where each event stands in the source topic: what was confirmed, and what was read.
 pub fn source_positions(history: &History) -> BTreeMap<String, BTreeSet<Position>> {
-    let mut positions: BTreeMap<String, BTreeSet<Position>> = BTreeMap::new();
-    for (event, confirmed) in history.confirmed() {
-        positions.entry(event).or_default().extend(confirmed.iter().map(message));
-    }
+    let confirmed = history.cached(History::confirmed);
+    let mut positions: BTreeMap<String, BTreeSet<Position>> = confirmed
+        .iter()
+        .map(|(event, own)| (event.clone(), own.iter().map(message).collect()))
+        .collect();
     for entry in entries(history, TopicRole::Source) {
         if let Some(event) = &entry.event {
             positions.entry(event.clone()).or_default().insert(message(&entry.position));

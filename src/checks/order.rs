@@ -67,7 +67,7 @@ impl Check for OrderSpec {
             .enumerate()
             .map(|(nth, planned)| (planned.event.as_str(), (nth, planned.key.as_str())))
             .collect();
-        let log = (self.by == OrderBy::FirstEffect).then(|| source_positions(history));
+        let log = (self.by == OrderBy::FirstEffect).then(|| history.cached(source_positions));
         let mut newest = BTreeMap::new();
         let (mut keys, mut compared) = (BTreeSet::new(), 0);
         for Step { event, destination } in steps {

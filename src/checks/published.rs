@@ -43,13 +43,13 @@ impl Check for Published {
         let cursors = final_cursors(history, &scope.destinations);
         let newest = Newest::of_keys(history);
         let (mut trimmed, mut compacted) = (0, 0);
-        for (event, positions) in history.confirmed() {
+        for (event, positions) in history.cached(History::confirmed).iter() {
             if positions.is_empty() {
                 tally.examined();
                 match ids.contains(event.as_str()) {
                     true => tally.rests_on(Grade::Broker),
-                    false if keeps => tally.broken_because(&event, "accepted but not in the log"),
-                    false => tally.undecided(&event, "the producer acknowledgment has no position"),
+                    false if keeps => tally.broken_because(event, "accepted but not in the log"),
+                    false => tally.undecided(event, "the producer acknowledgment has no position"),
                 }
             }
             for position in positions.iter().map(message) {
@@ -58,15 +58,15 @@ impl Check for Published {
                 if at.contains(&(Some(event.as_str()), position.clone())) {
                     continue;
                 }
-                if newest.as_ref().is_some_and(|newest| newest.is_behind(&event, &position)) {
+                if newest.as_ref().is_some_and(|newest| newest.is_behind(event, &position)) {
                     compacted += 1;
                     continue;
                 }
                 let gone = format!("accepted at {position} but not readable there");
                 match &cursors {
-                    Err(why) if !keeps => tally.undecided(&event, format!("{gone}; {why}")),
+                    Err(why) if !keeps => tally.undecided(event, format!("{gone}; {why}")),
                     Ok(all) if !keeps && acknowledged_by_all(all, &position) => trimmed += 1,
-                    _ => tally.broken_because(&event, gone),
+                    _ => tally.broken_because(event, gone),
                 }
             }
         }

@@ -32,7 +32,7 @@ impl Check for ReadsSpec {
             return tally.unknown("the source topic was not fully read");
         }
         let planned: BTreeSet<&str> = history.planned().map(|own| own.event.as_str()).collect();
-        let (stored, aborted) = (source_positions(history), aborted_reads(history));
+        let (stored, aborted) = (history.cached(source_positions), aborted_reads(history));
         // Otherwise an unconfirmed copy may have been read and then deleted.
         let is_whole = keeps_acknowledged(history)
             && Newest::of_keys(history).is_none()

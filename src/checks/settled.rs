@@ -26,7 +26,7 @@ impl Check for Settled {
         if !final_reads_done(history) {
             return tally.unknown("the final reads did not complete");
         }
-        let positions = source_positions(history);
+        let positions = history.cached(source_positions);
         for destination in &scope.destinations {
             let read = |why| history.cursor(TopicRole::Source, destination, why);
             let (Some(last), Some(later)) = (read(ReadWhy::Final), read(ReadWhy::Teardown)) else {
@@ -36,7 +36,7 @@ impl Check for Settled {
             };
             tally.examined();
             // Compared by what they acknowledge: an empty new ledger moves a mark, and no message.
-            for (event, positions) in &positions {
+            for (event, positions) in positions.iter().filter(|_| last != later) {
                 let moved = |at| last.acknowledges(at) != later.acknowledges(at);
                 if positions.iter().any(moved) {
                     tally.broken_because(
@@ -49,12 +49,13 @@ impl Check for Settled {
         let rows = |why| -> BTreeMap<i64, &str> {
             history.audit(why).map(|row| (row.audit_seq, row.event.as_str())).collect()
         };
-        let is_same = history.events().any(|event| matches!(event, Event::AuditUnchanged { .. }));
+        let is_same =
+            history.global_events().any(|event| matches!(event, Event::AuditUnchanged { .. }));
         let later = rows(if is_same { ReadWhy::Final } else { ReadWhy::Teardown });
         let last = rows(ReadWhy::Final);
         for (seq, event) in last.iter().chain(&later) {
             tally.examined();
-            if last.contains_key(seq) != later.contains_key(seq) {
+            if !is_same && last.contains_key(seq) != later.contains_key(seq) {
                 tally.broken_because(event, format!("audit row {seq} is in only one of two reads"));
             }
         }
@@ -69,7 +70,7 @@ impl Check for Settled {
 
 /// What was waited for in vain: the story did not come to its end, whatever the reads show.
 fn unmet(history: &History, tally: &mut Tally) {
-    for event in history.events() {
+    for event in history.global_events() {
         if let Event::Waited { what, met: false, last_seen, .. } = event {
             tally.doubt(format!("timed out waiting for {what}, last seen: {last_seen}"));
         }

@@ -2,7 +2,8 @@
 //! A unit of the plan and its history come in; each worker that contradicts them comes out.
 //! It must never ask for more than was read: where a broker has trimmed its log, nothing is said.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
 
 use super::validity::Problem;
 use crate::checks::observed::{
@@ -19,7 +20,7 @@ use crate::suite::workload::AgainPayload;
 pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
     let known = Known::of(unit, history);
     let others = other_roles(history);
-    let mut received: BTreeSet<(&Process, &str, u32)> = BTreeSet::new();
+    let mut received: HashSet<(&Process, &str, u32)> = HashSet::new();
     let mut wrong: BTreeMap<&Process, String> = BTreeMap::new();
     for event in history.events() {
         let (process, why) = match event {
@@ -52,9 +53,8 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
         }
     }
     // An effect of an event that was never received: the worker hides what it does.
-    let heard: BTreeSet<(String, &str)> =
-        received.iter().map(|(process, event, _)| (process.to_string(), *event)).collect();
-    let started = history.events().filter_map(|event| match event {
+    let heard: HashSet<_> = received.iter().map(|(process, event, _)| (*process, *event)).collect();
+    let started = history.global_events().filter_map(|event| match event {
         Event::WorkerStarted { process, role: Role::Consumer, .. } => {
             Some((process.to_string(), process))
         }
@@ -63,8 +63,9 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
     let consumers: BTreeMap<String, &Process> = started.collect();
     // A service also writes rows without an id, and finishes work that an earlier process stored.
     for row in history.audit(ReadWhy::Final).filter(|_| unit.state().is_none()) {
-        let is_heard = || heard.contains(&(row.application.clone(), row.event.as_str()));
-        if let Some(process) = consumers.get(&row.application).filter(|_| !is_heard()) {
+        if let Some(process) = consumers.get(&row.application)
+            && !heard.contains(&(*process, row.event.as_str()))
+        {
             let why = || format!("an effect for {} without a reported delivery", row.event);
             wrong.entry(process).or_insert_with(why);
         }
@@ -136,11 +137,11 @@ impl Places {
 /// Producers that came to their end by themselves, and have said nothing of a message that they had
 /// to publish: nobody knows what became of it. Programs of others say nothing at all.
 fn silent<'a>(unit: &'a Unit, history: &'a History) -> impl Iterator<Item = (&'a Process, String)> {
-    let mut told: BTreeMap<(&Process, &str), usize> = BTreeMap::new();
+    let mut told: HashMap<(&Process, &str), usize> = HashMap::new();
     for result in history.results(Operation::Publish) {
         *told.entry((&result.process, &result.event)).or_default() += 1;
     }
-    let done = history.events().filter_map(|event| match event {
+    let done = history.global_events().filter_map(|event| match event {
         Event::WorkerExited { process, exit: Exit::Code(0), signalled_by_us: None } => {
             Some(process)
         }
@@ -169,43 +170,50 @@ fn silent<'a>(unit: &'a Unit, history: &'a History) -> impl Iterator<Item = (&'a
 /// What is known of the messages in the source topic without any consumer.
 struct Known<'a> {
     /// Contents that each event may have.
-    payloads: BTreeMap<&'a str, BTreeSet<&'a str>>,
+    payloads: HashMap<&'a str, Vec<&'a str>>,
     /// The event of each message that was read.
-    events: BTreeMap<Position, &'a str>,
-    /// Where each event stands, of those whose places are all known.
-    positions: BTreeMap<String, BTreeSet<Position>>,
+    events: HashMap<&'a Position, &'a str>,
+    /// Where each event stands, if the broker keeps all messages and they were read to the end.
+    positions: Option<Arc<Positions>>,
+    /// Events that may also stand anywhere else.
+    uncertain: BTreeSet<&'a String>,
 }
+
+type Positions = BTreeMap<String, BTreeSet<Position>>;
 
 impl<'a> Known<'a> {
     fn of(unit: &Unit, history: &'a History) -> Self {
-        let mut payloads: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        let mut payloads: HashMap<&str, Vec<&str>> = HashMap::new();
         let altered = unit.workload.again.iter().filter(|own| own.payload == AgainPayload::Other);
         let altered: BTreeSet<u32> = altered.map(|again| again.event).collect();
         for (ordinal, planned) in history.numbered() {
             // Its other contents may have been trimmed before anybody read them.
             if !altered.contains(&ordinal) {
-                payloads.entry(&planned.event).or_default().insert(&planned.payload_sha256);
+                payloads.entry(&planned.event).or_default().push(&planned.payload_sha256);
             }
         }
-        let mut events = BTreeMap::new();
+        let mut events = HashMap::with_capacity(payloads.len());
         for entry in entries(history, TopicRole::Source) {
             let Some(event) = entry.event.as_deref() else { continue };
             // Several messages of one batch have one position.
             if message(&entry.position) == entry.position {
-                events.insert(entry.position.clone(), event);
+                events.insert(&entry.position, event);
             }
             if let Some(known) = payloads.get_mut(event) {
-                known.insert(&entry.payload_sha256);
+                known.push(&entry.payload_sha256);
             }
         }
-        Self { payloads, events, positions: positions(history) }
+        let sent = history.results(Operation::Publish).chain(history.results(Operation::Redrive));
+        let unsure = sent.filter(|own| own.position.is_none() || own.outcome != CallOutcome::Ok);
+        let uncertain = unsure.map(|result| &result.event).collect();
+        Self { payloads, events, positions: positions(history), uncertain }
     }
 
     fn contradicts(&self, at: &At) -> Option<String> {
         let event = &at.event;
         let payloads = self.payloads.get(event.as_str());
         if let (Some(fingerprint), Some(known)) = (&at.fingerprint, payloads)
-            && !known.contains(fingerprint.as_str())
+            && !known.contains(&fingerprint.as_str())
         {
             return Some(format!(
                 "{event} with a payload that was never published ({fingerprint})"
@@ -216,37 +224,30 @@ impl<'a> Known<'a> {
         if let Some(other) = other {
             return Some(format!("{event} at {position}, where the broker has {other}"));
         }
-        let known = self.positions.get(event)?;
+        let known =
+            self.positions.as_ref()?.get(event).filter(|_| !self.uncertain.contains(event))?;
         let is_elsewhere = !known.contains(&message(position));
         is_elsewhere.then(|| format!("{event} at {position}, where the broker has no such message"))
     }
 }
 
-/// Where events stand, if the broker keeps all messages and they were read to the end.
-fn positions(history: &History) -> BTreeMap<String, BTreeSet<Position>> {
+fn positions(history: &History) -> Option<Arc<Positions>> {
     if !keeps_acknowledged(history) || history.log(TopicRole::Source, ReadWhy::Final).is_none() {
-        return BTreeMap::new();
+        return None;
     }
-    let mut positions = source_positions(history);
+    let mut positions = history.cached(source_positions);
     // Reading an aborted record is possible; the `published` check reports it.
     for entry in written(history, TopicRole::Source).filter(|entry| entry.aborted) {
+        let positions = Arc::make_mut(&mut positions);
         if let Some(known) = entry.event.as_ref().and_then(|event| positions.get_mut(event)) {
             known.insert(message(&entry.position));
         }
     }
-    let mut uncertain = BTreeSet::new();
-    for operation in [Operation::Publish, Operation::Redrive] {
-        for result in history.results(operation) {
-            match (&result.position, result.outcome) {
-                (Some(position), CallOutcome::Ok) => {
-                    let known = positions.entry(result.event.clone()).or_default();
-                    known.insert(message(position));
-                }
-                // It may stand anywhere, or may have stood there, whatever else was confirmed.
-                _ => drop(uncertain.insert(&result.event)),
-            }
+    for result in history.results(Operation::Redrive) {
+        if let (Some(position), CallOutcome::Ok) = (&result.position, result.outcome) {
+            let known = Arc::make_mut(&mut positions).entry(result.event.clone()).or_default();
+            known.insert(message(position));
         }
     }
-    positions.retain(|event, _| !uncertain.contains(event));
-    positions
+    Some(positions)
 }
