@@ -6,11 +6,12 @@ use std::io;
 use std::path::Path;
 
 use rayon::prelude::*;
-use zstd::bulk::{Compressor, Decompressor};
+use zstd::bulk::{Decompressor, compress};
 
 use super::event::{PlannedEvent, Record};
 use super::store::{BUFFER_BYTES, Line, field, scan, unreadable};
 use super::{History, HistoryError};
+use crate::names::event_id::ordinal_of;
 
 /// Bytes of the compressed file per slice. Reports name the number of slices, so a change to this
 /// or to `MOST` needs a new report revision.
@@ -72,15 +73,18 @@ struct Slice {
 }
 
 impl Slice {
-    fn push(&mut self, text: &str, compressor: &mut Compressor<'_>) -> io::Result<()> {
-        if self.tail.len() + text.len() >= BUFFER_BYTES {
-            let mut chunk = compressor.compress(self.tail.as_bytes())?;
-            chunk.shrink_to_fit();
-            self.chunks.push((chunk, self.tail.len()));
-            self.tail.clear();
-        }
+    fn push(&mut self, text: &str) {
         self.tail.extend([text, "\n"]);
         self.lines += 1;
+    }
+
+    fn compress(&mut self) -> io::Result<()> {
+        let tail = std::mem::take(&mut self.tail);
+        if !tail.is_empty() {
+            let mut chunk = compress(tail.as_bytes(), COMPRESSION_LEVEL)?;
+            chunk.shrink_to_fit();
+            self.chunks.push((chunk, tail.len()));
+        }
         Ok(())
     }
 
@@ -100,9 +104,8 @@ impl Slice {
 pub(crate) struct Slices {
     global: History,
     slices: Vec<Slice>,
-    /// The slice of each event. Ids that are not in the workload belong to the first.
-    routes: HashMap<Box<str>, usize>,
-    planned: u32,
+    /// The slice of each planned event, in order. Any other id belongs to the first slice.
+    routes: Vec<usize>,
 }
 
 impl Slices {
@@ -115,7 +118,7 @@ impl Slices {
         }
         let mut all = Self::default();
         all.slices.resize_with(count, Slice::default);
-        let mut compressor = Compressor::new(COMPRESSION_LEVEL).map_err(failed)?;
+        let mut uncompressed = 0;
         let mut keys: HashMap<String, usize> = HashMap::new();
         let mut unplanned: BTreeSet<String> = BTreeSet::new();
         let (mut global, mut is_separable) = (Vec::new(), true);
@@ -125,22 +128,30 @@ impl Slices {
                 return Ok(());
             };
             let route = if line.kind == "planned" {
-                let (key, next) = (field(line.text, r#""key":"#), keys.len() % count);
+                let (key, next) = (field(line.text, br#""key":"#), keys.len() % count);
                 let route = *keys.entry(key.unwrap_or_default().to_owned()).or_insert(next);
-                is_separable &= key.is_some() && all.routes.insert(event.into(), route).is_none();
-                is_separable &= !unplanned.contains(event);
-                all.planned += 1;
-                all.slices[route].ordinals.push(all.planned);
+                all.routes.push(route);
+                let ordinal = all.routes.len() as u32;
+                all.slices[route].ordinals.push(ordinal);
+                is_separable &= key.is_some()
+                    && ordinal_of(event) == Some(ordinal)
+                    && !unplanned.contains(event);
                 route
-            } else if let Some(route) = all.routes.get(event) {
-                *route
+            } else if let Some(route) = all.planned_route(event) {
+                route
             } else {
                 // `dead_letters` matches a letter with an unknown id against every payload.
-                is_separable &= field(line.text, r#""topic":"#) != Some("dead_letter");
+                is_separable &= field(line.text, br#""topic":"#) != Some("dead_letter");
                 unplanned.insert(event.to_owned());
                 0
             };
-            all.slices[route].push(line.text, &mut compressor).map_err(failed)
+            all.slices[route].push(line.text);
+            uncompressed += line.text.len();
+            if uncompressed > count * BUFFER_BYTES {
+                uncompressed = 0;
+                all.slices.par_iter_mut().try_for_each(Slice::compress).map_err(failed)?;
+            }
+            Ok(())
         })?;
         all.slices.truncate(keys.len().max(1));
         all.global = History::of(global);
@@ -153,13 +164,17 @@ impl Slices {
         &self.global
     }
 
+    fn planned_route(&self, event: &str) -> Option<usize> {
+        self.routes.get(ordinal_of(event)? as usize - 1).copied()
+    }
+
     fn route(&self, event: &str) -> usize {
-        self.routes.get(event).copied().unwrap_or(0)
+        self.planned_route(event).unwrap_or(0)
     }
 
     fn share(&self, ordinals: Vec<u32>, is_own: impl Fn(&str) -> bool) -> Share {
         let foreign = self.global.struck().into_keys().filter(|event| !is_own(event)).collect();
-        Share { ordinals, planned: self.planned, foreign }
+        Share { ordinals, planned: self.routes.len() as u32, foreign }
     }
 
     fn load(&self, nth: usize) -> Result<History, String> {

@@ -97,7 +97,7 @@ impl<'a> Line<'a> {
         let (at_us, rest) = rest.strip_prefix(r#""at_us":"#)?.split_once(',')?;
         let rest = rest.strip_prefix(r#""event":"#)?.trim_start_matches('{');
         let (kind, rest) = rest.strip_prefix('"')?.split_once('"')?;
-        let event = if is_per_event(kind) { Some(field(rest, r#""event":"#)?) } else { None };
+        let event = if is_per_event(kind) { Some(field(rest, br#""event":"#)?) } else { None };
         Some(Self { seq: seq.parse().ok()?, at_us: at_us.parse().ok()?, kind, event, text })
     }
 
@@ -107,8 +107,10 @@ impl<'a> Line<'a> {
 }
 
 /// The string that follows the first `label`; empty for null.
-pub(super) fn field<'a>(text: &'a str, label: &str) -> Option<&'a str> {
-    let (_, value) = text.split_once(label)?;
+pub(super) fn field<'a, const N: usize>(text: &'a str, label: &[u8; N]) -> Option<&'a str> {
+    // The label is near the start, where this is faster than setting up a string search.
+    let at = text.as_bytes().windows(N).position(|bytes| bytes == label)?;
+    let value = text.get(at + N..)?;
     match value.strip_prefix('"') {
         Some(value) => value.split('"').next(),
         None => value.starts_with("null").then_some(""),
