@@ -1,7 +1,7 @@
 //! Follows the transactions of one connection: which request commits, and for which events.
 //! Clients pipeline requests, so each response is matched to its own request.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, HashSet, VecDeque};
 
 use super::sql::{Verb, verbs};
 use super::{ANSWERS, QUESTIONS, ids, name};
@@ -33,6 +33,8 @@ pub(super) struct Session {
     portals: BTreeMap<Vec<u8>, Vec<Verb>>,
     /// Events that the open transaction has mentioned.
     events: Vec<String>,
+    /// An index of `events`, which the first mention of a transaction resets.
+    mentioned: HashSet<String>,
     /// Between `BEGIN` and `COMMIT`.
     in_block: bool,
     has_written: bool,
@@ -204,8 +206,11 @@ impl Session {
     }
 
     fn mention(&mut self, events: impl Iterator<Item = String>) {
+        if self.events.is_empty() {
+            self.mentioned.clear();
+        }
         for event in events {
-            if self.events.len() < EVENTS_MAX && !self.events.contains(&event) {
+            if self.events.len() < EVENTS_MAX && self.mentioned.insert(event.clone()) {
                 self.events.push(event);
             }
         }
@@ -261,6 +266,12 @@ mod tests {
             format!("{sent}, CommandComplete 7, ReadyForQuery+CommitComplete 7")
         );
         assert_eq!(play(&[&insert[..], &["<Eduplicate key", "<ZI"]].concat()), sent);
+    }
+
+    #[test]
+    fn each_transaction_lists_an_event_once() {
+        let query = ">Qcall p('e-0002', 'e-0001', 'e-0002')|";
+        assert_eq!(play(&[query, query]), "Query+Commit 21, Query+Commit 21");
     }
 
     #[test]
