@@ -17,7 +17,7 @@ use futures_util::TryStreamExt as _;
 use sqlx::pool::PoolConnection;
 use sqlx::postgres::{PgArguments, PgConnectOptions, PgPoolOptions, PgRow};
 use sqlx::query::Query;
-use sqlx::{AssertSqlSafe, Connection, PgPool, Postgres, Row};
+use sqlx::{AssertSqlSafe, ConnectOptions as _, Connection, PgPool, Postgres, Row};
 
 use super::container::{Addresses, ServerSpec};
 use super::{BlockedPair, EnvError};
@@ -125,6 +125,8 @@ impl Ledger {
             .password(OWNER_PASSWORD)
             .database(DATABASE)
             .application_name("ackproof-observer")
+            // A long read of a large table is expected, and needs no warning.
+            .disable_statement_logging()
             // A story may let others commit to memory alone; the unit's tables are to outlive that.
             .options([("synchronous_commit", "on"), ("jit", "off")]);
         let pool = PgPoolOptions::new()
