@@ -109,7 +109,9 @@ impl Recorder {
 }
 
 fn write_line(out: &mut BufWriter<Sink>, record: &Record) -> std::io::Result<()> {
-    let line = hide_in_json(serde_json::to_string(record)?);
+    let mut line = Vec::with_capacity(1024);
+    serde_json::to_writer(&mut line, record)?;
+    let line = hide_in_json(String::from_utf8(line).map_err(std::io::Error::other)?);
     out.write_all(line.as_bytes())?;
     out.write_all(b"\n")?;
     // A killed runner leaves everything up to the last global record, such as a fault or the seal.

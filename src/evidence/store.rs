@@ -29,6 +29,9 @@ pub(crate) fn is_compressed(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "zst")
 }
 
+/// For histories, this level is both faster and smaller than the default.
+const LEVEL: i32 = 1;
+
 /// A history file that is being written.
 pub(super) enum Sink {
     Plain(File),
@@ -39,7 +42,7 @@ impl Sink {
     pub(super) fn create(path: &Path) -> io::Result<Self> {
         let file = File::create(path)?;
         match is_compressed(path) {
-            true => zstd::Encoder::new(file, zstd::DEFAULT_COMPRESSION_LEVEL).map(Self::Compressed),
+            true => zstd::Encoder::new(file, LEVEL).map(Self::Compressed),
             false => Ok(Self::Plain(file)),
         }
     }

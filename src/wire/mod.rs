@@ -112,10 +112,14 @@ impl Content {
     }
 
     fn into_frame(mut self, bytes: &[u8]) -> Frame {
-        let mut seen = BTreeSet::new();
+        self.events.retain(|event| !event.is_empty());
         // Two copies in one fetch are two deliveries.
-        let repeats = is_delivery(&self.kind);
-        self.events.retain(|event| !event.is_empty() && (repeats || seen.insert(event.clone())));
+        if self.events.len() > 1 && !is_delivery(&self.kind) {
+            let mut seen = std::collections::HashSet::with_capacity(self.events.len());
+            let is_first: Vec<bool> = self.events.iter().map(|event| seen.insert(event)).collect();
+            let mut is_first = is_first.into_iter();
+            self.events.retain(|_| is_first.next() == Some(true));
+        }
         Frame { kind: self.kind, id: self.id, events: self.events, bytes: bytes.to_vec() }
     }
 }
