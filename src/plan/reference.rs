@@ -127,6 +127,9 @@ fn reference(subject: &Unit, baseline: &str) -> Option<Unit> {
     let consumer = unit.workers.iter().find(|(_, spec)| spec.role == Role::Consumer);
     unit.records = consumer.map(|(name, _)| name.clone());
     let what = json!([unit.topology, unit.workload, unit.workers, unit.checks, unit.limits]);
+    // Recorded frames serve to choose crash points. A chaos run has none, and may be long.
+    let is_unrecorded = unit.records.take_if(|_| subject.chaos().is_some()).is_some();
+    let what = if is_unrecorded { json!([what, "unrecorded"]) } else { what };
     let place = baseline.split_once('@').map_or("", |(_, place)| place);
     let id = format!("{PREFIX}{}@{place}", &sha256_of(what.to_string().as_bytes())[..8]);
     Some(Unit { id, kind: UnitKind::Baseline, seed: 1, ..unit })

@@ -33,12 +33,12 @@ impl Drop for Admitted<'_> {
     }
 }
 
-/// The readable histories of a unit's fault-free runs.
+/// The global records of a unit's fault-free runs.
 pub(super) fn references(unit: &Unit, out: &Path) -> Vec<History> {
     let ids = unit.state().into_iter().flat_map(|state| &state.references);
     // A reference has the same workload as the unit.
     let paths = ids.map(|id| out.join(history_path(id, unit.workload.events)));
-    paths.filter_map(|path| History::read(&path).ok()).collect()
+    paths.filter_map(|path| History::read_global(&path).ok()).collect()
 }
 
 /// A port on which a service listened in both fault-free runs.
