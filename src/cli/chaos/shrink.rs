@@ -1,6 +1,8 @@
 //! Chooses smaller variants of a failing schedule. Pure: the caller runs them and reports back.
 //! Each round starts servers, so it tests several variants, the boldest first.
 
+use std::cmp::Reverse;
+
 use crate::spec::chaos::{Aim, Kind, Step};
 
 /// A workload of this size is not reduced further.
@@ -126,11 +128,11 @@ impl Shrinker {
         Self { original, found: Vec::new(), tried: Vec::new() }
     }
 
-    /// The failure with the fewest faults, and then the fewest events. Kills win a tie, because
-    /// they depend least on timing.
+    /// The failure with the fewest faults, and then the fewest events. More affected events win a
+    /// tie, because such a failure is likelier to repeat.
     pub(super) fn best(&self) -> &Failure {
-        let only_kills = |case: &Case| case.steps.iter().all(|step| step.fault == Kind::Kill);
-        let best = self.found.iter().min_by_key(|own| (own.case.size(), !only_kills(&own.case)));
+        let best =
+            self.found.iter().min_by_key(|own| (own.case.size(), Reverse(own.affected.len())));
         best.unwrap_or(&self.original)
     }
 
