@@ -247,6 +247,8 @@ scenarios:
       - {name: observe, until: {after_ms: 6000}}
     faults:
       - admin: {id: refuse, action: terminate_topic, topic: retry, after: subscribe}
+      # A client may fall back to the DLQ.
+      - admin: {id: refuse-dlq, action: terminate_topic, topic: dead_letter, after: subscribe}
     checks:
       - acknowledged: {of: poison, count: {exactly: 0}}
       - effects: {of: healthy, count: {exactly: 1}}
