@@ -249,7 +249,7 @@ impl Connection {
         self.write(way, &together, ends).await
     }
 
-    /// Does to a frame what a fault wants, and gives how many times it went on, if its receipt is due.
+    /// Applies a fault to a frame. If its receipt is due, returns how often it was forwarded.
     async fn strike(
         &self,
         way: Way,

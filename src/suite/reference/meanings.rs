@@ -154,9 +154,9 @@ pub const CAPABILITIES: &[(&str, &str)] = &[
     ("delayed_delivery", "The producer can ask the broker to delay a message's delivery."),
     ("finish_call", "The producer can flush or close its client while sends are pending."),
     ("handler_threads", "Several handlers can share one consumer."),
+    ("null_value", "The producer can publish a message with a null value (a tombstone)."),
     ("batched_handling", "The consumer takes `report`, and `batch_events` with `inbox`."),
     ("streamed_workload", "The producer takes its workload in chunks, and can be paced."),
-    ("null_value", "The producer can publish a message with a null value (a tombstone)."),
 ];
 
 /// Patterns of the reference workers, as sentences (`docs/worker-protocol.md` has the steps).

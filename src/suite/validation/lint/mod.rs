@@ -15,7 +15,7 @@ pub(in crate::suite) use waits::comes_in_time;
 /// For each clause that the lint names: the scenario under `suites/` that proves it, if there is
 /// one.
 pub(in crate::suite) const PROOFS: &[(&str, Option<&str>)] = &[
-    ("ACK-1", None),
+    ("ACK-1", Some("findings/nack-in-batch")),
     ("ACK-3", Some("at-least-once/sigkill-before-ack")),
     ("INB-1", Some("inbox/kept-long-enough")),
     ("DLQ-1", Some("dead-letter/missing-subscription")),
