@@ -12,9 +12,9 @@ use super::stories::expect_quick_evidence;
 /// Fault kinds that parse, but are planned as unsupported.
 const NOT_IMPLEMENTED: [&str; 1] = ["skew"];
 
-/// Scenarios for the fault kinds that `core` does not inject: `restart`, `swap` and `terminate`.
+/// Scenarios for the fault kinds that `core` lacks: `restart`, `swap`, `terminate` and `chaos`.
 const BEYOND_CORE: &str = "broker(kafka) and (id(at-least-once/database-killed) \
-     or id(upgrade/database) or id(example/terminate))";
+     or id(upgrade/database) or id(example/terminate) or id(chaos/last-commit))";
 
 static CORE: LazyLock<Vec<Value>> = LazyLock::new(|| run_cells(&["suites", "--profile", "core"]));
 
@@ -43,6 +43,12 @@ fn planned_cells(profile: &str) -> Vec<Value> {
 fn core_result(planned: &Value) -> Value {
     let found = CORE.iter().find(|cell| cell["id"] == planned["id"]);
     found.unwrap_or_else(|| panic!("{} is not in the core report", planned["id"])).clone()
+}
+
+/// A chaos schedule is reported as its steps, with ids such as `storm/kill-1`.
+fn kind_of(fault: &Value) -> &str {
+    let is_step = fault["id"].as_str().expect("a fault id").contains('/');
+    if is_step { "chaos" } else { fault["kind"].as_str().expect("a fault kind") }
 }
 
 fn implemented_fault_kinds() -> BTreeSet<String> {
@@ -82,15 +88,15 @@ fn the_cells_of_the_quick_profile_pass_on_both_brokers() {
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn every_implemented_fault_kind_is_confirmed_in_a_passing_cell() {
-    let more =
-        run_cells(&["suites", "fixtures/suites/valid/terminate.yaml", "--filter", BEYOND_CORE]);
+    let (terminate, chaos) = ("fixtures/suites/valid/terminate.yaml", "fixtures/suites/chaos.yaml");
+    let more = run_cells(&["suites", terminate, chaos, "--filter", BEYOND_CORE]);
     let confirmed: BTreeSet<String> = CORE
         .iter()
         .chain(&more)
         .filter(|cell| cell["outcome"] == "pass")
         .flat_map(|cell| list(&cell["faults"]))
         .filter(|fault| fault["landed"] == true)
-        .map(|fault| fault["kind"].as_str().expect("a fault kind").to_owned())
+        .map(|fault| kind_of(fault).to_owned())
         .collect();
     assert_eq!(confirmed, implemented_fault_kinds(), "add a scenario to BEYOND_CORE");
 }
