@@ -14,9 +14,10 @@ use tokio::sync::watch;
 use self::agenda::{Agenda, Entry};
 use super::stage::{Hired, LOOK_EVERY, Stage};
 use super::{feed, nemesis, program, staff};
+use crate::checks::CheckSpec;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::faults::ground::Ground;
-use crate::names::{Cause, Role, TopicRole};
+use crate::names::{Cause, EventSet, Role, TopicRole};
 use crate::plan::Unit;
 use crate::spec::chaos::{ChaosSpec, Kind, Step};
 use crate::spec::time::Time;
@@ -213,8 +214,12 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
         allowed = limit.max(allowed);
         board.feed.allow(allowed);
         if !chaos.is_active() && has_published(stage) {
-            let is_idle =
-                moved.elapsed() > IDLE && u64::from(progress - unsent) >= counters.confirmed;
+            // A restart would hide a consumer that hangs on an event that it has received.
+            let poison = stage.unit.workload.poison.len() as u64;
+            let owed = effects_owed(&stage.unit.checks, counters.confirmed, poison);
+            let is_idle = moved.elapsed() > IDLE
+                && u64::from(progress - unsent) >= counters.confirmed
+                && counters.effects >= owed * stage.names.destinations.len() as u64;
             if !has_resent && stage.unit.state().is_some() && counters.confirmed < u64::from(events)
             {
                 has_resent = true;
@@ -279,6 +284,19 @@ async fn resend(stage: Arc<Stage>) {
     }
 }
 
+/// A lower bound on the effects that the checks require of each destination.
+fn effects_owed(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
+    let owed = checks.iter().map(|check| match check {
+        CheckSpec::Effects(spec) if spec.count.needs_some() => match spec.of {
+            EventSet::All => confirmed,
+            EventSet::Healthy => confirmed.saturating_sub(poison),
+            _ => 0,
+        },
+        _ => 0,
+    });
+    owed.max().unwrap_or(0)
+}
+
 /// A Kafka consumer may leave a failed offset commit to its next one. After the last event there
 /// is none, so the backlog of a correct consumer would never drain.
 fn restart_idle(stage: &Arc<Stage>, spec: &ChaosSpec, ready: Vec<Process>) {
@@ -324,5 +342,19 @@ async fn sample_sockets(stage: &Arc<Stage>) {
             tokio::task::spawn_blocking(move || stage.sample_sockets_of(&new, "chaos"));
         }
         wait::late(Instant::now() + SAMPLE_EVERY / 4).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::effects_owed;
+
+    #[test]
+    fn only_required_effects_delay_the_final_restart() {
+        for (of, count, owed) in [("all", 1, 20), ("healthy", 1, 18), ("all", 0, 0)] {
+            let check = serde_json::json!({"effects": {"of": of, "count": {"exactly": count}}});
+            let checks = [serde_json::from_value(check).expect("a check")];
+            assert_eq!(effects_owed(&checks, 20, 2), owed, "{of}, {count}");
+        }
     }
 }
