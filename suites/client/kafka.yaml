@@ -3,8 +3,8 @@ kind: suite
 property: client
 include: [../fragments/client.yaml]
 scenarios:
-  - <<: *client-scenario
-    id: kafka-null-value
+  - id: kafka-null-value
+    <<: *client-scenario
     title: A null value does not disturb its neighbours
     about: >
       Two messages of a batch have a null value.
@@ -19,8 +19,8 @@ scenarios:
       attributes:
         - {of: marked, has: null_value}
 
-  - <<: *client-scenario
-    id: kafka-oversized
+  - id: kafka-oversized
+    <<: *client-scenario
     title: An oversized message fails without affecting the others
     about: >
       Two messages exceed the size limit. Their sends must fail, and all others must be stored once.
@@ -48,8 +48,8 @@ scenarios:
       - conserved: {}
     controls: [{<<: *no-effect, strikes: unmarked}]
 
-  - <<: *client-scenario
-    id: kafka-aborted
+  - id: kafka-aborted
+    <<: *client-scenario
     title: A read-committed consumer skips aborted records
     about: >
       Two events are first written in transactions that are aborted.
@@ -74,8 +74,8 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
 
-  - <<: *client-scenario
-    id: kafka-transform
+  - id: kafka-transform
+    <<: *client-scenario
     title: Consume-transform-produce writes each output once
     about: >
       Four records are republished with new headers, each in a transaction with its offset. The DLQ
@@ -102,8 +102,8 @@ scenarios:
       - drained: {}
     controls: [{<<: *no-effect, strikes: healthy}]
 
-  - <<: *client-scenario
-    id: kafka-added-partition
+  - id: kafka-added-partition
+    <<: *client-scenario
     title: A group reads a new partition from its start
     about: >
       A partition is added after the group has committed offsets, and receives the remaining events
@@ -124,8 +124,8 @@ scenarios:
     faults:
       - admin: {id: grow, action: add_partition, topic: source, after: before}
 
-  - <<: *client-scenario
-    id: kafka-deleted-records
+  - id: kafka-deleted-records
+    <<: *client-scenario
     title: A group whose offset was deleted resumes at the log start
     about: >
       Two unread records are deleted, which leaves the committed offset out of range. The consumer

@@ -3,8 +3,8 @@ kind: suite
 property: client
 include: [../fragments/client.yaml]
 scenarios:
-  - <<: *client-scenario
-    id: pulsar-null-value
+  - id: pulsar-null-value
+    <<: *client-scenario
     title: A null value does not disturb its neighbours
     about: >
       Two messages of a batch have a null value.
@@ -22,8 +22,8 @@ scenarios:
       producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}}}
       consumer: *consumer
 
-  - <<: *client-scenario
-    id: pulsar-oversized
+  - id: pulsar-oversized
+    <<: *client-scenario
     title: An oversized message fails without affecting the others
     about: >
       Two messages exceed the size limit. Their sends must fail, and all others must be stored once.
@@ -51,8 +51,8 @@ scenarios:
       - conserved: {}
     controls: [{<<: *no-effect, strikes: unmarked}]
 
-  - <<: *client-scenario
-    id: pulsar-delayed
+  - id: pulsar-delayed
+    <<: *client-scenario
     title: A delayed message is not delivered early
     about: >
       Two events are delayed by ten seconds. They must have no effect two seconds after they were
@@ -77,8 +77,8 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
 
-  - <<: *client-scenario
-    id: pulsar-flush
+  - id: pulsar-flush
+    <<: *client-scenario
     title: A flush sends an incomplete batch
     about: >
       The batch timer outlasts the scenario, so only the flush can send the messages.
@@ -95,8 +95,8 @@ scenarios:
     checks:
       - effects: {of: all, count: {exactly: 1}}
 
-  - <<: *client-scenario
-    id: pulsar-sigterm
+  - id: pulsar-sigterm
+    <<: *client-scenario
     title: Closing a consumer sends its buffered ACKs
     about: >
       The consumer gets SIGTERM while ACKs are buffered. No event is delivered twice.
@@ -112,8 +112,8 @@ scenarios:
     faults:
       - terminate: {id: deploy, when: {worker: consumer, point: before_ack, event: {ordinal: 4}}, then: restart}
 
-  - <<: *client-scenario
-    id: pulsar-nack-delay
+  - id: pulsar-nack-delay
+    <<: *client-scenario
     title: A nack by ${call} waits for its delay
     about: >
       One message of a batch is nacked twice, with a two-second delay.
@@ -136,8 +136,8 @@ scenarios:
       - conserved: {}
       - drained: {}
 
-  - <<: *client-scenario
-    id: pulsar-nack-with-timeout
+  - id: pulsar-nack-with-timeout
+    <<: *client-scenario
     title: A nack by ${call} cancels the ACK timeout
     about: >
       A batch is nacked with a delay that is longer than the ACK timeout. Only the delay applies.
@@ -164,8 +164,8 @@ scenarios:
     controls:
       - {<<: *no-effect, change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, caught_by: conserved}
 
-  - <<: *client-scenario
-    id: pulsar-cumulative
+  - id: pulsar-cumulative
+    <<: *client-scenario
     title: A cumulative ACK inside a batch leaves the later messages
     about: >
       The consumer acknowledges cumulatively and is killed in the middle of a batch.
@@ -195,8 +195,8 @@ scenarios:
         occurs: sometimes
       - {<<: *whole-batch, check: conserved}
 
-  - <<: *client-scenario
-    id: pulsar-dlq-refuses
+  - id: pulsar-dlq-refuses
+    <<: *client-scenario
     title: A message stays unacknowledged while the DLQ topic rejects writes
     about: >
       The topic is terminated before an event fails. That event must stay in the backlog, and the
@@ -224,8 +224,8 @@ scenarios:
       - conserved: {}
     controls: [{<<: *no-effect, strikes: healthy}]
 
-  - <<: *client-scenario
-    id: pulsar-retry-refuses
+  - id: pulsar-retry-refuses
+    <<: *client-scenario
     title: A message stays unacknowledged while the retry topic rejects writes
     about: >
       The topic is terminated before an event fails. That event must stay in the backlog, and the

@@ -3,8 +3,8 @@ kind: suite
 property: client
 include: [../fragments/client.yaml]
 scenarios:
-  - <<: *client-scenario
-    id: pulsar-resend-batches
+  - id: pulsar-resend-batches
+    <<: *client-scenario
     title: Resent batches are stored once
     about: >
       The producer loses its connection and an acknowledgment. Broker deduplication is enabled.
@@ -22,8 +22,8 @@ scenarios:
     faults:
       - frame: {id: lost, worker: producer, frame: {pulsar: SendReceipt}, which: {nth: 2}, action: sever}
 
-  - <<: *client-scenario
-    id: pulsar-reconnect-in-chunks
+  - id: pulsar-reconnect-in-chunks
+    <<: *client-scenario
     title: A message is reassembled after a reconnect between its chunks
     about: >
       The consumer loses its connection after the first chunk of a message.
@@ -35,8 +35,8 @@ scenarios:
     faults:
       - frame: {id: lost, worker: consumer, frame: {pulsar: Message}, which: {nth: 2}, action: sever}
 
-  - <<: *client-scenario
-    id: kafka-resend
+  - id: kafka-resend
+    <<: *client-scenario
     title: Batches that are resent after a lost ${frame} keep their order
     about: >
       An idempotent producer loses its connection with several batches to send.

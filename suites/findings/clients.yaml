@@ -3,8 +3,8 @@ kind: suite
 property: findings
 include: [../fragments/client.yaml]
 scenarios:
-  - <<: *client-scenario
-    id: auto-commit-during-handling
+  - id: auto-commit-during-handling
+    <<: *client-scenario
     title: Auto-commit under the consumer protocol loses nothing in a crash
     about: >
       The consumer is killed during three events, each of which takes longer than the auto-commit
@@ -42,8 +42,8 @@ scenarios:
         occurs: sometimes
       - {<<: *early-commit, check: conserved}
 
-  - <<: *client-scenario
-    id: auto-commit-on-close
+  - id: auto-commit-on-close
+    <<: *client-scenario
     title: A clean stop commits only the records that were handled
     about: >
       The consumer gets SIGTERM between two auto-commits, with records prefetched. Its successor
@@ -84,8 +84,8 @@ scenarios:
             consumer: {pattern: announce-without-effect}
             successor: {pattern: announce-without-effect}
 
-  - <<: *client-scenario
-    id: nack-in-batch
+  - id: nack-in-batch
+    <<: *client-scenario
     title: A nacked message of a batch is redelivered
     about: >
       The third message of a batch is nacked once, and the others are acknowledged. A client without
@@ -113,8 +113,8 @@ scenarios:
         occurs: always
       - {<<: *whole-batch, check: conserved}
 
-  - <<: *client-scenario
-    id: nack-of-chunks
+  - id: nack-of-chunks
+    <<: *client-scenario
     title: A nacked chunked message is redelivered on a partitioned topic
     about: >
       One of three chunked messages is nacked once.
