@@ -289,9 +289,18 @@ pub fn alike(report: &RunReport) -> Vec<Vec<&CellReport>> {
     groups
 }
 
+/// A build tool's output keeps its line breaks. The bar sets it off from the report's own lines.
+fn outcome_and_reason(cell: &CellReport) -> String {
+    let reason = match cell.cause {
+        Some(Cause::Toolchain) => text::block(&cell.reason, text::BLOCK).replace('\n', "\n|"),
+        _ => text::line(&cell.reason, text::LINE),
+    };
+    format!("{}: {reason}", outcome(cell))
+}
+
 /// What cells that stand together have in common, said once.
 pub fn common_explanation(first: &CellReport, cells: &[&CellReport]) -> String {
-    let mut lines = vec![format!("{}: {}", outcome(first), text::line(&first.reason, text::LINE))];
+    let mut lines = vec![outcome_and_reason(first)];
     lines.extend(advice(first).map(|advice| format!("next: {advice}")));
     let ids: BTreeSet<String> = cells.iter().map(|cell| cell.id.clone()).collect();
     lines.push(format!("cells: {}", events(&ids)));
@@ -301,7 +310,7 @@ pub fn common_explanation(first: &CellReport, cells: &[&CellReport]) -> String {
 
 /// Everything that explains a cell which did not pass, as lines of plain text.
 pub fn explanation(cell: &CellReport) -> String {
-    let mut lines = vec![format!("{}: {}", outcome(cell), text::line(&cell.reason, text::LINE))];
+    let mut lines = vec![outcome_and_reason(cell)];
     lines.extend(advice(cell).map(|advice| format!("next: {advice}")));
     if !cell.values.is_empty() {
         let values = cell.values.iter().map(|(name, value)| format!("{name}: {value}"));
@@ -372,6 +381,9 @@ pub(super) fn advice(cell: &CellReport) -> Option<&'static str> {
         Cause::Environment if !servers_started => {
             "the servers could not be set up; run `ackproof doctor`, then read the server logs \
              under logs/ in the output directory"
+        }
+        Cause::Toolchain if cell.reason.contains(" cannot be fetched ") => {
+            "pin a published version of the client, and check that your package mirror serves it"
         }
         other => next_step(other),
     })

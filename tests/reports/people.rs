@@ -193,3 +193,15 @@ fn events_left_out_of_the_checks_show_on_the_console() {
         }
     }
 }
+
+#[test]
+fn a_failed_fetch_shows_the_tool_output_and_its_own_advice() {
+    let mut report = sample("fail-with-lost-event");
+    let mut cell = report.cells.remove(0);
+    (cell.outcome, cell.cause) = (Outcome::Inconclusive, Some(Cause::Toolchain));
+    cell.reason = String::from("client 2.3.99 cannot be fetched (pip):\n    no such version");
+    report.cells = vec![cell];
+    let [text, ..] = every_format(&report);
+    assert!(text.contains("\n  |    no such version\n"), "{text}");
+    assert!(text.contains("pin a published") && !text.contains("ackproof doctor"), "{text}");
+}
