@@ -74,3 +74,17 @@ fn each_use_of_an_anchor_gets_its_own_defaults() {
     let (first, second) = table.split_once("defaults of orders/small").unwrap();
     assert!(first.contains("{ordinal: 7}") && second.contains("{ordinal: 3}"), "{table}");
 }
+
+#[test]
+fn a_timed_last_phase_gets_no_drained_check() {
+    let keys = "phases:
+      - {name: handle, start: [consumer, producer], until: drained}
+      - {name: observe, until: {after_ms: 2000}}
+    faults:";
+    let project = Project::new(edited(SHORT, "faults:", keys));
+    let loaded = suite::load(&[project.path("")]);
+    assert_eq!(suite::validate(&loaded), []);
+    let (.., scenario) = loaded.scenarios().next().unwrap();
+    let checks: Vec<&str> = scenario.checks.iter().map(|check| check.value.name()).collect();
+    assert_eq!(checks, ["effects", "conserved", "deliveries"]);
+}

@@ -44,10 +44,20 @@ pub(super) fn complete(mut scenario: Value) -> Value {
     complete_workers(&mut scenario);
     complete_topology(&mut scenario);
     complete_faults(&mut scenario, events);
+    let has_checks = scenario.get("checks").is_some();
     chaos::complete(&mut scenario, events);
     let deliveries = events.saturating_mul(100).clamp(2000, 10_000_000);
     merge(&mut scenario, &json!({"limits": {"deadline_s": 120, "deliveries": deliveries}}));
     standard::complete(&mut scenario, events);
+    // `drained` does not apply after a timed phase.
+    let last = items(&scenario["phases"]).next_back();
+    let is_timed = last.is_some_and(|phase| phase["until"].get("after_ms").is_some());
+    if is_timed
+        && !has_checks
+        && let Some(Value::Array(checks)) = scenario.get_mut("checks")
+    {
+        checks.retain(|check| check.get("drained").is_none());
+    }
     scenario
 }
 
