@@ -11,7 +11,7 @@ use super::transport::{self, Address};
 use crate::evidence::secrets;
 use crate::names::BrokerKind;
 use crate::plan::external::BrokerSettings;
-use crate::suite::parse::document;
+use crate::suite::parse::located_document;
 use crate::suite::pins::is_pin;
 
 /// The keys are described in `docs/external-clusters.md`.
@@ -70,7 +70,7 @@ impl ClusterFile {
     }
 
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let file: Self = document(text)?;
+        let file: Self = located_document(text)?;
         file.bootstrap()?;
         file.check_broker_keys()?;
         if !is_pin(&file.version) {

@@ -57,6 +57,23 @@ pub(crate) fn document<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     serde_saphyr::from_str_with_options(text, options()).map_err(|e| plain_message(&e))
 }
 
+/// Like [`document`], but an error names its line and that line's key. The rest of the line is not
+/// shown, because it could hold a credential.
+#[cfg(feature = "servers")]
+pub(crate) fn located_document<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+    serde_saphyr::from_str_with_options(text, options()).map_err(|error| {
+        let (message, error) = (plain_message(&error), innermost(&error));
+        let is_missing = matches!(error, Error::SerdeMissingField { .. });
+        let Some(location) = error.location().filter(|_| !is_missing) else { return message };
+        let number = location.line();
+        let line = usize::try_from(number.saturating_sub(1)).ok().and_then(|n| text.lines().nth(n));
+        match line.and_then(|line| line.trim_start().split_once(':')) {
+            Some((key, _)) => format!("line {number}, `{key}`: {message}"),
+            None => format!("line {number}: {message}"),
+        }
+    })
+}
+
 /// Writes a document as YAML.
 ///
 /// # Errors
