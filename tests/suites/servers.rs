@@ -60,6 +60,7 @@ fn a_secret_of_an_image_is_not_stored_in_the_plan() {
 fn an_invalid_description_is_one_problem_with_its_fix() {
     for (from, to, fix) in [
         ("/srv/stream", "data", "absolute path"),
+        ("{cluster_id}", "{clusterid}", "unknown placeholder `{clusterid}`"),
         ("19095", "19092", "distinct ports"),
         ("19095", "9093", "controller"),
         ("server: kafka", "server: pulsar", "remove `version_probe`"),

@@ -71,11 +71,7 @@ fn renamed(name: &str, image: &ServerImage) -> String {
 /// Substitutes `{name}` and `{env:NAME}`. `${name}` is left to the container's shell.
 fn expand(text: &str, variables: &[(String, String)]) -> Result<String, String> {
     let (mut expanded, mut from) = (String::new(), 0);
-    for (at, _) in text.match_indices('{').filter(|(at, _)| !text[..*at].ends_with('$')) {
-        let Some((name, _)) = text[at + 1..].split_once('}') else { continue };
-        if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphabetic() || c == '_') {
-            continue;
-        }
+    for (at, name) in ServerImage::placeholders(text) {
         let Some((_, value)) = variables.iter().find(|(own, _)| own.eq_ignore_ascii_case(name))
         else {
             let known: Vec<_> = variables.iter().map(|(own, _)| own.to_lowercase()).collect();

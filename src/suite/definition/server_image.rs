@@ -67,6 +67,15 @@ impl ServerImage {
         }
     }
 
+    /// The offset and name of each `{name}`. `${name}` belongs to the container's shell.
+    pub(crate) fn placeholders(text: &str) -> impl Iterator<Item = (usize, &str)> {
+        text.match_indices('{').filter_map(move |(at, _)| {
+            let (name, _) = text[at + 1..].split_once('}')?;
+            let is_word = name.chars().all(|c| c.is_ascii_alphabetic() || c == '_');
+            (is_word && !name.is_empty() && !text[..at].ends_with('$')).then_some((at, name))
+        })
+    }
+
     pub(super) fn validate(&self, source: &Source, route: &Route, problems: &mut Vec<Problem>) {
         let mut wrong = |key: &str, message: String, help: &str| {
             let (route, help) = (route.key(key), Some(help.to_owned()));
@@ -86,6 +95,14 @@ impl ServerImage {
         for (key, name) in self.env.keys().map(|name| ("env", name)).chain(prefix) {
             if name.contains(['=', ' ']) {
                 wrong(key, format!("invalid variable name `{name}`"), "remove `=` and spaces");
+            }
+        }
+        let command = self.command.iter().flatten().map(|word| ("command", word));
+        for (key, text) in command.chain(self.env.values().map(|value| ("env", value))) {
+            for (_, name) in Self::placeholders(text).filter(|(_, name)| !may_be_set(name)) {
+                let help = "use `{cluster_id}`, `{pgdata}`, or a variable that starts with \
+                            `kafka_`, `pulsar_` or `postgres_`";
+                wrong(key, format!("unknown placeholder `{{{name}}}`"), help);
             }
         }
         if let Some(probe) = &self.version_probe {
@@ -113,4 +130,11 @@ impl ServerImage {
                 .then_some("use distinct ports from 1 to 65535"),
         }
     }
+}
+
+/// Scenarios add settings, so the exact variables are known only when a server starts.
+fn may_be_set(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    matches!(name.as_str(), "cluster_id" | "pgdata")
+        || matches!(name.split_once('_'), Some(("kafka" | "pulsar" | "postgres", _)))
 }
