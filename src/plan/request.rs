@@ -192,7 +192,12 @@ impl Overrides {
             } else {
                 let servers = SERVERS.map(|server| server.to_string());
                 let servers = servers.iter().map(String::as_str);
-                let help = suggest(name, servers.chain(clients::libraries(request)));
+                let libraries: BTreeSet<&str> = clients::libraries(request).collect();
+                let help =
+                    suggest(name, servers.chain(libraries)).map(|help| match help.ends_with('?') {
+                        true => help,
+                        false => format!("{help}; select other libraries with --workers"),
+                    });
                 let message = format!("unknown server or client library `{name}`");
                 wrong(Rule::BadPin, 0..name.len(), message, help);
             }

@@ -107,3 +107,10 @@ fn a_pin_without_a_cell_is_told() {
     planned.expect_code(0);
     assert!(planned.stderr.contains("--pin kafka=4.4.0 has no effect"), "{}", planned.stderr);
 }
+
+#[test]
+fn a_pin_for_an_unselected_worker_lists_each_library_once() {
+    let ended = run(&["plan", "--workers", "python", "--pin", "kafka-clients=3.7.1"]);
+    let help = "postgres, confluent-kafka, pulsar-client-python; select other libraries with";
+    assert!(ended.expect_code(2).stderr.contains(help), "{}", ended.stderr);
+}
