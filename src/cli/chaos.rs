@@ -39,7 +39,10 @@ async fn run(options: &Options) -> Result<u8, u8> {
         output::message(&format!("to run the suite yourself, set {}", service.secrets.join(", ")));
     }
     if options.print {
-        return Ok(output::result(&generator.seeded(), exit::OK));
+        let text = generator.seeded();
+        let files = [("chaos.yaml", text.as_str()), ("pins.yaml", generated::PINS)];
+        select::validate_texts(&files, workers).map_err(|all| select::report(&all))?;
+        return Ok(output::result(&text, exit::OK));
     }
     let files = generated::write(dir, "chaos", &generator.seeded()).map_err(usage)?;
     let (overrides, shard) = (options.service.pins.clone(), options.shard.clone());

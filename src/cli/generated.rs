@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::output;
 use crate::evidence::seal::sha256_of;
 
-const PINS: &str = include_str!("../../suites/pins.yaml");
+pub(super) const PINS: &str = include_str!("../../suites/pins.yaml");
 
 /// The keys that get an anchor, each with its first value once that is written.
 type Anchors = [(&'static str, Option<Value>)];

@@ -86,6 +86,15 @@ pub fn load<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Loaded {
     loaded
 }
 
+/// Validates generated files, given as name and text, without writing them.
+pub(super) fn validate_texts(files: &[(&str, &str)], workers: &Path) -> Result<(), Vec<Problem>> {
+    let mut loaded = suite::load_texts(files);
+    learn(&mut loaded.libraries, &[workers], workers);
+    suite::respell_options(&mut loaded);
+    warn(&refuse_errors(suite::validate(&loaded))?);
+    Ok(())
+}
+
 /// Client libraries of the workers at hand, and of all in the checkout that holds them or the
 /// suites: whoever runs one worker may still read what a suite tells the others.
 fn learn<P: AsRef<Path>>(libraries: &mut Libraries, paths: &[P], workers: &Path) {

@@ -22,7 +22,8 @@ pub(crate) use load::open;
 pub(crate) use loading::{compose, parse};
 #[cfg(feature = "servers")]
 pub(crate) use loading::{
-    discover::nearest_pins, load::load_with_notes, notation, option_values::respell_options,
+    discover::nearest_pins, load::load_texts, load::load_with_notes, notation,
+    option_values::respell_options,
 };
 use loading::{load, mend};
 pub use loading::{problem, source};

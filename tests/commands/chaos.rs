@@ -53,6 +53,8 @@ fn chaos_rejects_options_that_it_would_ignore() {
         ("--poison-events 2 -- true", "needs --poison"),
         ("--seed 9..1", "expected numbers or ranges"),
         ("--seed 0..18446744073709551615", "at most 100 seeds"),
+        ("--print --pattern no-inbx", "did you mean `no-inbox`?"),
+        ("--print --faults leader_loss", "`nodes: 3`"),
         ("--faults unload", "requires Pulsar"),
         ("--workers java --batch 5", "--workers rust"),
     ] {

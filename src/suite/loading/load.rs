@@ -98,6 +98,28 @@ pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (Loaded, Vec<Strin
     (loaded, notes)
 }
 
+/// Reads generated files, given as name and text. Each is one document without includes.
+#[cfg(feature = "servers")]
+pub(crate) fn load_texts(files: &[(&str, &str)]) -> Loaded {
+    let mut loaded = Loaded { files: files.len(), ..Loaded::default() };
+    let mut reading = Reading::default();
+    for &(name, text) in files {
+        let found = Found { path: name.into(), relative: name.into(), folder: None };
+        let draft = Draft::new(name, text);
+        let opened = Opened { name: name.into(), text: text.into(), document: text.into(), draft };
+        if let Err(problems) = read(&found, opened, &mut reading, &mut loaded) {
+            tell(problems, &mut loaded);
+        }
+    }
+    for read in reading.suites.into_iter().map(suite) {
+        match read {
+            Ok(suite) => loaded.suites.push(suite),
+            Err(problems) => tell(problems, &mut loaded),
+        }
+    }
+    loaded
+}
+
 /// What people read otherwise is often of another type as well.
 fn tell(mut problems: Vec<Problem>, loaded: &mut Loaded) {
     problems.retain(|problem| !loaded.problems.iter().any(|told| explains(told, problem)));

@@ -74,7 +74,17 @@ fn form(scene: &mut Scene, route: &Route, spec: &ChaosSpec) {
 
 fn possible(scene: &mut Scene, route: &Route, kind: Kind, settings: &[Setting]) {
     if let Some(need) = settings.iter().find_map(|own| kind.lacks(*own)) {
-        scene.report(Rule::BrokerCannot, route, format!("`{}` requires {need}", wire_name(&kind)));
+        let fix = match kind {
+            Kind::LeaderLoss | Kind::Partition => {
+                "use Kafka with `nodes: 3` in `topology` (`chaos --nodes 3`)"
+            }
+            Kind::Stall | Kind::ScaleDown => "set `count: 2` (`chaos --consumers 2`)",
+            Kind::Unload => "use only Pulsar",
+            _ => "change the consumer or its subscription",
+        };
+        let message = format!("`{}` requires {need}", wire_name(&kind));
+        let help = format!("{fix}, or remove this fault");
+        scene.report_with_help(Rule::BrokerCannot, route, message, help);
     }
 }
 
