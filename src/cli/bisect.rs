@@ -25,6 +25,8 @@ use crate::evidence::secrets::hide;
 use crate::names::Outcome;
 use crate::plan::fingerprint::Key;
 use crate::suite::pins::is_pin;
+use crate::suite::problem::Words;
+use crate::suite::rule::Rule;
 use crate::suite::{Problem, notation};
 use crate::workers::releases::Unobtainable;
 
@@ -69,6 +71,17 @@ enum Untested {
 fn stop(code: u8, why: &str) -> u8 {
     output::message(why);
     code
+}
+
+/// The planner gets each end as a pin. Moves that pin's problems to the option that was typed.
+fn point_at(option: &str, name: &str, version: &str, problems: &mut [Problem]) {
+    let pin = format!("| {name}={version}\n");
+    for own in problems {
+        if own.file == "--pin" && own.rule != Rule::DuplicateItem && own.rendered.contains(&pin) {
+            let words = Words::new(own.message.clone()).help(own.help.to_string());
+            *own = Problem::at(own.rule, option, version, 0..version.len(), words);
+        }
+    }
 }
 
 struct Bisection<'a> {
@@ -135,8 +148,11 @@ impl Bisection<'_> {
             let why = format!("--good and --bad are both {good}: give two different versions");
             return Err(stop(exit::USAGE, &why));
         }
-        for version in [bad, good] {
-            let (selected, _) = self.plan(version).map_err(|all| select::report(&all))?;
+        for (option, version) in [("--bad", bad), ("--good", good)] {
+            let (selected, _) = self.plan(version).map_err(|mut all| {
+                point_at(option, name, version, &mut all);
+                select::report(&all)
+            })?;
             if selected.plan.cells.is_empty() {
                 let why = format!("no selected cell runs with {name} {version}");
                 return Err(stop(exit::USAGE, &format!("{why}; change the selection")));
