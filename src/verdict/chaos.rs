@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::FaultReport;
 use super::landing::Landing;
+use super::numbers::Sums;
 use super::outage::went;
+use super::validity::Problem;
 use crate::checks::{counted, named};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Exit, FaultStage, Process};
-use crate::names::wire_name;
+use crate::names::{Cause, wire_name};
 use crate::plan::Unit;
 use crate::spec::chaos::{ChaosSpec, Kind, Step};
 use crate::spec::restart::HowDown;
@@ -145,9 +147,21 @@ fn outage(step: &Step, down: &FaultStage, back: &FaultStage) -> Landing {
     Ok(format!("{server} {how} and was down for {down_ms} ms"))
 }
 
-/// Whether a unit can pass with unconfirmed steps. Explicit steps must all be confirmed.
-pub(super) fn is_sufficient(unit: &Unit, faults: &[FaultReport]) -> bool {
-    unit.chaos().is_some_and(|spec| spec.seed.is_some()) && faults.iter().any(|own| own.landed)
+/// How many steps of a seed must be confirmed. `None` if the unit needs all of its faults.
+pub(super) fn required_steps(unit: &Unit, history: Option<&History>) -> Option<usize> {
+    let spec = unit.chaos().filter(|spec| spec.seed.is_some())?;
+    let is_interrupted =
+        history.is_some_and(|own| own.events().any(|event| matches!(event, Event::Interrupted {})));
+    Some(if is_interrupted { 1 } else { spec.steps.len().div_ceil(2) })
+}
+
+/// The checks skip events that were not published, so a pass needs at least half of the workload.
+pub(super) fn too_few_events(unit: &Unit, sums: &Sums) -> Option<Problem> {
+    let (published, planned) = sums.published_of_planned();
+    (unit.chaos().is_some() && published < planned.div_ceil(2)).then(|| {
+        let why = format!("{published} of {planned} events were published; a pass needs half");
+        Problem::new(Cause::NothingExamined, why)
+    })
 }
 
 /// Whether the process exited after a step had started, and was handed to the supervisor.

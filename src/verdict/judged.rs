@@ -42,6 +42,8 @@ pub(super) struct Judged<'a> {
     late: Option<Problem>,
     /// Work that a running worker demonstrably did not do.
     stuck: Option<Unfinished>,
+    /// Prevents a pass, but not a failure.
+    too_few_events: Option<Problem>,
 }
 
 /// What a history shows beside its findings.
@@ -92,6 +94,7 @@ impl<'a> Judged<'a> {
             state: None,
             late: None,
             stuck: None,
+            too_few_events: None,
         }
     }
 
@@ -129,6 +132,7 @@ impl<'a> Judged<'a> {
             state,
             late: None,
             stuck: None,
+            too_few_events: super::chaos::too_few_events(unit, &sums),
         };
         let left = facts.backlog.unfinished(unit, history);
         judged.allow_for_slowness(history, run.host.cpus, left, &sums.marks);
@@ -192,11 +196,16 @@ impl<'a> Judged<'a> {
 
     /// The first fault that did not land.
     pub(super) fn not_landed(&self) -> Option<Problem> {
-        if super::chaos::is_sufficient(self.unit, &self.faults) {
+        let required = super::chaos::required_steps(self.unit, self.history.as_ref());
+        let confirmed = self.faults.iter().filter(|fault| fault.landed).count();
+        if required.is_some_and(|required| confirmed >= required) {
             return None;
         }
         let fault = self.faults.iter().find(|fault| !fault.landed)?;
-        let why = format!("fault {} was not confirmed: {}", fault.id, fault.receipt);
+        let mut why = format!("fault {} was not confirmed: {}", fault.id, fault.receipt);
+        if let Some(required) = required {
+            why = format!("too few faults confirmed ({confirmed}; a pass needs {required}); {why}");
+        }
         Some(Problem::new(Cause::FaultNotLanded, why))
     }
 
@@ -225,7 +234,7 @@ impl<'a> Judged<'a> {
         if let Some(problem) = self.late.clone().or_else(|| self.not_landed()) {
             return Standing::Open(problem);
         }
-        if let Some(problem) = self.problems.first().cloned() {
+        if let Some(problem) = self.problems.first().or(self.too_few_events.as_ref()).cloned() {
             return Standing::Open(problem);
         }
         let open = self.findings.iter().find(|f| f.result == FindingResult::Indeterminate);

@@ -119,6 +119,12 @@ impl Sums {
         self.lost += other.lost;
     }
 
+    /// The number of events that are known to be published, and the number planned.
+    pub(super) fn published_of_planned(&self) -> (u64, u64) {
+        let published = self.confirmed + self.found;
+        (published, published + (self.refused.len() + self.unknown.len()) as u64)
+    }
+
     /// Names the events that are not known to be in the topic, so that none drops out unnoticed.
     pub(super) fn unpublished(&self) -> String {
         let kinds = [

@@ -100,3 +100,31 @@ fn a_worker_may_exit_after_a_fault_but_not_before() {
     let cell = instead(schedule(None, &["kill"]), [exits, one_kill()].concat(), None);
     assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::Environment), "exited unexpectedly");
 }
+
+#[test]
+fn a_seed_needs_half_of_its_steps_unless_it_was_interrupted() {
+    let seeded = |events| instead(schedule(Some(1), &["kill", "cut", "freeze"]), events, None);
+    assert_outcome(&seeded(one_kill()), Outcome::Inconclusive, UNCONFIRMED, "(1; a pass needs 2)");
+    let signal = vec![Event::Interrupted {}];
+    let cell = seeded([one_kill(), signal.clone()].concat());
+    assert_outcome(&cell, Outcome::Pass, None, "ended the schedule early");
+    assert_outcome(&seeded(signal), Outcome::Inconclusive, UNCONFIRMED, "(0; a pass needs 1)");
+}
+
+#[test]
+fn too_few_published_events_prevent_a_pass_but_not_a_failure() {
+    let judged = |events: u32, change: fn(Story) -> Story| {
+        cell(|world| {
+            set_fault(world.unit(SUBJECT), schedule(Some(1), &["kill"]));
+            world.unit(SUBJECT).workload.events = events;
+            world.tell(SUBJECT, |story| {
+                let story = story.without(|event| matches!(event, Event::Fault(_)));
+                change(story.all(one_kill()).all((3..=events).map(planned)))
+            });
+        })
+    };
+    assert_outcome(&judged(4, |story| story), Outcome::Pass, None, "1 fault confirmed");
+    let cause = Some(Cause::NothingExamined);
+    assert_outcome(&judged(5, |story| story), Outcome::Inconclusive, cause, "2 of 5 events");
+    assert_outcome(&judged(5, doubled), Outcome::Fail, None, "effects");
+}
