@@ -21,3 +21,16 @@ deviations:
   - {<<: *whole-batch, check: conserved}
   - {<<: *whole-batch, check: deliveries}
   - {<<: *whole-batch, scenarios: [client/pulsar-dlq-batch-*, client/pulsar-dlq-zipped-*], check: dead_letters}
+  - &chunks
+    scenarios: [client/pulsar-nack*-chunked-*, client/pulsar-timeout-chunked-*, client/pulsar-reconnect-in-chunks]
+    check: deliveries
+    for: {client: pulsar-client-python, versions: "<=3.13.0"}
+    reason: a redelivered chunked message is not reassembled
+    url: https://github.com/apache/pulsar-client-cpp/blob/main/lib/ConsumerImpl.cc
+    expires: 2027-06-30
+    occurs: always
+  - {<<: *chunks, check: drained}
+  - {<<: *chunks, scenarios: [client/pulsar-timeout-chunked-*], check: conserved}
+  - <<: *chunks
+    scenarios: [client/pulsar-nack*-chunked-*, client/pulsar-reconnect-in-chunks, findings/nack-of-chunks]
+    check: effects

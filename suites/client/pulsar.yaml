@@ -51,6 +51,19 @@ scenarios:
       - conserved: {}
     controls: [{<<: *no-effect, strikes: unmarked}]
 
+  - id: pulsar-chunks
+    <<: *client-scenario
+    title: Acknowledging a chunked message acknowledges all its chunks
+    about: >
+      The backlog must drain. Nothing fails here, so a redelivery bug cannot hide an ACK bug.
+    clauses: [ACK-1]
+    brokers: [pulsar]
+    needs: [chunking]
+    topology: *on-pulsar
+    workload: {events: 3, keys: 1, payload_bytes: 250000}
+    checks:
+      - effects: {of: all, count: {exactly: 1}}
+
   - id: pulsar-delayed
     <<: *client-scenario
     title: A delayed message is not delivered early
