@@ -35,7 +35,23 @@ impl Injection {
             // The next fault must not take the last copy of a message.
             self.leader(index + 1, |own| own.is_replicated).await?;
         }
+        self.reconnect().await?;
         Ok(proof)
+    }
+
+    /// Waits until the runner's own clients have reconnected. If the workload drained during the
+    /// fault, their next call is a read that must succeed.
+    async fn reconnect(&self) -> Result<(), EnvError> {
+        let (broker, names) = (&self.stage.broker, &self.stage.names);
+        let read = wait::until("the backlog", Instant::now() + READY, LOOK_EVERY, || async {
+            for group in names.destinations.values() {
+                if let Err(error) = broker.backlog(names, TopicRole::Source, group).await {
+                    return Seen::NotYet(error.to_string());
+                }
+            }
+            Seen::Done(())
+        });
+        read.await.map_err(|e| EnvError::new("reconnect", e))
     }
 
     /// `leader` is the node's index, if it stays down until another one leads.
@@ -100,7 +116,8 @@ impl Injection {
         self.last().await;
         let proof = isolated.rejoin(&peers).await?;
         self.leader(index + 1, |own| own.is_replicated).await?;
-        nodes[index].ready(READY).await.map(|()| proof)
+        nodes[index].ready(READY).await?;
+        self.reconnect().await.map(|()| proof)
     }
 
     pub async fn unload(&self) -> Healing {
