@@ -25,7 +25,7 @@ deviations:
     scenarios: [client/pulsar-nack*-chunked-*, client/pulsar-timeout-chunked-*, client/pulsar-reconnect-in-chunks]
     check: deliveries
     for: {client: pulsar-client-python, versions: "<=3.13.0"}
-    reason: a redelivered chunked message is not reassembled
+    reason: a chunked message is not redelivered
     url: https://github.com/apache/pulsar-client-cpp/blob/main/lib/ConsumerImpl.cc
     expires: 2027-06-30
     occurs: always
