@@ -129,7 +129,10 @@ fn measure(fault: &str, quiet: &[&Record], gaps: &BTreeMap<u64, u64>) -> Vec<Rec
         if *backlog == 0 || cursor != *last_cursor && ahead(last_cursor, cursor).is_none() {
             recovery.within_ms = Some((record.at_us - quiet[0].at_us) / 1000);
         } else {
-            let pauses = gaps.range(*first_us..=record.at_us).map(|(_, gap_us)| *gap_us);
+            let pauses = gaps.range(*first_us..).map_while(|(ended_us, gap_us)| {
+                // A pause can be noticed only after the sample that it delayed.
+                record.at_us.min(*ended_us).checked_sub(ended_us.saturating_sub(*gap_us))
+            });
             recovery.stalled_ms = pauses.fold(record.at_us - *first_us, u64::saturating_sub) / 1000;
             *last_cursor = cursor;
         }
