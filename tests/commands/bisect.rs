@@ -11,7 +11,7 @@ fn bisect(line: &str) -> Ended {
 fn bisect_rejects_a_search_that_cannot_work() {
     for (line, message) in [
         ("kafak --good 4.1.2 --bad 4.3.1", "unknown server or client library `kafak`"),
-        ("confluent-kafka --good 2.3 --bad latest", "--> --bad:1:1"),
+        ("rdkafka --good 0.38 --bad latest", "--> --bad:1:1"),
         ("kafka --good v4.1.2 --bad 4.1.2", "are both 4.1.2"),
         ("kafka --good 4.1.2 --bad 4.3.1 --pin kafka=4.2.0", "pinned twice"),
         ("kafka --good 4.1.2 --bad 4.3.1 --without kafka", "no selected cell runs with kafka"),

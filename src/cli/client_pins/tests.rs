@@ -11,8 +11,11 @@ static BUILT_IN: LazyLock<Workers> =
     LazyLock::new(|| select::manifests(Path::new(WORKERS), "--workers").unwrap());
 
 fn planned(pin: &str, library: &str) -> Result<Plan, Vec<Problem>> {
-    let loaded =
-        crate::suite::load(&["suites/pins.yaml", "suites/at-least-once/sigkill-before-ack.yaml"]);
+    let loaded = crate::suite::load(&[
+        "suites/pins.yaml",
+        "suites/ack-timeout",
+        "suites/at-least-once/sigkill-before-ack.yaml",
+    ]);
     let filters = vec![format!("client({library})")];
     let request = Request { overrides: vec![pin.to_owned()], filters, ..Request::default() };
     select::plan_with(&loaded, BUILT_IN.clone(), request).map(|selected| selected.plan)
