@@ -3,6 +3,12 @@
 use std::ffi::OsStr;
 use std::process::ExitCode;
 
+// Records are allocated and freed on different threads, which is slow with the system allocator.
+// Debug builds keep it, because their C dependencies are not optimized.
+#[cfg(not(debug_assertions))]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[expect(unsafe_code, reason = "sqlx and testcontainers take these settings from the environment")]
 fn main() -> ExitCode {
     ackproof::cli::hidden::capture_environment();

@@ -6,6 +6,10 @@ use std::io::{BufRead, BufReader, Read};
 
 use ackproof::evidence::event::Record;
 
+// The same as in the `ackproof` binary.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> Result<(), Box<dyn Error>> {
     let (mut records, mut line) = (0_u64, String::new());
     for path in std::env::args().skip(1) {
