@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted};
-use super::observed::{Publication, final_reads_done, publications};
+use super::observed::{final_reads_done, publications};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -49,7 +49,8 @@ impl Check for AnswersSpec {
         for event in history.ids(self.of) {
             // Nobody knows whether there was anything to answer for.
             let is_answered = with_answer.contains(event.as_str());
-            if publications.get(&event) == Some(&Publication::Unknown) && !is_answered {
+            if publications.get(&event).is_some_and(|own| own.may_be_unsent(scope)) && !is_answered
+            {
                 may_exist += 1;
                 continue;
             }

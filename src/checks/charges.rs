@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted, spread};
-use super::observed::{Publication, final_reads_done, publications};
+use super::observed::{final_reads_done, publications};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -29,7 +29,7 @@ impl Check for ChargesSpec {
         "charges"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("{} per event (set `{}`)", self.count.of("charge"), self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Wire);
         if !final_reads_done(history) {
@@ -46,7 +46,7 @@ impl Check for ChargesSpec {
         let (mut by_count, mut may_exist) = (BTreeMap::new(), 0);
         for event in history.ids(self.of) {
             let made = made.get(event.as_str()).copied().unwrap_or(0);
-            if made == 0 && publications.get(&event) == Some(&Publication::Unknown) {
+            if made == 0 && publications.get(&event).is_some_and(|own| own.may_be_unsent(scope)) {
                 may_exist += 1;
                 continue;
             }

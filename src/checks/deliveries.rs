@@ -8,8 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
 use super::observed::{
-    Publication, is_consumer, message, other_roles, publications, source_positions, waits,
-    writers_of,
+    is_consumer, message, other_roles, publications, source_positions, waits, writers_of,
 };
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
@@ -44,7 +43,9 @@ impl Check for DeliveriesSpec {
         let (publications, affected) = (publications(history), history.struck());
         let (mut seen, mut grades) = (BTreeMap::<u64, u64>::new(), BTreeMap::<Grade, u64>::new());
         for event in history.ids(self.of) {
-            if publications.get(&event) == Some(&Publication::Unknown) && self.count.needs_some() {
+            if publications.get(&event).is_some_and(|own| own.may_be_unsent(scope))
+                && self.count.needs_some()
+            {
                 continue;
             }
             let claimed = claims.get(&event).copied().unwrap_or(0);

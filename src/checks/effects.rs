@@ -8,9 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted, spread};
-use super::observed::{
-    Publication, changes, changes_after, final_reads_done, is_unsent_in_chaos, publications,
-};
+use super::observed::{changes, changes_after, final_reads_done, publications};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, Grade, ID_PATTERN};
@@ -57,8 +55,7 @@ impl Check for EffectsSpec {
         let mut may_exist = 0;
         for event in history.ids(self.of) {
             // An unknown publication that had no effect may not exist at all.
-            let is_unsent = publications.get(&event) == Some(&Publication::Unknown)
-                || is_unsent_in_chaos(history, scope, &event);
+            let is_unsent = publications.get(&event).is_some_and(|own| own.may_be_unsent(scope));
             if is_unsent && self.count.needs_some() {
                 may_exist += 1;
                 continue;

@@ -9,9 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted, spread};
-use super::observed::{
-    Publication, final_cursors, keeps_acknowledged, message, publications, written,
-};
+use super::observed::{final_cursors, keeps_acknowledged, message, publications, written};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
@@ -52,7 +50,9 @@ impl Check for MessagesSpec {
         let (mut by_count, mut may_exist) = (BTreeMap::<u64, u64>::new(), 0);
         for event in history.ids(self.of) {
             // An unknown publication that nobody has seen may not exist at all.
-            if publications.get(&event) == Some(&Publication::Unknown) && self.count.needs_some() {
+            if publications.get(&event).is_some_and(|own| own.may_be_unsent(scope))
+                && self.count.needs_some()
+            {
                 may_exist += 1;
                 continue;
             }

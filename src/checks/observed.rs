@@ -3,8 +3,9 @@
 //! It must never decide anything, and never take a worker's word where an outside record exists.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashSet;
 use serde::Deserialize;
 
 use super::Scope;
@@ -142,8 +143,8 @@ pub fn publications(history: &History) -> BTreeMap<String, Publication> {
     let published = history.results(Operation::Publish);
     let (confirmed, failed): (Vec<_>, Vec<_>) =
         published.partition(|result| result.outcome == CallOutcome::Ok);
-    let confirmed: HashSet<_> = confirmed.iter().map(|result| result.event.as_str()).collect();
-    let found: LazyCell<HashSet<_>, _> = LazyCell::new(|| {
+    let confirmed: FxHashSet<_> = confirmed.iter().map(|result| result.event.as_str()).collect();
+    let found: LazyCell<FxHashSet<_>, _> = LazyCell::new(|| {
         let read =
             entries(history, TopicRole::Source).chain(entries(history, TopicRole::DeadLetter));
         read.filter_map(|entry| entry.event.as_deref())
@@ -165,11 +166,17 @@ pub fn publications(history: &History) -> BTreeMap<String, Publication> {
     history.planned().map(|p| (p.event.clone(), publication(&p.event))).collect()
 }
 
+impl Publication {
+    /// Whether the event may never have reached the broker, through no fault of the subject.
+    pub(super) fn may_be_unsent(self, scope: &Scope) -> bool {
+        self == Self::Unknown || self == Self::Refused && ChaosSpec::of(&scope.faults).is_some()
+    }
+}
+
 /// Whether the faults of a chaos schedule may have kept this event from being published.
 pub(super) fn is_unsent_in_chaos(history: &History, scope: &Scope, event: &str) -> bool {
-    let is_unsent = |own: &Publication| matches!(own, Publication::Unknown | Publication::Refused);
     ChaosSpec::of(&scope.faults).is_some()
-        && history.cached(publications).get(event).is_some_and(is_unsent)
+        && history.cached(publications).get(event).is_some_and(|own| own.may_be_unsent(scope))
 }
 
 /// Events by their key, in the order of the workload; those that may not exist are left out.

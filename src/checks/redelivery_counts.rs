@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted, named};
-use super::observed::{HandedOver, Publication, handed_over, publications};
+use super::observed::{HandedOver, handed_over, publications};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, Grade};
@@ -44,7 +44,7 @@ impl Check for RedeliveryCountsSpec {
         for event in history.ids(self.of) {
             let handed = handed.get(event.as_str()).map(Vec::as_slice).unwrap_or_default();
             if handed.is_empty() {
-                if publications.get(&event) != Some(&Publication::Unknown) {
+                if !publications.get(&event).is_some_and(|own| own.may_be_unsent(scope)) {
                     tally.undecided(&event, "never delivered to a handler");
                 }
                 continue;

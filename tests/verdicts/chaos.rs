@@ -1,9 +1,13 @@
 //! Verdicts of chaos schedules: each step has a receipt, and a pass claims only confirmed ones.
 
+use std::fs;
+
+use ackproof::checks::{CheckSpec, FindingResult, Scope};
+use ackproof::evidence::History;
 use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
 use ackproof::faults::FaultSpec;
 use ackproof::names::{Cause, Outcome, ServerKind};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::receipts::instead;
 use crate::story::*;
@@ -127,4 +131,18 @@ fn too_few_published_events_prevent_a_pass_but_not_a_failure() {
     let cause = Some(Cause::NothingExamined);
     assert_outcome(&judged(5, |story| story), Outcome::Inconclusive, cause, "2 of 5 events");
     assert_outcome(&judged(5, doubled), Outcome::Fail, None, "effects");
+}
+
+#[test]
+fn a_refused_publish_violates_a_check_unless_chaos_can_explain_it() {
+    for check in ["effects", "charges"] {
+        let read = |name| fs::read_to_string(format!("fixtures/histories/{check}/{name}")).unwrap();
+        let history = History::parse(&read("violated/publish-refused.ndjson")).unwrap();
+        let spec: Value = serde_json::from_str(&read("spec.json")).unwrap();
+        let check: CheckSpec = serde_json::from_value(spec["rule"]["check"].clone()).unwrap();
+        let mut scope: Scope = serde_json::from_value(spec["scope"].clone()).unwrap();
+        assert_eq!(check.examine(&history, &scope).result, FindingResult::Violated);
+        scope.faults = vec![schedule(Some(1), &["cut"])];
+        assert_eq!(check.examine(&history, &scope).result, FindingResult::Holds, "{check:?}");
+    }
 }
