@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -226,7 +227,7 @@ pub fn longest(history: &History) -> Longest {
 
 #[derive(Default)]
 struct Stretches<'a> {
-    received: BTreeMap<&'a str, u64>,
+    received: FxHashMap<&'a str, u64>,
     committed: BTreeMap<&'a str, (u64, &'a At)>,
     buried: BTreeMap<&'a str, u64>,
     longest: Longest,

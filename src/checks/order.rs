@@ -3,8 +3,7 @@
 //! a later one of their key come out.
 //! It must never hold on keys of which one event only was seen.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use rustc_hash::{FxHashMap, FxHashSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -62,14 +61,14 @@ impl Check for OrderSpec {
             }
             OrderBy::Delivery => deliveries(history),
         };
-        let published: BTreeMap<&str, (usize, &str)> = history
+        let published: FxHashMap<&str, (usize, &str)> = history
             .planned()
             .enumerate()
             .map(|(nth, planned)| (planned.event.as_str(), (nth, planned.key.as_str())))
             .collect();
         let log = (self.by == OrderBy::FirstEffect).then(|| history.cached(source_positions));
-        let mut newest = BTreeMap::new();
-        let (mut keys, mut compared) = (BTreeSet::new(), 0);
+        let mut newest = FxHashMap::default();
+        let (mut keys, mut compared) = (FxHashSet::default(), 0);
         for Step { event, destination } in steps {
             let Some((nth, key)) = published.get(event).copied() else { continue };
             let place = log.as_ref().and_then(|log| Some(log.get(event)?.first()?.place));
@@ -111,13 +110,13 @@ struct Step<'a> {
 fn effects(history: &History) -> Vec<Step<'_>> {
     let mut rows: Vec<&AuditRow> = history.audit(ReadWhy::Final).collect();
     rows.sort_by_key(|row| row.audit_seq);
-    let mut changed = BTreeSet::new();
+    let mut changed = FxHashSet::default();
     rows.retain(|row| changed.insert((&row.event, &row.destination, row.transaction)));
     rows.iter().map(|row| Step { event: &row.event, destination: &row.destination }).collect()
 }
 
 fn first_effects(history: &History) -> Vec<Step<'_>> {
-    let (mut steps, mut seen) = (effects(history), BTreeSet::new());
+    let (mut steps, mut seen) = (effects(history), FxHashSet::default());
     steps.retain(|step| seen.insert((step.event, step.destination)));
     steps
 }

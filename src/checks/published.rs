@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::{FxHashMap, FxHashSet};
+
 use super::aborted::aborted_reads;
 use super::compacted::Newest;
 use super::finding::{Tally, counted};
@@ -15,7 +17,7 @@ use crate::evidence::event::{Event, LogEntry, PlannedEvent, ReadWhy};
 use crate::names::{CallOutcome, Grade, Operation, Position, Role, TopicRole};
 
 /// Each message that was read, with the event that it says it is of.
-type Places<'a> = BTreeSet<(Option<&'a str>, Position)>;
+type Places<'a> = FxHashSet<(Option<&'a str>, Position)>;
 
 /// The rule; it has nothing to set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -124,13 +126,13 @@ fn more_than_there_are(history: &History, at: &Places<'_>, tally: &mut Tally) {
 
 /// Each of them was read as often as somebody looked.
 fn distinct(read: &[&LogEntry]) -> u64 {
-    read.iter().map(|entry| &entry.position).collect::<BTreeSet<_>>().len() as u64
+    read.iter().map(|entry| &entry.position).collect::<FxHashSet<_>>().len() as u64
 }
 
 /// Messages, letters too, with a payload that nobody published under their event's id; in the
 /// source topic with another key as well. Clients are free to write letters without one.
 fn unlike(history: &History, tally: &mut Tally) {
-    let mut planned: BTreeMap<&str, Vec<&PlannedEvent>> = BTreeMap::new();
+    let mut planned: FxHashMap<&str, Vec<&PlannedEvent>> = FxHashMap::default();
     for event in history.events() {
         if let Event::Planned(one) | Event::PlannedAgain(one) = event {
             planned.entry(&one.event).or_default().push(one);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use rustc_hash::FxHashSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +32,7 @@ impl Check for ReadsSpec {
         if history.log(TopicRole::Source, ReadWhy::Final).is_none() {
             return tally.unknown("the source topic was not fully read");
         }
-        let planned: BTreeSet<&str> = history.planned().map(|own| own.event.as_str()).collect();
+        let planned: FxHashSet<&str> = history.planned().map(|own| own.event.as_str()).collect();
         let (stored, aborted) = (history.cached(source_positions), aborted_reads(history));
         // Otherwise an unconfirmed copy may have been read and then deleted.
         let is_whole = keeps_acknowledged(history)

@@ -2,7 +2,9 @@
 //! soon something was again. Records with their times come in; the longest stretches come out.
 //! It must never count time in which nobody was at work, or nothing was there to be handed over.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+
+use rustc_hash::FxHashMap;
 
 use super::numbers::longer;
 use super::observed::other_roles;
@@ -103,7 +105,7 @@ pub(crate) fn successes(history: &History) -> Vec<Success> {
     if !history.global_events().any(is_outage) {
         return Vec::new();
     }
-    let (mut there_us, others) = (BTreeMap::new(), other_roles(history));
+    let (mut there_us, others) = (FxHashMap::default(), other_roles(history));
     for record in history.records() {
         if let Some(event) = confirmed(&record.event) {
             there_us.entry(event).or_insert(record.at_us);

@@ -1,8 +1,10 @@
 //! Indexes of a history, each built on first use and shared by all checks.
 
 use std::any::{Any, TypeId};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+use rustc_hash::FxHashMap;
 
 use super::History;
 use super::event::{Event, Record};
@@ -10,7 +12,7 @@ use super::event::{Event, Record};
 #[derive(Debug, Default)]
 pub(super) struct Index {
     global: OnceLock<Vec<usize>>,
-    by_event: OnceLock<HashMap<String, Vec<usize>>>,
+    by_event: OnceLock<FxHashMap<String, Vec<usize>>>,
     cached: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
 }
 
@@ -78,7 +80,7 @@ impl History {
     pub(crate) fn about<'a>(&'a self, event: &str) -> impl Iterator<Item = &'a Record> + use<'a> {
         let records = self.records();
         let by_event = self.index.by_event.get_or_init(|| {
-            let mut by_event: HashMap<String, Vec<usize>> = HashMap::new();
+            let mut by_event: FxHashMap<String, Vec<usize>> = FxHashMap::default();
             for (at, record) in records.iter().enumerate() {
                 let id = match &record.event {
                     Event::Probe(probe) => Some(probe.event.as_str()),

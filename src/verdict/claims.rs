@@ -2,8 +2,10 @@
 //! A unit of the plan and its history come in; each worker that contradicts them comes out.
 //! It must never ask for more than was read: where a broker has trimmed its log, nothing is said.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::validity::Problem;
 use crate::checks::observed::{
@@ -20,7 +22,7 @@ use crate::suite::workload::AgainPayload;
 pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
     let known = Known::of(unit, history);
     let others = other_roles(history);
-    let mut received: HashSet<(&Process, &str, u32)> = HashSet::new();
+    let mut received: FxHashSet<(&Process, &str, u32)> = FxHashSet::default();
     let mut wrong: BTreeMap<&Process, String> = BTreeMap::new();
     for event in history.events() {
         let (process, why) = match event {
@@ -53,7 +55,8 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
         }
     }
     // An effect of an event that was never received: the worker hides what it does.
-    let heard: HashSet<_> = received.iter().map(|(process, event, _)| (*process, *event)).collect();
+    let heard: FxHashSet<_> =
+        received.iter().map(|(process, event, _)| (*process, *event)).collect();
     let started = history.global_events().filter_map(|event| match event {
         Event::WorkerStarted { process, role: Role::Consumer, .. } => {
             Some((process.to_string(), process))
@@ -137,7 +140,7 @@ impl Places {
 /// Producers that came to their end by themselves, and have said nothing of a message that they had
 /// to publish: nobody knows what became of it. Programs of others say nothing at all.
 fn silent<'a>(unit: &'a Unit, history: &'a History) -> impl Iterator<Item = (&'a Process, String)> {
-    let mut told: HashMap<(&Process, &str), usize> = HashMap::new();
+    let mut told: FxHashMap<(&Process, &str), usize> = FxHashMap::default();
     for result in history.results(Operation::Publish) {
         *told.entry((&result.process, &result.event)).or_default() += 1;
     }
@@ -170,9 +173,9 @@ fn silent<'a>(unit: &'a Unit, history: &'a History) -> impl Iterator<Item = (&'a
 /// What is known of the messages in the source topic without any consumer.
 struct Known<'a> {
     /// Contents that each event may have.
-    payloads: HashMap<&'a str, Vec<&'a str>>,
+    payloads: FxHashMap<&'a str, Vec<&'a str>>,
     /// The event of each message that was read.
-    events: HashMap<&'a Position, &'a str>,
+    events: FxHashMap<&'a Position, &'a str>,
     /// Where each event stands, if the broker keeps all messages and they were read to the end.
     positions: Option<Arc<Positions>>,
     /// Events that may also stand anywhere else.
@@ -183,7 +186,7 @@ type Positions = BTreeMap<String, BTreeSet<Position>>;
 
 impl<'a> Known<'a> {
     fn of(unit: &Unit, history: &'a History) -> Self {
-        let mut payloads: HashMap<&str, Vec<&str>> = HashMap::new();
+        let mut payloads: FxHashMap<&str, Vec<&str>> = FxHashMap::default();
         let altered = unit.workload.again.iter().filter(|own| own.payload == AgainPayload::Other);
         let altered: BTreeSet<u32> = altered.map(|again| again.event).collect();
         for (ordinal, planned) in history.numbered() {
@@ -192,7 +195,7 @@ impl<'a> Known<'a> {
                 payloads.entry(&planned.event).or_default().push(&planned.payload_sha256);
             }
         }
-        let mut events = HashMap::with_capacity(payloads.len());
+        let mut events = FxHashMap::default();
         for entry in entries(history, TopicRole::Source) {
             let Some(event) = entry.event.as_deref() else { continue };
             // Several messages of one batch have one position.

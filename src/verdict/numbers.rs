@@ -3,7 +3,9 @@
 //! them.
 //! It must never fill in a zero for something that was not read.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Ages, Counts, Graded, Marks};
 pub(super) use crate::checks::disposition::Accounts;
@@ -31,7 +33,7 @@ fn marks(history: &History, accounts: Option<&Accounts>) -> Marks {
 
 /// Events whose first effect came after that of a later event of the same key and destination.
 fn reordered(history: &History) -> BTreeSet<String> {
-    let planned: BTreeMap<_, _> = history
+    let planned: FxHashMap<_, _> = history
         .planned()
         .enumerate()
         .map(|(at, planned)| (planned.event.as_str(), (planned.key.as_str(), at)))
@@ -39,8 +41,8 @@ fn reordered(history: &History) -> BTreeSet<String> {
     let mut rows: Vec<_> =
         history.audit(ReadWhy::Final).filter(|row| row.operation == "INSERT").collect();
     rows.sort_by_key(|row| row.audit_seq);
-    let mut latest: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-    let mut seen = BTreeSet::new();
+    let mut latest: FxHashMap<(&str, &str), usize> = FxHashMap::default();
+    let mut seen = FxHashSet::default();
     let mut late = BTreeSet::new();
     for row in rows {
         let Some((key, at)) = planned.get(row.event.as_str()) else { continue };
