@@ -1,15 +1,16 @@
 //! Splits a large history by message key, so that only a few parts are parsed at a time.
 //! Each slice has the per-event records of its keys and all global records.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
 use rayon::prelude::*;
-use zstd::bulk::{Decompressor, compress};
+use rustc_hash::FxHashMap;
+use zstd::bulk::{Compressor, Decompressor};
 
 use super::event::{PlannedEvent, Record};
-use super::store::{BUFFER_BYTES, Line, field, scan, unreadable};
+use super::store::{BUFFER_BYTES, Line, field, lines, scan, unreadable};
 use super::{History, HistoryError};
 use crate::names::event_id::ordinal_of;
 
@@ -78,12 +79,14 @@ impl Slice {
         self.lines += 1;
     }
 
-    fn compress(&mut self) -> io::Result<()> {
-        let tail = std::mem::take(&mut self.tail);
-        if !tail.is_empty() {
-            let mut chunk = compress(tail.as_bytes(), COMPRESSION_LEVEL)?;
-            chunk.shrink_to_fit();
-            self.chunks.push((chunk, tail.len()));
+    fn compress(slices: &mut [Self]) -> io::Result<()> {
+        let (mut compressor, mut buffer) = (Compressor::new(COMPRESSION_LEVEL)?, Vec::new());
+        for Self { chunks, tail, .. } in slices.iter_mut().filter(|own| !own.tail.is_empty()) {
+            buffer.reserve(zstd::zstd_safe::compress_bound(tail.len()));
+            compressor.compress_to_buffer(tail.as_bytes(), &mut buffer)?;
+            chunks.push((buffer.clone(), tail.len()));
+            tail.clear();
+            tail.shrink_to(2 * BUFFER_BYTES);
         }
         Ok(())
     }
@@ -93,9 +96,9 @@ impl Slice {
         for (chunk, length) in &self.chunks {
             let bytes = decompressor.decompress(chunk, *length).map_err(|e| e.to_string())?;
             let text = String::from_utf8(bytes).map_err(|e| e.to_string())?;
-            text.lines().try_for_each(&mut visit)?;
+            lines(&text).try_for_each(&mut visit)?;
         }
-        self.tail.lines().try_for_each(visit)
+        lines(&self.tail).try_for_each(visit)
     }
 }
 
@@ -119,7 +122,7 @@ impl Slices {
         let mut all = Self::default();
         all.slices.resize_with(count, Slice::default);
         let mut uncompressed = 0;
-        let mut keys: HashMap<String, usize> = HashMap::new();
+        let mut keys: FxHashMap<String, usize> = FxHashMap::default();
         let mut unplanned: BTreeSet<String> = BTreeSet::new();
         let (mut global, mut is_separable) = (Vec::new(), true);
         scan(path, |line| {
@@ -149,7 +152,7 @@ impl Slices {
             uncompressed += line.text.len();
             if uncompressed > count * BUFFER_BYTES {
                 uncompressed = 0;
-                all.slices.par_iter_mut().try_for_each(Slice::compress).map_err(failed)?;
+                all.slices.par_chunks_mut(8).try_for_each(Slice::compress).map_err(failed)?;
             }
             Ok(())
         })?;
@@ -209,9 +212,9 @@ impl Slices {
 
     /// The global records and the records of these events.
     pub(super) fn excerpt(&self, events: &BTreeSet<&str>) -> Result<History, String> {
-        let (mut records, mut ordinals) = (self.global.records().to_vec(), Vec::<u32>::new());
         let routes: BTreeSet<usize> = events.iter().map(|event| self.route(event)).collect();
-        for slice in routes.into_iter().map(|nth| &self.slices[nth]) {
+        let parts = routes.into_par_iter().map(|nth| {
+            let (slice, mut records, mut ordinals) = (&self.slices[nth], Vec::new(), Vec::new());
             let mut planned = slice.ordinals.iter().copied();
             slice.each_line(|text| {
                 let Some(line) = Line::of(text) else { return Ok(()) };
@@ -222,6 +225,13 @@ impl Slices {
                 }
                 Ok(())
             })?;
+            Ok((records, ordinals))
+        });
+        let (mut records, mut ordinals) = (self.global.records().to_vec(), Vec::<u32>::new());
+        for part in parts.collect::<Vec<Result<(Vec<Record>, Vec<u32>), String>>>() {
+            let (found, planned) = part?;
+            records.extend(found);
+            ordinals.extend(planned);
         }
         records.sort_by_key(|record| record.seq);
         ordinals.sort_unstable();

@@ -14,6 +14,8 @@ use super::index::is_per_event;
 /// The history of a workload with at least this many events is compressed.
 const LARGE: u32 = 10_000;
 pub(super) const BUFFER_BYTES: usize = 128 * 1024;
+/// Blocks that the decompressing thread may read ahead.
+const BLOCKS_AHEAD: usize = 32;
 
 /// The path of a unit's history below the output directory.
 pub(crate) fn history_path(unit: &str, events: u32) -> String {
@@ -96,10 +98,10 @@ pub(crate) struct Line<'a> {
 impl<'a> Line<'a> {
     /// Accepts only the layout that serialising a `Record` produces.
     pub(super) fn of(text: &'a str) -> Option<Self> {
-        let (seq, rest) = text.strip_prefix(r#"{"seq":"#)?.split_once(',')?;
-        let (at_us, rest) = rest.strip_prefix(r#""at_us":"#)?.split_once(',')?;
+        let (seq, rest) = until(text.strip_prefix(r#"{"seq":"#)?, b',')?;
+        let (at_us, rest) = until(rest.strip_prefix(r#""at_us":"#)?, b',')?;
         let rest = rest.strip_prefix(r#""event":"#)?.trim_start_matches('{');
-        let (kind, rest) = rest.strip_prefix('"')?.split_once('"')?;
+        let (kind, rest) = until(rest.strip_prefix('"')?, b'"')?;
         let event = if is_per_event(kind) { Some(field(rest, br#""event":"#)?) } else { None };
         Some(Self { seq: seq.parse().ok()?, at_us: at_us.parse().ok()?, kind, event, text })
     }
@@ -109,13 +111,19 @@ impl<'a> Line<'a> {
     }
 }
 
+/// Splits at an ASCII byte. For short fields this is faster than `split_once`.
+fn until(text: &str, end: u8) -> Option<(&str, &str)> {
+    let at = text.bytes().position(|byte| byte == end)?;
+    Some((&text[..at], &text[at + 1..]))
+}
+
 /// The string that follows the first `label`; empty for null.
 pub(super) fn field<'a, const N: usize>(text: &'a str, label: &[u8; N]) -> Option<&'a str> {
     // The label is near the start, where this is faster than setting up a string search.
     let at = text.as_bytes().windows(N).position(|bytes| bytes == label)?;
     let value = text.get(at + N..)?;
     match value.strip_prefix('"') {
-        Some(value) => value.split('"').next(),
+        Some(value) => Some(until(value, b'"')?.0),
         None => value.starts_with("null").then_some(""),
     }
 }
@@ -130,16 +138,42 @@ pub(super) fn each_line(
 ) -> Result<(), HistoryError> {
     let failed = |source| unreadable(path, source);
     let file = File::open(path).map_err(failed)?;
-    let source: Box<dyn Read> = match is_compressed(path) {
-        true => Box::new(zstd::Decoder::new(file).map_err(failed)?),
-        false => Box::new(file),
-    };
-    let (mut reader, mut text) = (BufReader::with_capacity(BUFFER_BYTES, source), String::new());
-    while reader.read_line(&mut text).map_err(failed)? > 0 {
-        visit(text.trim_end_matches(['\r', '\n']))?;
-        text.clear();
+    let visit_block =
+        |block: io::Result<String>| lines(&block.map_err(failed)?).try_for_each(&mut visit);
+    if !is_compressed(path) {
+        return blocks(file).try_for_each(visit_block);
     }
-    Ok(())
+    let decoder = zstd::Decoder::new(file).map_err(failed)?;
+    std::thread::scope(|scope| {
+        let (sender, receiver) = std::sync::mpsc::sync_channel(BLOCKS_AHEAD);
+        scope.spawn(move || blocks(decoder).try_for_each(|block| sender.send(block)));
+        receiver.into_iter().try_for_each(visit_block)
+    })
+}
+
+/// Reads runs of whole lines.
+fn blocks(source: impl Read) -> impl Iterator<Item = io::Result<String>> {
+    let mut reader = BufReader::new(source);
+    let mut next = move || {
+        let mut block = Vec::with_capacity(2 * BUFFER_BYTES);
+        reader.by_ref().take(BUFFER_BYTES as u64).read_to_end(&mut block)?;
+        reader.read_until(b'\n', &mut block)?;
+        let invalid = "stream did not contain valid UTF-8";
+        String::from_utf8(block).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, invalid))
+    };
+    std::iter::from_fn(move || {
+        Some(next()).filter(|block| !block.as_ref().is_ok_and(String::is_empty))
+    })
+}
+
+/// Like [`str::lines`], with a vectorised search.
+pub(super) fn lines(mut text: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        let end = memchr::memchr(b'\n', text.as_bytes()).map_or(text.len(), |at| at + 1);
+        let line;
+        (line, text) = text.split_at(end);
+        (end > 0).then(|| line.trim_end_matches(['\r', '\n']))
+    })
 }
 
 /// Visits each record of a history in constant memory. Checks the order and the seal.
@@ -195,6 +229,14 @@ mod tests {
     #[test]
     fn the_first_fields_agree_with_the_parsed_record() {
         assert!(compare_below(Path::new("fixtures/histories")) > 1000);
+    }
+
+    #[test]
+    fn lines_stay_whole_across_blocks() {
+        let text = format!("a\r\n\n{}\n{}end", "é".repeat(BUFFER_BYTES), "€uro\n".repeat(99_999));
+        let blocks: Vec<String> = blocks(text.as_bytes()).map(Result::unwrap).collect();
+        assert!(blocks.len() > 2);
+        assert!(blocks.iter().flat_map(|block| lines(block)).eq(text.lines()));
     }
 
     #[test]
