@@ -130,7 +130,8 @@ fn masked(text: &str, ranges: Vec<Range<usize>>) -> Cow<'_, str> {
 /// Redacts one record of a history.
 pub(super) fn hide_in_json(line: String) -> String {
     // Every message has a field `key`, which is not a secret name.
-    let has_name = line.split(r#","key":"#).any(detect::has_hint);
+    let is_message_key = |at| line[..at].ends_with(",\"") && line[at..].starts_with("key\":");
+    let has_name = detect::has_hint(&line, is_message_key);
     if own().is_empty() && !has_name && !known::has_hint(&line) {
         return line;
     }

@@ -1,6 +1,9 @@
 //! Recognises secrets by their name or position in a text.
 
 use std::ops::Range;
+use std::sync::LazyLock;
+
+use aho_corasick::{AhoCorasick, MatchKind};
 
 /// Endings of secret names, in lower case and without separators.
 const ENDINGS: &str = "password passwd passphrase secret token credential credentials apikey \
@@ -18,10 +21,16 @@ fn is_listed(list: &str, word: &str) -> bool {
     list.split(' ').any(|own| own.eq_ignore_ascii_case(word))
 }
 
-/// A quick test that is true for every text with a secret name or position.
-pub(super) fn has_hint(text: &str) -> bool {
+/// A quick test that is true for every text with a secret name or position. `is_harmless` can
+/// excuse the hint at a byte offset.
+pub(super) fn has_hint(text: &str, is_harmless: impl Fn(usize) -> bool) -> bool {
+    // One vectorised pass, because every record of a history comes through here.
+    static SEARCH: LazyLock<Option<AhoCorasick>> = LazyLock::new(|| {
+        let hints = HINTS.split(' ').chain(["://", "bearer "]);
+        AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(hints).ok()
+    });
     let lower = text.to_ascii_lowercase();
-    HINTS.split(' ').chain(["://", "bearer "]).any(|hint| lower.contains(hint))
+    SEARCH.as_ref().is_none_or(|all| all.find_iter(&lower).any(|own| !is_harmless(own.start())))
 }
 
 pub(super) fn is_secret_name(name: &str) -> bool {
@@ -84,7 +93,7 @@ fn last_name(text: &str) -> (&str, &str) {
 /// The secrets in a text, in order, each with the name that identifies it.
 pub(super) fn find(text: &str) -> Vec<(&str, Range<usize>)> {
     let mut found: Vec<(&str, Range<usize>)> = Vec::new();
-    if !has_hint(text) {
+    if !has_hint(text, |_| false) {
         return found;
     }
     for (at, mark) in text.match_indices(['=', ':', ' ']) {
