@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use ackproof::brokers::{Broker, UnitNames};
 use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::LogEntry;
+use ackproof::evidence::event::{LogEntry, ReadWhy};
 use ackproof::faults::admin::AdminAction;
 use ackproof::faults::withhold::Piece;
 use ackproof::names::{BrokerKind, TopicRole};
@@ -22,7 +22,7 @@ use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use sqlx::postgres::PgConnectOptions;
-use sqlx::{ConnectOptions, Executor};
+use sqlx::{AssertSqlSafe, ConnectOptions, Executor};
 
 use live::database::Database;
 use live::{Server, pins, topology};
@@ -415,9 +415,45 @@ async fn a_worker_may_neither_read_the_log_nor_date_its_records() {
             "INSERT INTO redrive_progress (redrive_id, event_id, position, republished_at) \
              VALUES ('r', 'e-0002', '0', now())",
             "UPDATE redrive_progress SET republished_at = now()",
+            "DELETE FROM audit_batches",
+            "SELECT 1 FROM audit_rows",
         ] {
             let error = worker.execute(refused).await.unwrap_err();
             assert!(error.to_string().contains("permission denied"), "{refused}: {error}");
         }
+    }
+}
+
+#[tokio::test]
+#[ignore = "starts containers; ci/test runs it"]
+async fn batches_are_audited_row_by_row_in_commit_order() {
+    let insert = "INSERT INTO effects (event_id, destination, entity, amount) \
+                  SELECT 'e-000' || n, 'billing', 'k-1', n FROM generate_series";
+    for pin in pins("ACKPROOF_LIVE_POSTGRES", "17") {
+        let database = Database::start(&pin).await;
+        database.ledger.prepare().await.unwrap();
+        let unit = database.ledger.unit("u1", "u1.", &[]).await.unwrap();
+        let options = database.url.parse::<PgConnectOptions>().unwrap();
+        let options = options.options([("search_path", "u1")]);
+        let mut workers = [options.connect().await.unwrap(), options.connect().await.unwrap()];
+        for (worker, sql) in [
+            (0, format!("BEGIN; {insert}(1, 3) n; DELETE FROM effects WHERE amount = 2")),
+            (1, format!("{insert}(3, 4) n")),
+            (1, format!("{insert}(1, 0) n")),
+            (1, format!("BEGIN; {insert}(8, 9) n; ROLLBACK")),
+            (0, format!("SAVEPOINT s; {insert}(6, 7) n; ROLLBACK TO s; {insert}(5, 5) n; COMMIT")),
+        ] {
+            workers[worker].execute(AssertSqlSafe(sql)).await.unwrap();
+        }
+        let rows = unit.audit(ReadWhy::Final).await.unwrap();
+        let changes: Vec<String> =
+            rows.iter().map(|row| format!("{}{}", &row.operation[..1], &row.event[5..])).collect();
+        assert_eq!(changes, ["I3", "I4", "I1", "I2", "I3", "D2", "I5"]);
+        assert!(rows.is_sorted_by(|earlier, later| earlier.audit_seq < later.audit_seq));
+        assert!(rows[1].values.contains(r#""amount": 4"#), "{}", rows[1].values);
+        for (event, count) in [("e-0001", 1), ("e-0002", 0), ("e-0003", 2), ("e-0005", 1)] {
+            assert_eq!(unit.effects(event, "billing").await.unwrap(), count, "{event}");
+        }
+        assert_eq!(unit.effects_in_all().await.unwrap(), 5);
     }
 }

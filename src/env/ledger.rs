@@ -35,9 +35,8 @@ const TABLES: &str = include_str!("../../fixtures/schema/consumer.sql");
 const HANDLING: &str = include_str!("../../fixtures/schema/handling.sql");
 const SNAPSHOTS: &str = include_str!("../../fixtures/schema/snapshots.sql");
 const AUDIT: &str = include_str!("../../fixtures/schema/audit.sql");
-/// Rows that were inserted and not deleted again.
-const STANDING: &str =
-    "count(*) FILTER (WHERE op = 'INSERT') - count(*) FILTER (WHERE op = 'DELETE')";
+/// What one change adds to the rows that were inserted and not deleted again.
+const STANDING: &str = "((op = 'INSERT')::int - (op = 'DELETE')::int)";
 /// A connection may take its time, where servers that boot leave no core to the database.
 const TO_CONNECT: Duration = Duration::from_secs(15);
 /// On a machine without a free core a try may not come back, while the database answers others;
@@ -242,8 +241,9 @@ impl UnitLedger {
     /// When the database does not answer.
     pub async fn effects(&self, event: &str, destination: &str) -> Result<u64, EnvError> {
         let sql = format!(
-            "SELECT {STANDING} FROM {}.audit WHERE event_id = $1 AND destination = $2 \
-             AND left(event_id, 64) = left($1, 64)",
+            "SELECT coalesce(sum({STANDING}), 0) FROM {}.audit_rows \
+             WHERE event_id = $1 AND destination = $2 \
+             AND left(entry_event_id, 64) IN (left($1, 64), '')",
             self.schema
         );
         let question = sqlx::query(AssertSqlSafe(sql)).bind(event).bind(destination);
@@ -255,7 +255,10 @@ impl UnitLedger {
     /// # Errors
     /// When the database does not answer.
     pub async fn effects_in_all(&self) -> Result<u64, EnvError> {
-        let sql = format!("SELECT {STANDING} FROM {}.audit WHERE destination <> ''", self.schema);
+        let sql = format!(
+            "SELECT coalesce(sum(changes * {STANDING}), 0) FROM {}.audit WHERE destination <> ''",
+            self.schema
+        );
         self.count(sqlx::query(AssertSqlSafe(sql)), "count all effects").await
     }
 

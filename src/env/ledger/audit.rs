@@ -2,9 +2,12 @@
 
 use sqlx::{AssertSqlSafe, Row};
 
-use super::{UnitLedger, unsigned};
+use super::{STANDING, UnitLedger, unsigned};
 use crate::env::EnvError;
 use crate::evidence::event::{AuditRow, ReadWhy};
+
+/// Orders the rows, and is the same in every read. No workload has this many events for a batch.
+const NUMBER: &str = "seq * 10000000 + nth";
 
 /// A running count of effects. It shows progress; checks use the final read.
 #[derive(Debug)]
@@ -46,8 +49,7 @@ impl UnitLedger {
             "SELECT min(seq), max(seq), sum(change) \
              FROM unnest($1::bigint[], $2::bigint[]) AS unseen (low, high), LATERAL ( \
                  SELECT seq, seq - row_number() OVER (ORDER BY seq) AS run, \
-                     (destination <> '')::int * ((op = 'INSERT')::int - (op = 'DELETE')::int) \
-                     AS change \
+                     (destination <> '')::int * changes * {STANDING} AS change \
                  FROM {}.audit WHERE seq BETWEEN low AND high) AS added \
              GROUP BY low, run",
             self.schema
@@ -74,32 +76,39 @@ impl UnitLedger {
         why: ReadWhy,
         mut sink: impl FnMut(AuditRow) + Send,
     ) -> Result<(), EnvError> {
-        let columns = "seq, op, txid, pid, application_name, event_id, destination, \"row\"::text";
-        self.stream(self.select_audit(columns), "read the audit table", |row| {
-            sink(AuditRow {
-                audit_seq: row.get(0),
-                operation: row.get(1),
-                transaction: row.get(2),
-                backend_pid: row.get(3),
-                application: self.own_name(row.get(4)),
-                event: row.get(5),
-                destination: row.get(6),
-                values: row.get(7),
-                why,
-            });
-        })
+        let columns = "op, txid, pid, application_name, event_id, destination, \"row\"::text";
+        self.stream(
+            self.select_audit(&format!("{NUMBER}, {columns}")),
+            "read the audit table",
+            |row| {
+                sink(AuditRow {
+                    audit_seq: row.get(0),
+                    operation: row.get(1),
+                    transaction: row.get(2),
+                    backend_pid: row.get(3),
+                    application: self.own_name(row.get(4)),
+                    event: row.get(5),
+                    destination: row.get(6),
+                    values: row.get(7),
+                    why,
+                });
+            },
+        )
         .await
     }
 
     /// The sequence numbers of those rows.
     pub(crate) async fn audit_numbers(&self) -> Result<Vec<i64>, EnvError> {
-        let (sql, mut numbers) = (self.select_audit("seq"), Vec::<i64>::new());
+        let (sql, mut numbers) = (self.select_audit(NUMBER), Vec::<i64>::new());
         self.stream(sql, "read the audit table", |row| numbers.push(row.get(0))).await?;
         Ok(numbers)
     }
 
     fn select_audit(&self, columns: &str) -> String {
-        format!("SELECT {columns} FROM {}.audit WHERE destination <> '' ORDER BY seq", self.schema)
+        format!(
+            "SELECT {columns} FROM {}.audit_rows WHERE destination <> '' ORDER BY seq, nth",
+            self.schema
+        )
     }
 }
 

@@ -178,7 +178,7 @@ impl UnitLedger {
         let sql = format!(
             "SELECT set_config('session_replication_role', 'replica', true); \
              INSERT INTO {0}.effects (event_id, destination, entity, amount) \
-             SELECT event_id, destination, '', 0 FROM {0}.audit WHERE destination <> '' \
+             SELECT event_id, destination, '', 0 FROM {0}.audit_rows WHERE destination <> '' \
              EXCEPT SELECT event_id, destination, '', 0 FROM {0}.effects",
             self.schema
         );
