@@ -4,9 +4,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::feed;
 use super::stage::Stage;
-use super::{chaos, feed};
 use crate::checks::Need;
+use crate::evidence::event::Event;
+use crate::names::TopicRole;
 use crate::reports::progress::ProgressEvent;
 use crate::reports::status::Status;
 use crate::wait;
@@ -54,10 +56,29 @@ async fn sample(stage: &Stage) {
         unit if feed::is_streamed(unit) => Duration::from_secs(1),
         _ => return,
     };
+    sample_offsets(stage, every).await;
+}
+
+pub(super) async fn sample_offsets(stage: &Stage, every: Duration) {
     let began = Instant::now();
     loop {
-        chaos::sample(stage).await;
+        record_offsets(stage).await;
         // The interval grows, which limits the number of records.
         wait::late(Instant::now() + every.max(began.elapsed() / 1000)).await;
+    }
+}
+
+/// Records the position of each group. A broker that is down leaves a gap.
+async fn record_offsets(stage: &Stage) {
+    let (broker, names) = (&stage.broker, &stage.names);
+    for (destination, group) in &names.destinations {
+        if let Ok(backlog) = broker.backlog(names, TopicRole::Source, group).await
+            && let Ok(cursor) = broker.cursor(names, TopicRole::Source, group).await
+        {
+            let (counters, destination) = (stage.board.counters(), destination.clone());
+            let (published, received) = (counters.confirmed, counters.received);
+            let sample = Event::Sampled { destination, cursor, backlog, published, received };
+            stage.recorder.record(sample);
+        }
     }
 }

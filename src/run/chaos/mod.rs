@@ -13,11 +13,11 @@ use tokio::sync::watch;
 
 use self::agenda::{Agenda, Entry};
 use super::stage::{Hired, LOOK_EVERY, Stage};
-use super::{feed, nemesis, program, staff};
+use super::{feed, monitor, nemesis, program, staff};
 use crate::checks::CheckSpec;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::faults::ground::Ground;
-use crate::names::{Cause, EventSet, Role, TopicRole};
+use crate::names::{Cause, EventSet, Role};
 use crate::plan::Unit;
 use crate::spec::chaos::{ChaosSpec, Kind, Step};
 use crate::spec::time::Time;
@@ -165,7 +165,7 @@ pub(super) async fn during(stage: &Arc<Stage>, phase: &str, phase_ends: impl Fut
     };
     tokio::select! {
         () = schedule => {}
-        () = sample_offsets(stage) => {}
+        () = monitor::sample_offsets(stage, SAMPLE_EVERY) => {}
         () = sample_sockets(stage) => {}
     }
 }
@@ -305,29 +305,6 @@ fn restart_idle(stage: &Arc<Stage>, spec: &ChaosSpec, ready: Vec<Process>) {
         let id = format!("{}-{}", spec.final_restart(), process.worker);
         stage.board.chaos.lock().agenda.reserve(&id, &process);
         inject::start(stage, Entry::new(id, Step::new(Kind::Terminate, 1)), Some(process), None);
-    }
-}
-
-async fn sample_offsets(stage: &Stage) {
-    let began = Instant::now();
-    loop {
-        sample(stage).await;
-        wait::late(Instant::now() + SAMPLE_EVERY.max(began.elapsed() / 1000)).await;
-    }
-}
-
-/// Records the position of each group. A broker that is down leaves a gap.
-pub(super) async fn sample(stage: &Stage) {
-    let (broker, names) = (&stage.broker, &stage.names);
-    for (destination, group) in &names.destinations {
-        if let Ok(backlog) = broker.backlog(names, TopicRole::Source, group).await
-            && let Ok(cursor) = broker.cursor(names, TopicRole::Source, group).await
-        {
-            let (counters, destination) = (stage.board.counters(), destination.clone());
-            let (published, received) = (counters.confirmed, counters.received);
-            let sample = Event::Sampled { destination, cursor, backlog, published, received };
-            stage.recorder.record(sample);
-        }
     }
 }
 
