@@ -84,6 +84,9 @@ impl Stage {
 
     /// The interval for polling servers. In a long wait, frequent polls take CPU from the workers.
     pub(super) fn poll_interval(&self) -> Duration {
+        if super::workload::is_large(&self.unit) {
+            return Duration::from_secs(1);
+        }
         let is_long = self.unit.state().is_some() || super::feed::is_streamed(&self.unit);
         Duration::from_millis(if is_long { 200 } else { 20 })
     }

@@ -103,9 +103,12 @@ pub(super) async fn watch(stage: Arc<Stage>) {
     }
     let (mut best, mut last) = ((0, 0), Instant::now());
     let (started, mut count) = (Instant::now(), EffectCount::default());
+    // Recovery times and a program's quiet period are measured with these samples.
+    let is_timed = has_programs || !stage.unit.faults.is_empty();
+    let every = if is_timed { SAMPLE_EVERY } else { stage.poll_interval() };
     while stage.board.halted().is_none() {
         // The interval grows, so that even a day has fewer than 10,000 samples.
-        wait::late(Instant::now() + SAMPLE_EVERY.max(started.elapsed() / 1000)).await;
+        wait::late(Instant::now() + every.max(started.elapsed() / 1000)).await;
         if has_programs && stage.unit.workers.values().any(|spec| spec.redrive.is_some()) {
             // The next sample catches up if the database is down.
             let _ = stage.ledger.mirror_effects().await;
