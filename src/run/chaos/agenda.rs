@@ -28,7 +28,8 @@ enum Resource {
 pub(super) struct Entry {
     pub id: String,
     pub step: Step,
-    skipped: u32,
+    /// Frames that have passed. Each process counts its own, because their commits interleave.
+    skipped: BTreeMap<Process, u32>,
     due_since: Option<Instant>,
 }
 
@@ -52,7 +53,7 @@ pub(super) struct Agenda {
 
 impl Entry {
     pub fn new(id: String, step: Step) -> Self {
-        Self { id, step, skipped: 0, due_since: None }
+        Self { id, step, skipped: BTreeMap::new(), due_since: None }
     }
 }
 
@@ -73,6 +74,7 @@ impl Agenda {
         process: &Process,
     ) -> Option<Entry> {
         let is_first = self.note(sign, ordinals, received)?;
+        let mut reached = Vec::new();
         for index in 0..self.due() {
             let entry = &mut self.pending[index];
             let awaited = entry.step.at.map(|at| match at {
@@ -80,16 +82,19 @@ impl Agenda {
                 Aim::AfterCommit => Sign::Committed,
                 Aim::BeforeAck | Aim::AfterAck => Sign::Ack,
             });
-            if awaited != Some(sign) || !(is_first || entry.skipped > 0) {
+            if awaited != Some(sign) {
                 continue;
             }
-            if entry.skipped < entry.step.skip.unwrap_or(0) {
-                entry.skipped += 1;
-            } else if let Some(entry) = self.start(index, Some(process)) {
-                return Some(entry);
+            // A step that cannot start here counts again from the next event.
+            match entry.skipped.remove(process).or(is_first.then_some(0)) {
+                Some(skipped) if skipped < entry.step.skip.unwrap_or(0) => {
+                    entry.skipped.insert(process.clone(), skipped + 1);
+                }
+                Some(_) => reached.push(index),
+                None => {}
             }
         }
-        None
+        reached.into_iter().find_map(|index| self.start(index, Some(process)))
     }
 
     /// Returns whether a step can start counting here; `None` for a frame that handles no event.
@@ -221,6 +226,20 @@ mod tests {
         assert_eq!(killed_at(None, &twice), Some(3));
         assert_eq!(killed_at(Some(1), &twice), Some(5));
         assert_eq!(killed_at(None, &[&[], &[], &[]]), Some(1), "statements without event ids");
+    }
+
+    #[test]
+    fn other_processes_and_faults_do_not_shift_the_chosen_commit() {
+        let (at, skip) = (Some(Aim::BeforeCommit), Some(1));
+        let mut agenda = agenda(&[Step { at, skip, ..Step::new(Kind::Kill, 1) }]);
+        let kills = |agenda: &mut Agenda, (name, event)| {
+            agenda.at_frame(Sign::Commit, &[event], 9, &process(name)).is_some()
+        };
+        agenda.reserve("other", &process("a"));
+        assert_eq!([("a", 1), ("b", 2), ("a", 1)].map(|own| kills(&mut agenda, own)), [false; 3]);
+        agenda.finish("other");
+        let killed = [("a", 1), ("a", 3), ("a", 3)].map(|own| kills(&mut agenda, own));
+        assert_eq!(killed, [false, false, true]);
     }
 
     #[test]
