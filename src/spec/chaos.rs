@@ -13,6 +13,9 @@ use crate::names::{BrokerKind, ID_PATTERN, wire_name};
 use crate::wire::BrokerError;
 
 pub(crate) const DEFAULT_STEPS: u32 = 10;
+/// Enough for every kind of fault, and for kills around the first three commits of an event.
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) const COVERING_STEPS: u32 = 24;
 pub(crate) const MOST_STEPS: u32 = 1000;
 
 /// A schedule of faults, generated from `seed` or listed under `steps`.
@@ -59,7 +62,8 @@ pub(crate) struct Step {
     /// Injects the fault at the next such frame, into the process that owns the frame.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) at: Option<Aim>,
-    /// With `at`: matching frames to let pass first. Commits count from an event's first commit.
+    /// With `at`: matching frames of the process to let pass first. Commits count from an event's
+    /// first commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) skip: Option<u32>,
     /// Without `at`: time between the step becoming due and its injection.

@@ -33,7 +33,7 @@ pub(crate) struct Options {
     /// Inject only these kinds of fault, separated by commas. Defaults to all that apply.
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = kind())]
     pub(super) faults: Vec<Kind>,
-    /// Schedule this many faults. Defaults to 18, or to more in a long run.
+    /// Schedule this many faults. Defaults to 24, or to more in a long run.
     #[arg(long, value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MOST_STEPS)))]
     pub(super) fault_count: Option<u32>,

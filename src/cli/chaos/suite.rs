@@ -9,15 +9,13 @@ use super::shrink::{Case, SMALL};
 use crate::cli::attempt::{Service, service_scenario};
 use crate::cli::generated::{block, merge};
 use crate::names::BrokerKind;
-use crate::spec::chaos::MOST_STEPS;
+use crate::spec::chaos::{COVERING_STEPS, MOST_STEPS};
 use crate::spec::time::Time;
 use crate::suite::manifest::Manifest;
 use crate::suite::vocabulary::WITHOUT_DATABASE;
 
 const DEFAULT_DURATION_MS: u64 = 30_000;
 const DEFAULT_INTERVAL_MS: u64 = 50;
-/// Enough for one fault of every kind, and a kill at every kind of frame.
-const LEAST_FAULTS: u64 = 18;
 /// Keeps a small workload running until a step with a `delay` is due.
 const TIMED_STEP_MS: u64 = 5000;
 /// The patterns that handle the events of a key in order, and that can do so in batches.
@@ -87,7 +85,8 @@ impl<'a> Generator<'a> {
     pub(super) fn seeded(&self) -> String {
         let Options { seeds, faults, fault_count, .. } = self.options;
         let scaled = self.duration_ms.map_or(u64::from(self.events) / 16_000, |ms| ms / 4000);
-        let count = fault_count.map_or(scaled.clamp(LEAST_FAULTS, MOST_STEPS.into()), u64::from);
+        let count =
+            fault_count.map_or(scaled.clamp(COVERING_STEPS.into(), MOST_STEPS.into()), u64::from);
         let scenario = |seed: &u64| {
             let mut chaos = json!({"seed": seed, "count": count});
             if !faults.is_empty() {

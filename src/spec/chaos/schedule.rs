@@ -7,14 +7,24 @@ use crate::spec::restart::HowDown;
 use crate::spec::time::Time;
 use crate::wire::BrokerError;
 
-/// Kills take these in turn. The first two expose most faulty consumers.
-const KILLS: [Option<Aim>; 5] = [
-    Some(Aim::AfterCommit),
-    Some(Aim::BeforeCommit),
-    Some(Aim::BeforeAck),
-    Some(Aim::AfterAck),
-    None,
+/// Kills take these frames and `skip` values in turn. A handler can commit several times for one
+/// event, and a read-only transaction also ends with a commit.
+const KILLS: [(Option<Aim>, Option<u32>); 12] = [
+    (Some(Aim::AfterCommit), None),
+    (Some(Aim::BeforeCommit), None),
+    (Some(Aim::BeforeAck), None),
+    (Some(Aim::AfterCommit), Some(1)),
+    (Some(Aim::AfterAck), None),
+    (Some(Aim::BeforeCommit), Some(1)),
+    (Some(Aim::AfterCommit), Some(2)),
+    (None, None),
+    (Some(Aim::BeforeCommit), Some(2)),
+    (Some(Aim::AfterCommit), Some(3)),
+    (Some(Aim::BeforeCommit), Some(3)),
+    (None, None),
 ];
+/// Stalls take these in turn. One races an open transaction, the other a committed claim.
+const STALLS: [Aim; 2] = [Aim::BeforeCommit, Aim::AfterCommit];
 const HELD: [Aim; 3] = [Aim::BeforeCommit, Aim::AfterCommit, Aim::BeforeAck];
 const CUTS: [HowCut; 5] = [
     HowCut::Refused,
@@ -45,34 +55,35 @@ impl Random {
 }
 
 impl ChaosSpec {
-    /// The explicit steps, or those of the seed. Every third generated step is a kill, and the
-    /// other kinds each occur once before any of them repeats.
+    /// The explicit steps, or those of the seed. Two in five generated steps are kills. The others
+    /// are dealt from a deck that has each kind once, and each of the `STALLS`.
     pub(crate) fn schedule(&self, setting: Setting, events: u32) -> Vec<Step> {
         let Some(mut random) = self.seed.map(Random) else { return self.steps.clone() };
         let is_chosen = |kind: &Kind| self.faults.is_empty() || self.faults.contains(kind);
-        let mut others = Kind::ALL.to_vec();
+        let mut others = [&Kind::ALL[..], &[Kind::Stall]].concat();
         others
             .retain(|kind| is_chosen(kind) && *kind != Kind::Kill && kind.lacks(setting).is_none());
         let count = u64::from(self.count.unwrap_or(DEFAULT_STEPS));
         // The last fifth of the workload is left for late steps and for recovery.
         let span = u64::from(events) * 4 / 5;
-        let (mut steps, mut deck, mut kills) = (Vec::<Step>::new(), Vec::new(), 0);
+        let (mut steps, mut deck) = (Vec::<Step>::new(), Vec::new());
+        let (mut kills, mut stalls) = (KILLS.into_iter().cycle(), STALLS.into_iter().cycle());
         for index in 0..count {
             let event = 1 + (span * index + random.below(span)) / count;
             let mut step = Step::new(Kind::Kill, u32::try_from(event).unwrap_or(events));
-            if is_chosen(&Kind::Kill) && (index.is_multiple_of(3) || others.is_empty()) {
-                step.at = KILLS[kills % KILLS.len()];
-                let is_later = kills >= KILLS.len() && step.at.is_some() && random.below(2) == 0;
-                step.skip = is_later.then_some(1);
-                kills += 1;
+            if is_chosen(&Kind::Kill) && (matches!(index % 5, 0 | 2) || others.is_empty()) {
+                (step.at, step.skip) = kills.next().unwrap_or_default();
+            } else if others.is_empty() {
+                break;
             } else {
                 if deck.is_empty() {
                     deck.clone_from(&others);
                 }
-                let Some(kind) = random.pick(&deck) else { break };
-                deck.retain(|other| *other != kind);
-                step.fault = kind;
+                step.fault = deck.remove(random.below(deck.len() as u64) as usize);
                 vary(&mut step, setting, &mut random);
+                if step.fault == Kind::Stall {
+                    step.at = stalls.next();
+                }
             }
             // A step without a frame starts during the previous fault or the recovery from it.
             if let (None, Some(previous)) = (step.at, steps.last()) {
@@ -92,7 +103,7 @@ fn vary(step: &mut Step, setting: Setting, random: &mut Random) {
     match step.fault {
         Kind::Kill | Kind::Terminate | Kind::Unload => step.lasts = None,
         Kind::Freeze => step.lasts = random.time(1000, 8000),
-        Kind::Stall => (step.at, step.lasts) = (Some(Aim::BeforeCommit), random.time(3000, 5000)),
+        Kind::Stall => step.lasts = random.time(3000, 5000),
         Kind::Cut => {
             step.link = random.pick(&[Server::Broker, Server::Database]);
             step.cut = random.pick(&CUTS);
@@ -117,6 +128,7 @@ mod tests {
 
     use super::*;
     use crate::names::BrokerKind;
+    use crate::spec::chaos::COVERING_STEPS;
 
     const CLUSTER: Setting =
         Setting { broker: BrokerKind::Kafka, nodes: 3, processes: 2, can_scale: true };
@@ -148,6 +160,20 @@ mod tests {
             assert!(steps.iter().all(|step| (1..=events).contains(&step.event)));
             assert!(steps.iter().all(|step| step.at.is_some() || !step.fault.needs_frame()));
             assert!(steps.iter().any(|step| step.delay.is_some()));
+        }
+    }
+
+    #[test]
+    fn every_seed_covers_each_kind_and_three_commits_of_an_event() {
+        for seed in 0..40 {
+            let spec = ChaosSpec { count: Some(COVERING_STEPS), ..seeded(seed, &[]) };
+            assert_eq!(kinds(&spec, CLUSTER).len(), Kind::ALL.len() - 1);
+            let steps = spec.schedule(CLUSTER, 600);
+            let has = |aim| steps.iter().any(|own| (own.fault, own.at, own.skip) == aim);
+            for at in [Some(Aim::BeforeCommit), Some(Aim::AfterCommit)] {
+                assert!([None, Some(1), Some(2)].iter().all(|skip| has((Kind::Kill, at, *skip))));
+                assert!(has((Kind::Stall, at, None)));
+            }
         }
     }
 
