@@ -30,6 +30,10 @@ fn every_chaos_option_reaches_a_valid_suite() {
             "events: 100|no-inbox|batch_events: 50|[26, 76]|dead_letters|bytes: 300|key_shared",
         ),
         ("--broker kafka --pattern announce-without-effect", "events: 600|reads|offsets"),
+        ("--broker kafka --pattern charge-without-key", "provider|charges"),
+        ("--broker kafka --pattern limited-issue --option stock=2", "issued|at_most|two-effects"),
+        ("--broker pulsar --pattern last-arrival", "agrees|at_most|two-effects"),
+        ("--broker pulsar --pattern batch --batch 5", "sums|exactly"),
         ("--broker pulsar --poison bad --dlq dead --single-instance -- true", "state|[301]"),
     ] {
         let printed = chaos(dir.path(), &format!("--print {line}"));
@@ -56,6 +60,7 @@ fn chaos_rejects_options_that_it_would_ignore() {
         ("--print --pattern no-inbx", "did you mean `no-inbox`?"),
         ("--print --faults leader_loss", "`nodes: 3`"),
         ("--faults unload", "requires Pulsar"),
+        ("--poison-events 2 --option stock=2", "cannot be used with a `stock`"),
         ("--workers java --batch 5", "--workers rust"),
     ] {
         let ended = chaos(dir.path(), &format!("--broker kafka {line}"));

@@ -101,6 +101,13 @@ pub(super) struct WorkerOptions {
     pub(super) producer_options: Vec<(String, String)>,
 }
 
+impl WorkerOptions {
+    /// The last value that `--option` gives this name.
+    pub(super) fn option(&self, name: &str) -> Option<&str> {
+        self.consumer_options.iter().rfind(|own| own.0 == name).map(|own| own.1.as_str())
+    }
+}
+
 /// Changes the options of `try` where they differ here.
 fn adapt(argument: Arg) -> Arg {
     match argument.get_id().as_str() {

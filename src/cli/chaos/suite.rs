@@ -68,6 +68,10 @@ impl<'a> Generator<'a> {
                 options.poison_events.is_some_and(|poison| poison > events / 2),
                 "--poison-events exceeds half of the events: lower it, or raise --events",
             ),
+            (
+                options.poison_events.is_some() && worker.option("stock").is_some(),
+                "--poison-events cannot be used with a `stock`: every request must be answered",
+            ),
             (worker.batch.is_some() && !can_batch, "--batch needs `--workers rust`"),
             (
                 worker.subscription.is_some() && broker != BrokerKind::Pulsar,
@@ -175,8 +179,8 @@ impl<'a> Generator<'a> {
     }
 
     fn is_sequential(&self) -> bool {
-        let mut options = self.options.worker.consumer_options.iter();
-        PLAIN_PATTERNS.contains(&self.pattern()) && options.all(|own| own.0 != "handler_threads")
+        PLAIN_PATTERNS.contains(&self.pattern())
+            && self.options.worker.option("handler_threads").is_none()
     }
 
     /// The events that must have an effect.
@@ -211,8 +215,12 @@ impl<'a> Generator<'a> {
             });
             merge(&mut all, &dlq);
         }
-        // The default control needs a `chaos` fault, and changes the consumer to this pattern.
-        if !has_faults || self.pattern() == WITHOUT_DATABASE {
+        if self.invariant().is_some_and(|check| check.get("charges").is_some()) {
+            all["topology"]["provider"] = json!({});
+        }
+        // The default control needs a `chaos` fault, changes the consumer to this pattern, and is
+        // caught by a missing effect.
+        if !has_faults || self.pattern() == WITHOUT_DATABASE || self.may_skip_effects() {
             let twice = json!({"effects": {"of": self.processed(), "count": {"exactly": 2}}});
             all["controls"] = json!([{
                 "id": "two-effects", "defect": "wrong_expectation", "change": {"checks": [twice]},
@@ -250,10 +258,33 @@ impl<'a> Generator<'a> {
         [consumer, producer]
     }
 
+    /// The check for what a pattern writes beside its effects.
+    fn invariant(&self) -> Option<Value> {
+        let stock = self.options.worker.option("stock").and_then(|own| own.parse::<u64>().ok());
+        Some(match self.pattern() {
+            "charge" | "charge-without-key" => {
+                json!({"charges": {"of": self.processed(), "count": {"exactly": 1}}})
+            }
+            "limited-issue" | "read-then-issue" | "issue-without-inbox" => {
+                json!({"issued": {"stock": stock?}})
+            }
+            "snapshot" | "last-arrival" => json!({"agrees": {}}),
+            "batch" | "batch-ack-first" | "log-apart" | "log-merged" => json!({"sums": {}}),
+            _ => return None,
+        })
+    }
+
+    /// Whether the pattern records an event as rejected or superseded, without an effect.
+    fn may_skip_effects(&self) -> bool {
+        self.invariant().is_some_and(|check| check.get("issued").or(check.get("agrees")).is_some())
+    }
+
     fn reference_checks(&self, events: u32) -> Vec<Value> {
-        let effects = json!({"effects": {"of": self.processed(), "count": {"exactly": 1}}});
+        let bound = if self.may_skip_effects() { "at_most" } else { "exactly" };
+        let effects = json!({"effects": {"of": self.processed(), "count": {bound: 1}}});
         let mut checks =
             vec![effects, json!({"conserved": {}}), json!({"drained": {}}), json!({"reads": {}})];
+        checks.extend(self.invariant());
         // A Pulsar consumer that nacks after a database error gives up order.
         let keeps_order = match self.broker {
             BrokerKind::Kafka => self.is_sequential(),
