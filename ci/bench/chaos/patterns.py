@@ -8,18 +8,28 @@ import time
 
 from measure import Bench, read_json, subject
 
+# Each consumer pattern that can lose or duplicate an effect, with the option that it requires.
 PATTERNS = ("no-inbox,unguarded,ack-then-effect,inbox-before,inbox-after,find-then-insert,"
-            "announce-without-effect")
+            "announce-without-effect,lease-without-generation,processing-is-done,"
+            "batch-ack-first,issue-without-inbox,last-arrival,charge-without-key")
+OPTIONS = {
+    "lease-without-generation": "lease_ms=1000",
+    "processing-is-done": "lease_ms=30000",
+    "batch-ack-first": "batch_events=5",
+    "issue-without-inbox": "stock=3",
+}
 
-bench = Bench(__doc__, patterns=PATTERNS, seed=1)
+bench = Bench(__doc__, patterns=PATTERNS, seed=1, replays=5)
 for pattern in bench.args.patterns.split(","):
     directory, began = bench.dir / pattern, time.time()
-    run = bench.chaos(directory, "--pattern", pattern, "--seed", bench.args.seed)
+    option = ["--option", OPTIONS[pattern]] if pattern in OPTIONS else []
+    run = bench.chaos(directory, "--pattern", pattern, *option, "--seed", bench.args.seed,
+                      "--replays", bench.args.replays)
     report = directory / "out/report.json"
     (cell,) = read_json(report)["cells"]
     found = report.stat().st_mtime - began
     is_found = cell["outcome"] == "fail" and any(
-        finding["check"] == "effects" and finding["outcome"] == "violated"
+        finding["check"] in ("effects", "charges") and finding["outcome"] == "violated"
         for finding in cell["findings"])
     bench.check(is_found and found <= 120,
                 f"{pattern}: {cell['outcome']} after {found:.0f} s: {cell['reason'][:100]}")
