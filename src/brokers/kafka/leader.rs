@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use super::wire::{Answer, Request, ask};
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::{MetadataRequest, TopicName};
 
-const METADATA: (i16, i16) = (3, 9);
+use super::wire::call;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Leader {
@@ -15,35 +16,15 @@ pub(crate) struct Leader {
 }
 
 pub(crate) async fn of(address: &str, topic: &str) -> Result<Leader, String> {
-    let mut request = Request::new(METADATA.0, METADATA.1);
-    request.list(1).text(topic).no_tags().raw(&[0, 0, 0]).no_tags();
-    let response = ask(address, &request.bytes(), Duration::from_secs(2)).await?;
-    let leader = Answer::new(&response).and_then(|mut own| read(&mut own));
-    leader.ok_or_else(|| format!("no metadata for {topic}"))
-}
-
-fn read(response: &mut Answer<'_>) -> Option<Leader> {
-    let _throttle = response.raw::<4>()?;
-    for _ in 0..response.list()? {
-        let _broker = (response.raw::<4>()?, response.text()?, response.raw::<4>()?);
-        let _rack = response.text()?;
-        response.tags()?;
-    }
-    let _cluster = (response.text()?, response.raw::<4>()?, response.list()?);
-    let _topic = (response.raw::<2>()?, response.text()?, response.raw::<1>()?);
-    let (mut node, mut is_replicated) = (None, true);
-    for _ in 0..response.list()? {
-        let (_error, partition) = (response.raw::<2>()?, i32::from_be_bytes(response.raw()?));
-        let (leader, _epoch) = (i32::from_be_bytes(response.raw()?), response.raw::<4>()?);
-        let (replicas, in_sync, _offline) = (ids(response)?, ids(response)?, ids(response)?);
-        response.tags()?;
-        node = node.or((partition == 0).then_some(leader));
-        is_replicated &= replicas == in_sync;
-    }
-    Some(Leader { node: node?, is_replicated })
-}
-
-/// Skips a list of node ids and returns its length.
-fn ids(response: &mut Answer<'_>) -> Option<usize> {
-    (0..response.list()?).map(|_| response.raw::<4>().map(|_| 1_usize)).sum()
+    let name = TopicName(topic.to_owned().into());
+    let request = MetadataRequest::default()
+        .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
+        .with_allow_auto_topic_creation(false);
+    let response = call(address, request, 9, Duration::from_secs(2)).await?;
+    let partitions = || response.topics.iter().flat_map(|own| &own.partitions);
+    let first = partitions().find(|own| own.partition_index == 0);
+    Ok(Leader {
+        node: first.ok_or_else(|| format!("no metadata for {topic}"))?.leader_id.0,
+        is_replicated: partitions().all(|own| own.isr_nodes.len() == own.replica_nodes.len()),
+    })
 }

@@ -1,109 +1,54 @@
 //! Removes the members of a consumer group, as the expiry of their sessions would.
 
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::leave_group_request::MemberIdentity;
+use kafka_protocol::messages::{
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId,
+    LeaveGroupRequest,
+};
+use kafka_protocol::protocol::StrBytes;
+
 use super::client::REQUEST_LIMIT;
-use super::wire::{Answer, Request, ask};
-
-/// API keys and versions.
-const FIND_COORDINATOR: (i16, i16) = (10, 3);
-const DESCRIBE_GROUPS: (i16, i16) = (15, 5);
-const CONSUMER_GROUP_DESCRIBE: (i16, i16) = (69, 0);
-const LEAVE_GROUP: (i16, i16) = (13, 4);
-
-/// The member id, and the instance id of a static member.
-type Member = (String, String);
-
-async fn call<T>(
-    address: &str,
-    (api, version): (i16, i16),
-    write: impl FnOnce(&mut Request) -> &mut Request,
-    read: impl FnOnce(&mut Answer<'_>) -> Option<T>,
-) -> Result<T, String> {
-    let mut request = Request::new(api, version);
-    write(&mut request).no_tags();
-    let response = ask(address, &request.bytes(), REQUEST_LIMIT).await?;
-    // Each response starts with the throttle time.
-    let read =
-        Answer::new(&response).and_then(|mut own| own.raw::<4>().and_then(|_| read(&mut own)));
-    read.ok_or_else(|| format!("request {api} failed"))
-}
-
-fn skip_texts(response: &mut Answer<'_>, count: usize) -> Option<()> {
-    (0..count).try_for_each(|_| response.text().map(drop))
-}
-
-fn coordinator(response: &mut Answer<'_>) -> Option<String> {
-    let (error, _message, _node) = (response.raw()?, response.text()?, response.raw::<4>()?);
-    let (host, port) = (response.text()?, i32::from_be_bytes(response.raw()?));
-    (error == [0, 0]).then(|| format!("{host}:{port}"))
-}
-
-fn classic_members(response: &mut Answer<'_>) -> Option<Vec<Member>> {
-    let _group = (response.list()?, response.raw::<2>()?, skip_texts(response, 4)?);
-    let members = (0..response.list()?).map(|_| {
-        let member = (response.text()?, response.text()?);
-        skip_texts(response, 4)?;
-        response.tags().map(|()| member)
-    });
-    members.collect()
-}
-
-/// The same for `group.protocol=consumer`.
-fn consumer_members(response: &mut Answer<'_>) -> Option<Vec<Member>> {
-    let _group = (response.list()?, response.raw::<2>()?, skip_texts(response, 3)?);
-    let (_epochs, _assignor) = (response.raw::<8>()?, response.text()?);
-    let members = (0..response.list()?).map(|_| {
-        let member = (response.text()?, response.text()?);
-        let _client = (response.text()?, response.raw::<4>()?, skip_texts(response, 2)?);
-        let topics_and_pattern = response.list()? + 1;
-        skip_texts(response, topics_and_pattern)?;
-        for _assignment in ["current", "target"] {
-            for _ in 0..response.list()? {
-                let _topic = (response.raw::<16>()?, response.text()?);
-                (0..response.list()?).try_for_each(|_| response.raw::<4>().map(drop))?;
-                response.tags()?;
-            }
-            response.tags()?;
-        }
-        response.tags().map(|()| member)
-    });
-    members.collect()
-}
-
-fn leave<'a>(request: &'a mut Request, group: &str, members: &[Member]) -> &'a mut Request {
-    request.text(group).list(members.len());
-    for (id, instance) in members {
-        match instance.as_str() {
-            "" => request.text(id).raw(&[0]).no_tags(),
-            instance => request.text(id).text(instance).no_tags(),
-        };
-    }
-    request
-}
-
-fn removed(response: &mut Answer<'_>) -> Option<u32> {
-    response.raw::<2>()?;
-    let each = (0..response.list()?).map(|_| {
-        skip_texts(response, 2)?;
-        let error = response.raw()?;
-        response.tags().map(|()| u32::from(error == [0, 0]))
-    });
-    each.sum()
-}
+use super::wire::call;
 
 /// Returns how many members the coordinator removed.
 pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, String> {
-    let address =
-        call(bootstrap, FIND_COORDINATOR, |r| r.text(group).raw(&[0]), coordinator).await?;
-    let mut members =
-        call(&address, DESCRIBE_GROUPS, |r| r.list(1).text(group).raw(&[0]), classic_members)
-            .await?;
-    if members.is_empty() {
-        let api = CONSUMER_GROUP_DESCRIBE;
-        members =
-            call(&address, api, |r| r.list(1).text(group).raw(&[0]), consumer_members).await?;
-    }
+    let group = GroupId(group.to_owned().into());
+    let address = coordinator(bootstrap, &group).await?;
+    let members = members(&address, &group).await?;
     if members.is_empty() {
         return Ok(0);
     }
-    call(&address, LEAVE_GROUP, |request| leave(request, group, &members), removed).await
+    let request = LeaveGroupRequest::default().with_group_id(group).with_members(members);
+    let response = call(&address, request, 4, REQUEST_LIMIT).await?;
+    Ok(response.members.iter().map(|member| u32::from(member.error_code == 0)).sum())
+}
+
+async fn coordinator(bootstrap: &str, group: &GroupId) -> Result<String, String> {
+    let request = FindCoordinatorRequest::default().with_key(group.0.clone());
+    let response = call(bootstrap, request, 3, REQUEST_LIMIT).await?;
+    match ResponseError::try_from_code(response.error_code) {
+        Some(error) => Err(format!("no group coordinator: {error}")),
+        None => Ok(format!("{}:{}", response.host, response.port)),
+    }
+}
+
+async fn members(address: &str, group: &GroupId) -> Result<Vec<MemberIdentity>, String> {
+    let request = DescribeGroupsRequest::default().with_groups(vec![group.clone()]);
+    let groups = call(address, request, 5, REQUEST_LIMIT).await?.groups;
+    let members = groups.into_iter().flat_map(|own| own.members);
+    let classic: Vec<_> =
+        members.map(|own| identity(own.member_id, own.group_instance_id)).collect();
+    if !classic.is_empty() {
+        return Ok(classic);
+    }
+    // A group with `group.protocol=consumer` has its own request.
+    let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![group.clone()]);
+    let groups = call(address, request, 0, REQUEST_LIMIT).await?.groups;
+    let members = groups.into_iter().flat_map(|own| own.members);
+    Ok(members.map(|own| identity(own.member_id, own.instance_id)).collect())
+}
+
+fn identity(member_id: StrBytes, instance_id: Option<StrBytes>) -> MemberIdentity {
+    MemberIdentity::default().with_member_id(member_id).with_group_instance_id(instance_id)
 }

@@ -8,6 +8,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use crate::brokers::external::kafka;
+use crate::brokers::external::transport::Stream;
+
 /// Longest answer that is read; the state of ten thousand records has about 200 KB.
 const MAX_ANSWER: usize = 4 * 1024 * 1024;
 
@@ -27,6 +30,27 @@ pub(super) async fn ask(address: &str, request: &[u8], limit: Duration) -> Resul
         stream.read_exact(&mut answer).await?;
         Ok::<_, std::io::Error>(answer)
     };
+    within(limit, exchange).await
+}
+
+/// Like [`ask`], for a request type of the `kafka-protocol` crate.
+pub(super) async fn call<R: kafka_protocol::protocol::Request>(
+    address: &str,
+    request: R,
+    version: i16,
+    limit: Duration,
+) -> Result<R::Response, String> {
+    let exchange = async {
+        let mut stream: Stream = Box::new(TcpStream::connect(address).await?);
+        kafka::call(&mut stream, request, version).await
+    };
+    within(limit, exchange).await
+}
+
+async fn within<T>(
+    limit: Duration,
+    exchange: impl Future<Output = std::io::Result<T>>,
+) -> Result<T, String> {
     timeout(limit, exchange)
         .await
         .map_err(|_| format!("no response within {} ms", limit.as_millis()))?
