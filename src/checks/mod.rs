@@ -339,6 +339,7 @@ impl CheckSpec {
     pub fn needs(&self) -> Option<Need<'_>> {
         match self {
             Self::Effects(spec) => spec.after.as_deref().map(Need::AuditAfter),
+            Self::Answers(_) => Some(Need::Inbox),
             Self::Lookups(_) => Some(Need::Lookups),
             Self::Statements(_) => Some(Need::Statements),
             Self::Survives(_) => Some(Need::Settings),
@@ -364,6 +365,8 @@ pub enum Need<'a> {
     End(&'a str),
     /// Each group's offsets and backlog, at short intervals.
     Samples,
+    /// Every inbox row, even of a large workload.
+    Inbox,
 }
 
 /// Checks that apply to every unit, without being listed in the scenario.

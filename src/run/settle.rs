@@ -10,7 +10,7 @@ use super::node::Node;
 use super::scenario;
 use super::stage::Stage;
 use super::{feed, workload};
-use crate::checks::CheckSpec;
+use crate::checks::Need;
 use crate::env::EnvError;
 use crate::env::ledger::tables::Inbox;
 use crate::evidence::Recorder;
@@ -156,9 +156,7 @@ async fn final_reads(stage: &Stage, audited: &mut Vec<i64>) -> Result<String, En
     for (process, sent) in stage.board.statements() {
         stage.recorder.record(Event::Statements { process, sent });
     }
-    // Only `answers` uses the inbox rows of events that have an effect.
-    let has_answers = stage.unit.checks.iter().any(|check| matches!(check, CheckSpec::Answers(_)));
-    let inbox = if has_answers || !workload::is_large(&stage.unit) {
+    let inbox = if stage.unit.needs(Need::Inbox) || !workload::is_large(&stage.unit) {
         Inbox::All
     } else {
         Inbox::Superseded
