@@ -14,7 +14,7 @@ use super::index::is_per_event;
 /// The history of a workload with at least this many events is compressed.
 const LARGE: u32 = 10_000;
 pub(super) const BUFFER_BYTES: usize = 128 * 1024;
-/// Blocks that the decompressing thread may read ahead.
+/// Blocks that are decompressed while the previous ones are visited.
 const BLOCKS_AHEAD: usize = 32;
 
 /// The path of a unit's history below the output directory.
@@ -138,17 +138,22 @@ pub(super) fn each_line(
 ) -> Result<(), HistoryError> {
     let failed = |source| unreadable(path, source);
     let file = File::open(path).map_err(failed)?;
-    let visit_block =
+    let mut visit_block =
         |block: io::Result<String>| lines(&block.map_err(failed)?).try_for_each(&mut visit);
     if !is_compressed(path) {
         return blocks(file).try_for_each(visit_block);
     }
-    let decoder = zstd::Decoder::new(file).map_err(failed)?;
-    std::thread::scope(|scope| {
-        let (sender, receiver) = std::sync::mpsc::sync_channel(BLOCKS_AHEAD);
-        scope.spawn(move || blocks(decoder).try_for_each(|block| sender.send(block)));
-        receiver.into_iter().try_for_each(visit_block)
-    })
+    let mut blocks = blocks(zstd::Decoder::new(file).map_err(failed)?);
+    let mut ready = Vec::from_iter(blocks.next());
+    while !ready.is_empty() {
+        let mut next = Vec::new();
+        rayon::in_place_scope(|scope| {
+            scope.spawn(|_| next.extend(blocks.by_ref().take(BLOCKS_AHEAD)));
+            ready.into_iter().try_for_each(&mut visit_block)
+        })?;
+        ready = next;
+    }
+    Ok(())
 }
 
 /// Reads runs of whole lines.
