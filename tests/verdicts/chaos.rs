@@ -143,6 +143,7 @@ fn a_refused_publish_violates_a_check_unless_chaos_can_explain_it() {
         let mut scope: Scope = serde_json::from_value(spec["scope"].clone()).unwrap();
         assert_eq!(check.examine(&history, &scope).result, FindingResult::Violated);
         scope.faults = vec![schedule(Some(1), &["cut"])];
-        assert_eq!(check.examine(&history, &scope).result, FindingResult::Holds, "{check:?}");
+        // The history has no other event to examine.
+        assert_eq!(check.examine(&history, &scope).result, FindingResult::Indeterminate);
     }
 }
