@@ -79,7 +79,7 @@ impl KafkaObserver {
     fn through_gateway(session: &Session) -> Result<Self> {
         let port = session.gateway.port(Route::new(Traffic::Runner, session.bootstrap.clone()))?;
         let group = format!("{}observer", session.prefix);
-        Self::with_group(&format!("127.0.0.1:{port}"), 0, group).map_err(Error::other)
+        Ok(Self::with_group(&format!("127.0.0.1:{port}"), 0, group))
     }
 
     /// Connects to every broker and tries each permission that units need.

@@ -4,6 +4,7 @@
 
 mod attest;
 mod client;
+mod clients;
 mod compaction;
 pub(super) mod external;
 mod features;
@@ -18,14 +19,15 @@ mod topics;
 mod wire;
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use rdkafka::admin::{AdminClient, AdminOptions, ResourceSpecifier};
+use rdkafka::admin::{AdminOptions, ResourceSpecifier};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
-use self::client::{CALL_LIMIT, Observing, REQUEST_LIMIT, Shape, Traced};
+use self::client::{CALL_LIMIT, Observing, REQUEST_LIMIT, Shape};
+use self::clients::Clients;
 pub use self::server::server_spec;
 use super::{Answer, Attestation, Broker, BrokerError, LogSink, UnitNames};
 use crate::evidence::cursor::Cursor;
@@ -47,10 +49,7 @@ pub struct KafkaObserver {
     remote: Option<external::Remote>,
     /// The group id of readers. They never join the group.
     reader_group: String,
-    admin: AdminClient<Traced>,
-    look: Arc<Observing>,
-    /// A client can only ask for the offsets of the group in its own configuration.
-    by_group: Mutex<HashMap<String, Arc<Observing>>>,
+    clients: Clients,
     /// By group: the stretch of a log that it was last found before, and the messages in it.
     tails: Mutex<HashMap<String, (Marks, u64)>>,
 }
@@ -62,43 +61,37 @@ impl KafkaObserver {
     /// An observer of the broker at `bootstrap` (`host:port` of the observer's listener), which is
     /// one of so many.
     pub fn new(bootstrap: &str, brokers: usize) -> Result<Self, BrokerError> {
-        Self::with_group(bootstrap, brokers, OBSERVER_GROUP.to_owned())
+        let observer = Self::with_group(bootstrap, brokers, OBSERVER_GROUP.to_owned());
+        observer.clients.admin()?;
+        Ok(observer)
     }
 
-    fn with_group(bootstrap: &str, brokers: usize, group: String) -> Result<Self, BrokerError> {
-        let made = |error: KafkaError| trouble("create a client", &error);
-        Ok(Self {
+    fn with_group(bootstrap: &str, brokers: usize, group: String) -> Self {
+        Self {
             bootstrap: bootstrap.to_owned(),
             brokers: (1..).take(brokers).collect(),
-            admin: client::config(bootstrap).create_with_context(Traced).map_err(made)?,
-            look: Arc::new(client::observing(bootstrap, &group).map_err(made)?),
+            clients: Clients::new(bootstrap),
             remote: None,
             reader_group: group,
-            by_group: Mutex::new(HashMap::new()),
             tails: Mutex::default(),
-        })
-    }
-
-    /// The client that may ask for a group's offsets; kept, because a gate asks many times.
-    fn of_group(&self, group: &str) -> Result<Arc<Observing>, KafkaError> {
-        let mut clients = self.by_group.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = clients.get(group) {
-            return Ok(Arc::clone(known));
         }
-        let made = Arc::new(client::observing(&self.bootstrap, group)?);
-        clients.insert(group.to_owned(), Arc::clone(&made));
-        Ok(made)
     }
 
-    /// Lets go of the clients of these groups; closing one may block, so it is done elsewhere.
+    /// Makes one blocking call about a topic.
+    async fn look<T: Send + 'static>(
+        &self,
+        what: &str,
+        topic: &str,
+        call: impl FnOnce(&Observing, &str) -> Result<T, KafkaError> + Send + 'static,
+    ) -> Result<T, BrokerError> {
+        let topic = topic.to_owned();
+        self.clients.call(&self.reader_group, what, move |client| call(client, &topic)).await
+    }
+
     fn forget(&self, groups: &[&str]) {
-        let mut clients = self.by_group.lock().unwrap_or_else(PoisonError::into_inner);
-        let gone: Vec<_> = groups.iter().filter_map(|group| clients.remove(*group)).collect();
-        drop(clients);
+        self.clients.forget(groups);
         let mut tails = self.tails.lock().unwrap_or_else(PoisonError::into_inner);
         tails.retain(|group, _| !groups.contains(&group.as_str()));
-        drop(tails);
-        tokio::task::spawn_blocking(move || drop(gone));
     }
 
     /// Messages in a stretch of a log: the end of a transaction takes an offset and is none.
@@ -123,10 +116,11 @@ impl KafkaObserver {
         topic: &str,
     ) -> Result<Option<BTreeMap<i32, (i64, i64)>>, BrokerError> {
         let Some(partitions) = self.partitions(topic).await? else { return Ok(None) };
-        let (look, topic) = (Arc::clone(&self.look), topic.to_owned());
-        blocking("read watermarks", move || client::watermarks(&look, &topic, partitions))
-            .await
-            .map(Some)
+        self.look("read watermarks", topic, move |own, topic| {
+            client::watermarks(own, topic, partitions)
+        })
+        .await
+        .map(Some)
     }
 
     async fn partitions(&self, topic: &str) -> Result<Option<i32>, BrokerError> {
@@ -142,17 +136,15 @@ impl KafkaObserver {
         group: &str,
         partitions: i32,
     ) -> Result<BTreeMap<i32, i64>, BrokerError> {
-        let what = "read committed offsets";
-        let of_group = self.of_group(group).map_err(|e| trouble(what, &e))?;
-        let topic = topic.to_owned();
-        blocking(what, move || client::committed(&of_group, &topic, partitions)).await
+        let (what, topic) = ("read committed offsets", topic.to_owned());
+        self.clients.call(group, what, move |own| client::committed(own, &topic, partitions)).await
     }
 
     /// All settings of a topic.
     async fn described(&self, topic: &str) -> Result<BTreeMap<String, String>, BrokerError> {
         let what = "read the topic configuration";
         let topic = ResourceSpecifier::Topic(topic);
-        let described = self.admin.describe_configs([&topic], &options()).await;
+        let described = self.clients.admin()?.describe_configs([&topic], &options()).await;
         match described.map_err(|e| trouble(what, &e))?.pop() {
             Some(Ok(own)) => {
                 let entries = own.entries.into_iter();
@@ -192,6 +184,8 @@ impl Broker for KafkaObserver {
     }
 
     async fn probe_ready(&self) -> Result<(), BrokerError> {
+        // The broker may have restarted.
+        self.clients.reset();
         let topic = probe::unique_topic();
         self.create_topic(&topic, 1, std::iter::empty()).await?;
         let outcome = self.probe(&topic).await;
@@ -408,7 +402,7 @@ impl Broker for KafkaObserver {
         let groups: Vec<&str> =
             names.destinations.values().chain([&names.redriver]).map(String::as_str).collect();
         self.forget(&groups);
-        let results = self.admin.delete_groups(&groups, &options()).await;
+        let results = self.clients.admin()?.delete_groups(&groups, &options()).await;
         for result in results.map_err(|e| trouble("delete groups", &e))? {
             match result {
                 Ok(_)

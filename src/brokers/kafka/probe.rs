@@ -2,7 +2,6 @@
 //! A name that nobody else uses comes in; "units can work here" or what is missing comes out.
 //! It must never touch a topic or group of a unit.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -10,7 +9,7 @@ use rdkafka::producer::{FutureProducer, FutureRecord};
 use rdkafka::util::Timeout;
 
 use super::client::{self, REQUEST_LIMIT};
-use super::{KafkaObserver, blocking, trouble};
+use super::{KafkaObserver, trouble};
 use crate::brokers::BrokerError;
 use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
@@ -29,9 +28,8 @@ pub(super) fn unique_topic() -> String {
 impl KafkaObserver {
     /// Produces to the probe's topic, reads it back, and asks a group's coordinator.
     pub(super) async fn probe(&self, topic: &str) -> Result<(), BrokerError> {
-        let (look, name) = (Arc::clone(&self.look), topic.to_owned());
         if self.remote.is_none()
-            && !blocking("check the replicas", move || client::is_whole(&look, &name)).await?
+            && !self.look("check the replicas", topic, client::is_whole).await?
         {
             return Err(trouble("probe", &"a broker has not rejoined the cluster yet"));
         }
@@ -47,8 +45,10 @@ impl KafkaObserver {
         }
         // The first use of any group makes the offsets topic, which takes a second or two that
         // the first unit should not pay.
-        let (look, name) = (Arc::clone(&self.look), topic.to_owned());
-        blocking("query the group coordinator", move || client::committed(&look, &name, 1)).await?;
+        self.look("query the group coordinator", topic, |own, topic| {
+            client::committed(own, topic, 1)
+        })
+        .await?;
         Ok(())
     }
 

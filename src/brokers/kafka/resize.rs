@@ -14,7 +14,7 @@ impl KafkaObserver {
         };
         let after = before + 1;
         let wanted = NewPartitions::new(topic, after.unsigned_abs() as usize);
-        let results = self.admin.create_partitions([&wanted], &options()).await;
+        let results = self.clients.admin()?.create_partitions([&wanted], &options()).await;
         if let Some(Err((_, code))) = results.map_err(|e| trouble("add a partition", &e))?.pop() {
             return Ok(Answer { text: format!("{topic}: {code}"), holds: false });
         }
@@ -37,7 +37,11 @@ impl KafkaObserver {
             let added = ends.add_partition_offset(topic, *partition, Offset::Offset(*high));
             added.map_err(|e| trouble(what, &e))?;
         }
-        self.admin.delete_records(&ends, &options()).await.map_err(|e| trouble(what, &e))?;
+        self.clients
+            .admin()?
+            .delete_records(&ends, &options())
+            .await
+            .map_err(|e| trouble(what, &e))?;
         let after = self.watermarks(topic).await?.unwrap_or_default();
         let starts = before.values().zip(after.values());
         let deleted: i64 = starts.map(|((old, _), (new, _))| new - old).sum();

@@ -58,7 +58,7 @@ impl KafkaObserver {
             wanted = wanted.set(name, value);
         }
         let what = "set up a group";
-        let results = self.admin.alter_configs([&wanted], &options()).await;
+        let results = self.clients.admin()?.alter_configs([&wanted], &options()).await;
         for result in results.map_err(|e| trouble(what, &e))? {
             result.map_err(|(_, code)| trouble(what, &format!("{settings:?}: {code}")))?;
         }

@@ -1,20 +1,18 @@
 //! Creates and deletes topics, and waits until the broker's metadata shows the change.
 
-use std::sync::Arc;
 use std::time::Instant;
 
 use rdkafka::admin::{NewTopic, TopicReplication};
 use rdkafka::error::RDKafkaErrorCode;
 
 use super::client::{self, REQUEST_LIMIT, Shape};
-use super::{KafkaObserver, LOOK_EVERY, blocking, options, trouble};
+use super::{KafkaObserver, LOOK_EVERY, options, trouble};
 use crate::brokers::BrokerError;
 use crate::wait::{self, Seen};
 
 impl KafkaObserver {
     pub(super) async fn shape(&self, topic: &str) -> Result<Shape, BrokerError> {
-        let (look, topic) = (Arc::clone(&self.look), topic.to_owned());
-        blocking("read topic metadata", move || client::shape(&look, &topic)).await
+        self.look("read topic metadata", topic, client::shape).await
     }
 
     /// Creates a topic and waits until every partition of it has a leader.
@@ -35,7 +33,7 @@ impl KafkaObserver {
         for (name, value) in settings {
             wanted = wanted.set(name, value);
         }
-        let results = self.admin.create_topics([&wanted], &options()).await;
+        let results = self.clients.admin()?.create_topics([&wanted], &options()).await;
         let answer = match results.map_err(|e| trouble(what, &e))?.pop() {
             Some(Ok(name)) => format!("created {name}"),
             // Calls may be repeated.
@@ -53,7 +51,7 @@ impl KafkaObserver {
     }
 
     pub(super) async fn delete_topics(&self, topics: &[&str]) -> Result<(), BrokerError> {
-        let results = self.admin.delete_topics(topics, &options()).await;
+        let results = self.clients.admin()?.delete_topics(topics, &options()).await;
         for result in results.map_err(|e| trouble("delete topics", &e))? {
             match result {
                 Ok(_) | Err((_, RDKafkaErrorCode::UnknownTopicOrPartition)) => {}

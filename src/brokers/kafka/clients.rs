@@ -1,0 +1,110 @@
+//! Keeps the observer's librdkafka clients between calls, and replaces them after an outage:
+//! librdkafka can stay disconnected for good after its only broker has restarted.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use rdkafka::admin::AdminClient;
+use rdkafka::error::KafkaError;
+
+use super::client::{self, Observing, Traced};
+use super::{blocking, trouble};
+use crate::brokers::BrokerError;
+
+pub(super) struct Clients {
+    bootstrap: String,
+    open: Mutex<Open>,
+}
+
+#[derive(Default)]
+struct Open {
+    admin: Option<Arc<AdminClient<Traced>>>,
+    /// A client can only ask for the offsets of the group in its own configuration.
+    by_group: HashMap<String, Arc<Observing>>,
+}
+
+impl Clients {
+    pub(super) fn new(bootstrap: &str) -> Self {
+        Self { bootstrap: bootstrap.to_owned(), open: Mutex::default() }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Open> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn admin(&self) -> Result<Arc<AdminClient<Traced>>, BrokerError> {
+        let mut open = self.lock();
+        let admin = match open.admin.take() {
+            Some(known) => known,
+            None => {
+                let made = client::config(&self.bootstrap).create_with_context(Traced);
+                Arc::new(made.map_err(|e| trouble("create a client", &e))?)
+            }
+        };
+        Ok(Arc::clone(open.admin.insert(admin)))
+    }
+
+    fn of_group(&self, group: &str) -> Result<Arc<Observing>, KafkaError> {
+        let mut open = self.lock();
+        if let Some(known) = open.by_group.get(group) {
+            return Ok(Arc::clone(known));
+        }
+        let made = Arc::new(client::observing(&self.bootstrap, group)?);
+        open.by_group.insert(group.to_owned(), Arc::clone(&made));
+        Ok(made)
+    }
+
+    /// Makes one blocking call. After a connection error, later calls get new clients.
+    pub(super) async fn call<T: Send + 'static>(
+        &self,
+        group: &str,
+        what: &str,
+        call: impl FnOnce(&Observing) -> Result<T, KafkaError> + Send + 'static,
+    ) -> Result<T, BrokerError> {
+        let client = self.of_group(group).map_err(|e| trouble(what, &e))?;
+        let result = blocking(what, move || Ok(call(&client))).await?;
+        if result.as_ref().is_err_and(client::is_passing) {
+            self.reset();
+        }
+        result.map_err(|e| trouble(what, &e))
+    }
+
+    /// Calls in progress keep their clients.
+    pub(super) fn reset(&self) {
+        close(std::mem::take(&mut *self.lock()));
+    }
+
+    pub(super) fn forget(&self, groups: &[&str]) {
+        let mut open = self.lock();
+        close(Vec::from_iter(groups.iter().filter_map(|group| open.by_group.remove(*group))));
+    }
+}
+
+/// Closing a client can block.
+fn close(clients: impl Send + 'static) {
+    tokio::task::spawn_blocking(move || drop(clients));
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use rdkafka::error::RDKafkaErrorCode::{BrokerTransportFailure, TopicAuthorizationFailed};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_a_connection_error_replaces_the_clients() {
+        let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let clients = Clients::new(&silent.local_addr().expect("an address").to_string());
+        let both = || (clients.admin().expect("made"), clients.of_group("other").expect("made"));
+        for (code, is_kept) in [(TopicAuthorizationFailed, true), (BrokerTransportFailure, false)] {
+            let before = both();
+            let fail = move |_: &Observing| Err::<(), _>(KafkaError::MetadataFetch(code));
+            assert!(clients.call("group", "read", fail).await.is_err());
+            let after = both();
+            let kept = [Arc::ptr_eq(&before.0, &after.0), Arc::ptr_eq(&before.1, &after.1)];
+            assert_eq!(kept, [is_kept; 2], "{code}");
+        }
+    }
+}
