@@ -7,12 +7,13 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::validity::Problem;
+use super::validity::{Problem, is_program};
 use crate::checks::observed::{
     entries, keeps_acknowledged, message, other_roles, source_positions, written,
 };
 use crate::evidence::History;
 use crate::evidence::event::{At, Event, Exit, Process, ReadWhy};
+use crate::names::event_id::ordinal_of;
 use crate::names::{CallOutcome, Cause, Operation, Place, Point, Position, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::share::{has_copies, has_first};
@@ -68,6 +69,7 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
     for row in history.audit(ReadWhy::Final).filter(|_| unit.state().is_none()) {
         if let Some(process) = consumers.get(&row.application)
             && !heard.contains(&(*process, row.event.as_str()))
+            && !(is_program(unit, process) && is_phantom(history, &row.event))
         {
             let why = || format!("an effect for {} without a reported delivery", row.event);
             wrong.entry(process).or_insert_with(why);
@@ -80,6 +82,12 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
         Problem::new(Cause::RunnerError, format!("inconsistent report from {process}: {why}"))
     };
     wrong.into_iter().map(problem).collect()
+}
+
+/// Whether this is a valid event id that the workload does not have. No delivery can exist for it,
+/// so the checks decide about its effect. An id of another form may come from the wrong column.
+pub(super) fn is_phantom(history: &History, event: &str) -> bool {
+    ordinal_of(event).is_some_and(|ordinal| ordinal as usize > history.planned_count())
 }
 
 type ByTopic = BTreeMap<String, Vec<Place>>;

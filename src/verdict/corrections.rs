@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use super::judged::is_lost_during_cut;
 use super::landing::receipts;
 use super::numbers::Sums;
-use super::{black_box, coverage, liveness};
+use super::{black_box, claims, coverage, liveness};
 use crate::checks::aborted::aborted_reads;
 use crate::checks::observed::{Publication, publications};
 use crate::checks::{CheckSpec, FindingResult};
 use crate::evidence::History;
+use crate::evidence::event::ReadWhy;
 use crate::evidence::source::Source;
 use crate::plan::{Cell, Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
@@ -52,7 +53,10 @@ fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str>
     let marks = Sums::of(history, &unit.scope).marks;
     let is_lost = is_lost_during_cut(unit, &receipts(history, &unit.scope), &marks);
     let is_refused = publications(history).values().any(|own| *own == Publication::Refused);
+    let has_phantom = unit.programs().next().is_some()
+        && history.audit(ReadWhy::Final).any(|row| claims::is_phantom(history, &row.event));
     [
+        (has_phantom, "a program's effect for an event outside the workload is a failure"),
         (liveness::unfinished(unit, history).is_some(), "a missed deadline alone is not a failure"),
         (unit.checks.iter().any(is_late), "an overloaded machine does not fail `within_limit`"),
         (is_lost, "a loss during a network fault is a failure"),

@@ -307,7 +307,7 @@ fn may_end(unit: &Unit, process: &Process, exit: Exit) -> bool {
 }
 
 /// A program that exits is restarted; `liveness` judges what follows.
-fn is_program(unit: &Unit, process: &Process) -> bool {
+pub(super) fn is_program(unit: &Unit, process: &Process) -> bool {
     unit.workers.iter().any(|(name, spec)| process.is_of(name) && spec.program.is_some())
 }
 
