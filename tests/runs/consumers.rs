@@ -29,6 +29,12 @@ const VERDICTS: &[(&str, &str, &str)] = &[
     ("not-due", "deadline", ""),
     ("refused", "fail", "publish refused: e-0003"),
     ("aborted", "fail", "read its aborted record"),
+    ("anomaly-write-plain", "pass", ""),
+    ("anomaly-write-reorder", "fail", "overtaken by e-0004"),
+    ("anomaly-write-phantom", "fail", "phantom read"),
+    ("anomaly-write-rewind", "fail", "no longer acknowledges offset 6"),
+    ("recovery-seconds-2", "fail", "acknowledged nothing for"),
+    ("recovery-seconds-50", "pass", ""),
     // Killed only before its ACK, this consumer loses nothing.
     ("sweep", "pass", ""),
 ];
