@@ -29,6 +29,8 @@ fn every_chaos_option_reaches_a_valid_suite() {
              --payload-bytes 300 --subscription key_shared",
             "events: 100|no-inbox|batch_events: 50|[26, 76]|dead_letters|bytes: 300|key_shared",
         ),
+        ("--broker kafka --duration 5m", "events: 6000|keys: 160"),
+        ("--broker kafka --events 6000", "keys: 1024"),
         ("--broker kafka --pattern announce-without-effect", "events: 600|reads|offsets"),
         ("--broker kafka --pattern charge-without-key", "provider|charges"),
         ("--broker kafka --pattern limited-issue --option stock=2", "issued|at_most|two-effects"),

@@ -46,9 +46,10 @@ pub(crate) struct Options {
     /// Start this many consumer processes. Defaults to 2, or to 1 with --single-instance.
     #[arg(long, value_name = "N", conflicts_with = "single_instance")]
     pub(super) consumers: Option<u32>,
-    /// Use this many message keys, but at most one for every four events.
-    #[arg(long, value_name = "N", default_value_t = 1024)]
-    pub(super) keys: u32,
+    /// Use this many message keys, but at most one for every four events. Defaults to 1024, or to
+    /// fewer so that keys repeat within 8 s.
+    #[arg(long, value_name = "N")]
+    pub(super) keys: Option<u32>,
     /// Make this many events fail, and expect them in a DLQ. A service also needs --poison.
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=100))]
     pub(super) poison_events: Option<u32>,

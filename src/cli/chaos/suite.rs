@@ -16,6 +16,9 @@ use crate::suite::vocabulary::WITHOUT_DATABASE;
 
 const DEFAULT_DURATION_MS: u64 = 30_000;
 const DEFAULT_INTERVAL_MS: u64 = 50;
+const DEFAULT_KEYS: u32 = 1024;
+/// The `order` check needs two events of a key, also in a run that is interrupted early.
+const KEYS_REPEAT_MS: u64 = 8000;
 /// Keeps a small workload running until a step with a `delay` is due.
 const TIMED_STEP_MS: u64 = 5000;
 /// The patterns that handle the events of a key in order, and that can do so in batches.
@@ -114,7 +117,7 @@ impl<'a> Generator<'a> {
     }
 
     fn scenario(&self, events: u32, chaos: Option<Value>, duration_ms: Option<u64>) -> Value {
-        let Options { nodes, partitions, consumers, keys, recover_within, .. } = self.options;
+        let Options { nodes, partitions, consumers, recover_within, .. } = self.options;
         let (mut all, mut checks) = match &self.service {
             Some(service) => {
                 let mut all = service_scenario(service);
@@ -137,7 +140,7 @@ impl<'a> Generator<'a> {
         let sizes = json!({
             "brokers": [self.broker],
             "topology": {"partitions": partitions, "nodes": nodes},
-            "workload": {"events": events, "keys": (events / 4).max(1).min(*keys)},
+            "workload": {"events": events, "keys": (events / 4).max(1).min(self.keys())},
             "workers": {"consumer": {"count": count}},
             "checks": checks,
         });
@@ -154,6 +157,12 @@ impl<'a> Generator<'a> {
             all["topology"]["settings"][self.broker.to_string()]["retention"] = json!(forever);
         }
         all
+    }
+
+    fn keys(&self) -> u32 {
+        let early = self.duration_ms.map(|ms| u64::from(self.events) * KEYS_REPEAT_MS / ms);
+        let usual = early.map_or(DEFAULT_KEYS, |own| own.clamp(1, DEFAULT_KEYS.into()) as u32);
+        self.options.keys.unwrap_or(usual)
     }
 
     /// Evenly spaced events, in the proportion that the seeded run has.
