@@ -57,12 +57,13 @@ fn chaos_rejects_options_that_it_would_ignore() {
         ("--pattern inbox -- true", "cannot be used with"),
         ("--only sigterm -- true", "does not support --only"),
         ("--poison-events 2 -- true", "needs --poison"),
-        ("--seed 9..1", "expected numbers or ranges"),
+        ("--seed 9..1", "expected numbers or ascending ranges"),
         ("--seed 0..18446744073709551615", "at most 100 seeds"),
         ("--print --pattern no-inbx", "did you mean `no-inbox`?"),
         ("--print --faults leader_loss", "`nodes: 3`"),
         ("--faults unload", "requires Pulsar"),
         ("--poison-events 2 --option stock=2", "cannot be used with a `stock`"),
+        ("--pattern lease", "--option lease_ms="),
         ("--workers java --batch 5", "--workers rust"),
     ] {
         let ended = chaos(dir.path(), &format!("--broker kafka {line}"));

@@ -107,6 +107,25 @@ impl WorkerOptions {
     pub(super) fn option(&self, name: &str) -> Option<&str> {
         self.consumer_options.iter().rfind(|own| own.0 == name).map(|own| own.1.as_str())
     }
+
+    /// Otherwise the worker would refuse to start, after the servers have booted.
+    pub(super) fn has_required_option(&self) -> Result<(), String> {
+        let pattern = self.pattern.as_deref().unwrap_or_default();
+        let (name, example) = match pattern {
+            "limited-issue" | "read-then-issue" | "issue-without-inbox" => ("stock", 3),
+            "lease"
+            | "lease-without-generation"
+            | "processing-is-done"
+            | "processing-is-conflict" => ("lease_ms", 1000),
+            "batch" | "batch-ack-first" | "log-apart" | "log-merged" if self.batch.is_none() => {
+                ("batch_events", 5)
+            }
+            _ => return Ok(()),
+        };
+        let missing =
+            || format!("--pattern {pattern} needs `{name}`: add `--option {name}={example}`");
+        self.option(name).map(drop).ok_or_else(missing)
+    }
 }
 
 /// Changes the options of `try` where they differ here.
@@ -151,7 +170,10 @@ fn parse_seeds(text: &str) -> Result<BTreeSet<u64>, String> {
             (Ok(first), Ok(last)) if first <= last => {
                 seeds.extend((first..=last).take(MOST_SEEDS + 1));
             }
-            _ => return Err(String::from("expected numbers or ranges, such as `1,5` or `1..10`")),
+            _ => {
+                let expected = "expected numbers or ascending ranges, such as `1,5` or `1..10`";
+                return Err(String::from(expected));
+            }
         }
     }
     if seeds.len() > MOST_SEEDS {

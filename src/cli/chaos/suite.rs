@@ -84,6 +84,7 @@ impl<'a> Generator<'a> {
         if let Some((_, why)) = mistakes.into_iter().find(|(is_made, _)| *is_made) {
             return Err(why.to_owned());
         }
+        worker.has_required_option()?;
         let duration_ms = options.duration.or(options.events.is_none().then_some(duration_ms));
         Ok(Self { options, service, broker, events, duration_ms, can_batch })
     }
