@@ -11,6 +11,8 @@ pub(super) const SMALL: u32 = 20;
 const WIDTH: usize = 8;
 /// Only this many of the likeliest steps are tried alone, and half as many in pairs.
 const SUSPECTS: usize = 10;
+/// After this many candidates with one kind of fault, the other kinds go first.
+const VARIANTS: usize = 3;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Case {
@@ -73,7 +75,7 @@ impl Failure {
     /// No fault, one fault or two faults in a small workload.
     fn bold(&self) -> Vec<Case> {
         let (case, suspects) = (&self.case, self.suspects());
-        let mut singles: Vec<Step> = Vec::new();
+        let mut singles: Vec<(usize, Step)> = Vec::new();
         for step in suspects.iter().take(SUSPECTS).map(|index| &case.steps[*index]) {
             // A timed fault hit some frame by chance. Aiming at that frame makes it repeatable.
             let aims = match (step.at, step.fault) {
@@ -82,12 +84,14 @@ impl Failure {
                 (None, _) => vec![Aim::BeforeCommit],
             };
             let aimed = |at| Step { at: Some(at), delay: None, ..step.clone() };
-            singles.extend(aims.into_iter().map(aimed));
+            for single in aims.into_iter().map(aimed) {
+                let earlier = singles.iter().filter(|own| own.1.fault == step.fault).count();
+                singles.push((earlier / VARIANTS, single));
+            }
         }
-        // Server restarts cannot run in parallel.
-        singles.sort_by_key(|step| step.fault.server().is_some());
+        singles.sort_by_key(|own| own.0);
         let mut all = vec![case.compact(Vec::new())];
-        all.extend(singles.into_iter().map(|step| case.compact(vec![step])));
+        all.extend(singles.into_iter().map(|own| case.compact(vec![own.1])));
         for (rank, second) in suspects.iter().enumerate().take(SUSPECTS / 2) {
             for first in &suspects[..rank] {
                 all.push(case.compact(case.keeping(|own| own == *first || own == *second).steps));
@@ -208,6 +212,16 @@ mod tests {
         assert_eq!(fluke.size(), (0, SMALL));
         assert!(shrinker.reject(&fluke) && !shrinker.reject(&original));
         assert_eq!(shrinker.best().case.size(), (1, SMALL));
+    }
+
+    #[test]
+    fn kills_do_not_crowd_out_a_restart_near_the_affected_events() {
+        let mut steps: Vec<Step> = (1..=5).map(|n| Step::new(Kind::Kill, 100 + n)).collect();
+        steps[3].at = Some(Aim::BeforeAck);
+        steps[4] = Step::new(Kind::DatabaseRestart, 105);
+        let fails = |case: &Case| case.steps.iter().any(|own| own.fault == Kind::DatabaseRestart);
+        let (shrinker, _) = shrink(Case { events: 600, steps }, (100..140).collect(), fails);
+        assert!(shrinker.tried[..5].iter().any(fails), "{:?}", shrinker.tried);
     }
 
     proptest! {
