@@ -10,7 +10,7 @@ use super::violation::Violation;
 use crate::checks::counted;
 use crate::cli::run::{Shown, run_and_judge};
 use crate::cli::{generated, interrupt, output, select};
-use crate::names::Outcome;
+use crate::names::{Cause, Outcome};
 use crate::plan::Request;
 use crate::verdict::CellReport;
 use crate::verdict::command::shell_line;
@@ -98,7 +98,10 @@ impl Rounds<'_> {
         }
         self.note(&format!("{}; measuring the reproduction rate", size(case)));
         let replays = self.generator.options.replays;
-        self.run(&format!("{number}-replays"), &self.suite(case), replays, limit).await
+        let mut cells =
+            self.run(&format!("{number}-replays"), &self.suite(case), replays, limit).await?;
+        cells.retain(|cell| cell.cause != Some(Cause::Cancelled));
+        Ok(cells)
     }
 
     async fn run(
@@ -138,7 +141,9 @@ impl Rounds<'_> {
         let runs = counted(replays.len() as u64, "fresh run");
         let rate = format!("reproduced in {} of {runs}", self.reproductions(replays));
         match replays.iter().filter(|cell| cell.outcome == Outcome::Inconclusive).count() {
-            _ if replays.is_empty() => String::from("the reproduction rate was not measured"),
+            _ if replays.is_empty() => {
+                String::from("the reproduction rate was not measured: no replay finished")
+            }
             0 => rate,
             inconclusive => format!("{rate} ({inconclusive} inconclusive)"),
         }
