@@ -14,7 +14,7 @@ const PLOTTED: usize = 24;
 /// Workloads of this size get plots even without a chaos schedule.
 const MANY_EVENTS: u64 = 1000;
 /// Receipts that a text report lists for one cell.
-pub(super) const RECEIPTS: usize = 12;
+pub(super) const RECEIPTS: usize = 16;
 
 /// The verdict of a large unit cuts its lists of events to this length.
 pub(super) const LISTED_EVENTS: usize = 1000;
@@ -51,11 +51,17 @@ pub(super) fn recovery(series: &Series) -> Option<String> {
     ))
 }
 
-/// All faults in order or, if there are too many, the unhealed and unconfirmed ones first.
+/// All faults in order. If there are too many: the unhealed ones, then each kind in turn. The
+/// unconfirmed ones count as one kind, so that steps that were never reached hide no other.
 pub(super) fn listed(faults: &[FaultReport], most: usize) -> Vec<&FaultReport> {
     let mut faults: Vec<_> = faults.iter().collect();
     if faults.len() > most {
-        faults.sort_by_key(|fault| (fault.healed != Some(false), fault.landed));
+        let mut seen = BTreeMap::new();
+        faults.sort_by_cached_key(|fault| {
+            let count = seen.entry(fault.landed.then_some(&fault.kind)).or_insert(0);
+            *count += 1;
+            (fault.healed != Some(false), *count, fault.landed)
+        });
         faults.truncate(most);
     }
     faults
@@ -86,5 +92,28 @@ pub(super) fn clock(seconds: u64) -> String {
     match (seconds / 3600, seconds / 60 % 60, seconds % 60) {
         (0, minutes, seconds) => format!("{minutes}:{seconds:02}"),
         (hours, minutes, seconds) => format!("{hours}:{minutes:02}:{seconds:02}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_list_has_every_kind_of_confirmed_fault() {
+        let fault = |kind: &str, landed: bool| FaultReport {
+            id: String::new(),
+            kind: kind.to_owned(),
+            trigger: String::new(),
+            target: String::new(),
+            landed,
+            receipt: String::new(),
+            healed: landed.then_some(true),
+        };
+        let mut faults = vec![fault("kill", true); 9];
+        faults.push(fault("database_restart", true));
+        faults.extend(["cut", "freeze", "stall"].map(|kind| fault(kind, false)));
+        let kinds: Vec<&str> = listed(&faults, 3).iter().map(|own| own.kind.as_str()).collect();
+        assert_eq!(kinds, ["cut", "kill", "database_restart"]);
     }
 }
