@@ -170,7 +170,7 @@ fn writers(rows: &[&Row]) -> String {
     let writers: BTreeSet<&str> = rows.iter().filter_map(|row| row.writer.as_deref()).collect();
     match writers.into_iter().take(3).collect::<Vec<_>>().as_slice() {
         [] => String::new(),
-        writers => format!(" (written by {})", writers.join(" and ")),
+        writers => format!(" (last written by {})", writers.join(" and ")),
     }
 }
 
