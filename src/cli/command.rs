@@ -316,8 +316,9 @@ pub fn main() -> u8 {
 
 /// `RUST_LOG` decides; warnings by default.
 fn log_to_stderr() {
-    let filter = tracing_subscriber::EnvFilter::try_from_default_env()
-        .unwrap_or_else(|_| tracing_subscriber::EnvFilter::new("warn,librdkafka=error"));
+    let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| {
+        tracing_subscriber::EnvFilter::new("warn,librdkafka=error,sqlx::pool=error")
+    });
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(|| RedactedStderr);
     // It would say on standard error that it cannot write there, and panic over that: under
     // `| head` any task that logs would end, and nobody wait for the rest of its unit.
