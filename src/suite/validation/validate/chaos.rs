@@ -47,8 +47,9 @@ pub(super) fn validate(scene: &mut Scene, route: &Route, spec: &ChaosSpec) {
 
 fn form(scene: &mut Scene, route: &Route, spec: &ChaosSpec) {
     if scene.scenario.faults.len() > 1 {
-        let message = "`chaos` must be the only fault: list the others under its `steps`";
-        scene.report(Rule::OutOfBounds, route, message);
+        let (message, help) =
+            ("`chaos` must be the only fault", "list the others under its `steps`");
+        scene.report_with_help(Rule::OutOfBounds, route, message, help.to_owned());
     }
     let is_generated = spec.seed.is_some() || spec.count.is_some() || !spec.faults.is_empty();
     let (key, count, is_valid) = match spec.steps.len() {
@@ -57,7 +58,8 @@ fn form(scene: &mut Scene, route: &Route, spec: &ChaosSpec) {
     };
     if !is_valid {
         let message = "`chaos` takes either `seed` (with optional `count` and `faults`) or `steps`";
-        scene.report(Rule::OutOfBounds, route, message);
+        let help = if key == "count" { "add `seed: 1`" } else { "keep only one of the two forms" };
+        scene.report_with_help(Rule::OutOfBounds, route, message, help.to_owned());
     }
     let why = "spread the faults over several seeds";
     let bound = Bound { of: key, least: 1, most: MOST_STEPS.into(), why };
