@@ -66,7 +66,8 @@ def alone(unit: Any, configs: list[Any], is_last: bool) -> float:
 
 
 bench = Bench(__doc__, events=200_000, rounds=5)
-events, ratios = bench.args.events, []
+events: int = bench.args.events
+ratios = []
 for number in range(1, bench.args.rounds + 1):
     shutil.rmtree(bench.dir / "out", ignore_errors=True)
     rate, unit, configs = observed(bench.dir / "out")
