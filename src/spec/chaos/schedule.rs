@@ -1,7 +1,7 @@
 //! Generates the steps of a schedule from its seed.
 
 use super::{Aim, ChaosSpec, DEFAULT_STEPS, Kind, Setting, Step};
-use crate::names::ServerKind;
+use crate::names::{BrokerKind, ServerKind};
 use crate::spec::cut::{HowCut, Server};
 use crate::spec::restart::HowDown;
 use crate::spec::time::Time;
@@ -114,7 +114,12 @@ fn vary(step: &mut Step, setting: Setting, random: &mut Random) {
             (step.error, step.lasts) = (random.pick(&errors), None);
         }
         Kind::BrokerRestart | Kind::DatabaseRestart | Kind::LeaderLoss => {
-            step.down = random.pick(&[HowDown::Killed, HowDown::Stopped]);
+            // A lone Kafka broker that shuts down reports an empty cluster, after which librdkafka
+            // may never reconnect (docs/findings.md).
+            let is_last = step.fault == Kind::BrokerRestart
+                && (setting.broker, setting.nodes) == (BrokerKind::Kafka, 1);
+            let orderly = if is_last { HowDown::Killed } else { HowDown::Stopped };
+            step.down = random.pick(&[HowDown::Killed, orderly]);
         }
         // Long enough for an election.
         Kind::Partition => step.lasts = random.time(6000, 9000),
@@ -127,7 +132,6 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::names::BrokerKind;
     use crate::spec::chaos::COVERING_STEPS;
 
     const CLUSTER: Setting =
@@ -175,6 +179,18 @@ mod tests {
                 assert!(has((Kind::Stall, at, None)));
             }
         }
+    }
+
+    #[test]
+    fn only_a_lone_kafka_broker_is_never_stopped_in_order() {
+        let is_stopped = |kind, setting| {
+            let steps = seeded(1, &[kind]).schedule(setting, 600);
+            steps.iter().any(|step| step.down == Some(HowDown::Stopped))
+        };
+        let lone = Setting { nodes: 1, ..CLUSTER };
+        assert!(!is_stopped(Kind::BrokerRestart, lone) && is_stopped(Kind::DatabaseRestart, lone));
+        assert!(is_stopped(Kind::BrokerRestart, CLUSTER));
+        assert!(is_stopped(Kind::BrokerRestart, Setting { broker: BrokerKind::Pulsar, ..lone }));
     }
 
     #[test]
