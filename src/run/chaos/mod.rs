@@ -32,6 +32,8 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 const LEAD: u32 = 20_000;
 /// Longer than the usual auto-commit interval of 5 s.
 const IDLE: Duration = Duration::from_secs(8);
+/// Longer than a client needs to notice a dead connection and reconnect.
+const STUCK: Duration = Duration::from_secs(120);
 /// Longer than any step takes to heal.
 const HEALING: Duration = Duration::from_secs(600);
 const STARTING: Duration = Duration::from_secs(60);
@@ -213,6 +215,10 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
         }
         allowed = limit.max(allowed);
         board.feed.allow(allowed);
+        // A consumer that has not caught up is for the checks to judge.
+        if u64::from(progress - unsent) >= counters.confirmed {
+            give_up_on_stuck_producer(stage, spec, moved.elapsed());
+        }
         if !chaos.is_active() && has_published(stage) {
             // A restart would hide a consumer that hangs on an event that it has received.
             let poison = stage.unit.workload.poison.len() as u64;
@@ -232,6 +238,27 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
             }
         }
         wait::late(Instant::now() + TICK).await;
+    }
+}
+
+/// The deadline of a large workload can be hours away, and the producer is not the subject.
+fn give_up_on_stuck_producer(stage: &Stage, spec: &ChaosSpec, quiet: Duration) {
+    let pace = length(spec.duration).unwrap_or_default() / stage.unit.workload.events.max(1);
+    if quiet < STUCK + pace || stage.board.halted().is_some() {
+        return;
+    }
+    let is_stuck = |own: &Process| {
+        stage.role(own) == Some(Role::Producer)
+            && stage.speaks(own)
+            && stage.board.publish_results(own) < stage.board.feed.planned().into()
+    };
+    if let Some(own) = stage.alive().iter().find(|own| is_stuck(&own.process)) {
+        let (process, seconds) = (&own.process, quiet.as_secs());
+        let detail = format!(
+            "{process} has published nothing for {seconds} s without an active fault; its client \
+             may not have reconnected, so check its log"
+        );
+        nemesis::trouble(stage, Cause::Environment, "producer", detail);
     }
 }
 
