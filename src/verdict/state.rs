@@ -39,10 +39,13 @@ pub(super) fn compare(
 }
 
 pub(crate) fn is_ordered(unit: &Unit) -> bool {
+    // Pulsar can give a new active consumer later messages while the previous one still works.
+    let may_switch = unit.chaos().is_some() && unit.programs().any(|own| !own.single_instance);
     let is_shared = unit.topology.destinations.values().any(|own| match own.subscription {
-        SubscriptionType::Exclusive | SubscriptionType::Failover => false,
+        SubscriptionType::Exclusive => false,
+        SubscriptionType::Failover if !may_switch => false,
         SubscriptionType::ShareGroup => true,
-        SubscriptionType::Shared | SubscriptionType::KeyShared => {
+        SubscriptionType::Failover | SubscriptionType::Shared | SubscriptionType::KeyShared => {
             unit.broker.semantics().has_per_message_acks
         }
     });

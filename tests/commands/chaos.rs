@@ -49,6 +49,16 @@ fn every_chaos_option_reaches_a_valid_suite() {
 }
 
 #[test]
+fn order_is_checked_only_where_pulsar_guarantees_it() {
+    let dir = tempfile::tempdir().unwrap();
+    for (subscription, is_checked) in [("failover", false), ("shared", false), ("key_shared", true)]
+    {
+        let line = format!("--print --broker pulsar --subscription {subscription}");
+        assert_eq!(chaos(dir.path(), &line).expect_code(0).stdout.contains("order"), is_checked);
+    }
+}
+
+#[test]
 fn chaos_rejects_options_that_it_would_ignore() {
     let dir = tempfile::tempdir().unwrap();
     for (line, message) in [

@@ -295,10 +295,11 @@ impl<'a> Generator<'a> {
         let mut checks =
             vec![effects, json!({"conserved": {}}), json!({"drained": {}}), json!({"reads": {}})];
         checks.extend(self.invariant());
-        // A Pulsar consumer that nacks after a database error gives up order.
+        // A Pulsar consumer that nacks after a database error gives up order, and so does a
+        // failover subscription when its active consumer changes.
         let keeps_order = match self.broker {
             BrokerKind::Kafka => self.is_sequential(),
-            BrokerKind::Pulsar => self.is_batching() && self.subscription() != "shared",
+            BrokerKind::Pulsar => self.is_batching() && self.subscription() == "key_shared",
         };
         if keeps_order && events >= 4 {
             checks.push(json!({"order": {"by": "first_effect"}}));
