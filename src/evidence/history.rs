@@ -93,7 +93,7 @@ impl History {
     /// Reads only the global records of a sealed history, which are few however large it is.
     pub(crate) fn read_global(path: &Path) -> Result<Self, HistoryError> {
         let mut records = Vec::new();
-        scan(path, |line| {
+        scan::<HistoryError>(path, |line| {
             if line.event.is_none() {
                 records.push(line.parse()?);
             }
@@ -108,7 +108,7 @@ impl History {
     /// When it cannot be read, is damaged, of another version, or not sealed.
     pub fn read(path: &Path) -> Result<Self, HistoryError> {
         let (mut history, mut sequence) = (Self::default(), Sequence::default());
-        each_line(path, |text| {
+        each_line::<HistoryError>(path, |text| {
             history.records.push(sequence.parse(text)?);
             Ok(())
         })?;

@@ -125,7 +125,7 @@ impl Slices {
         let mut keys: FxHashMap<String, usize> = FxHashMap::default();
         let mut unplanned: BTreeSet<String> = BTreeSet::new();
         let (mut global, mut is_separable) = (Vec::new(), true);
-        scan(path, |line| {
+        scan::<HistoryError>(path, |line| {
             let Some(event) = line.event else {
                 global.push(line.parse()?);
                 return Ok(());

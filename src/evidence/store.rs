@@ -132,10 +132,10 @@ pub(super) fn unreadable(path: &Path, source: io::Error) -> HistoryError {
     HistoryError::Unreadable { path: path.display().to_string(), source }
 }
 
-pub(super) fn each_line(
+pub(super) fn each_line<E: From<HistoryError>>(
     path: &Path,
-    mut visit: impl FnMut(&str) -> Result<(), HistoryError>,
-) -> Result<(), HistoryError> {
+    mut visit: impl FnMut(&str) -> Result<(), E>,
+) -> Result<(), E> {
     let failed = |source| unreadable(path, source);
     let file = File::open(path).map_err(failed)?;
     let mut visit_block =
@@ -182,10 +182,10 @@ pub(super) fn lines(mut text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Visits each record of a history in constant memory. Checks the order and the seal.
-pub(crate) fn scan(
+pub(crate) fn scan<E: From<HistoryError>>(
     path: &Path,
-    mut visit: impl FnMut(&Line<'_>) -> Result<(), HistoryError>,
-) -> Result<(), HistoryError> {
+    mut visit: impl FnMut(&Line<'_>) -> Result<(), E>,
+) -> Result<(), E> {
     let (mut sequence, mut is_sealed) = (Sequence::default(), false);
     each_line(path, |text| {
         let number = sequence.line();
@@ -205,7 +205,7 @@ pub(crate) fn scan(
         is_sealed = line.kind == "sealed";
         visit(&line)
     })?;
-    if is_sealed { Ok(()) } else { Err(HistoryError::NotSealed) }
+    if is_sealed { Ok(()) } else { Err(HistoryError::NotSealed.into()) }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use crate::checks::recovery::{Recovery, recoveries};
 use crate::checks::windows::{Window, windows};
+use crate::evidence::HistoryError;
 use crate::evidence::event::{Event, Record, SettleStep};
 use crate::evidence::store::scan;
 use crate::names::event_id::ordinal_of;
@@ -39,7 +40,11 @@ pub(crate) struct Series {
 pub(crate) fn read(path: &Path, events: u64) -> Option<Series> {
     // Odd, so that it does not pick one key out of an even number.
     let mut pass = Pass { stride: (events / FOLLOWED) | 1, ..Pass::default() };
-    let scanned = scan(path, |line| {
+    let scanned = scan::<Option<HistoryError>>(path, |line| {
+        // The final reads follow. They are half of the file, and add nothing to a plot.
+        if line.kind == "backends" {
+            return Err(None);
+        }
         let is_followed = |id| {
             matches!(line.kind, "claim_at" | "claim_result" | "delivered")
                 && ordinal_of(id).is_some_and(|n| u64::from(n).is_multiple_of(pass.stride))
@@ -49,7 +54,7 @@ pub(crate) fn read(path: &Path, events: u64) -> Option<Series> {
         }
         Ok(())
     });
-    scanned.ok().and_then(|()| pass.finish())
+    if let Err(Some(_)) = scanned { None } else { pass.finish() }
 }
 
 #[derive(Default)]
