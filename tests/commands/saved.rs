@@ -10,13 +10,14 @@ use tempfile::TempDir;
 use super::evidence::{edit_plan, read_json, unit_of, without_engine};
 use crate::program::{Ended, run};
 
-/// The unpacked runs `pass`, `fail` and `sweep` of revision 1, and `programs` of revision 2.
+/// The unpacked runs `pass`, `fail` and `sweep` of revision 1, and `programs` and `chaos` of
+/// revision 2.
 struct Saved(TempDir);
 
 impl Saved {
     fn unpack() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        for name in ["4119861", "revision-2"] {
+        for name in ["4119861", "revision-2", "chaos"] {
             let mut tar = Command::new("tar");
             tar.args(["-xzf", &format!("fixtures/saved-runs-{name}.tar.gz"), "-C"]).arg(dir.path());
             assert!(tar.status().unwrap().success());
@@ -51,6 +52,17 @@ fn saved_runs_verify() {
     let hash = "45ef20e22cf3b647fa05e2490d4b62893de312738a460dea1186ecae33275f2a";
     expect(&run(&["verify", &saved.path("pass"), "--expect", hash]), 0, "11 verdicts");
     expect(&run(&["verify", &saved.path("programs")]), 0, "4 verdicts");
+}
+
+/// Its history is compressed, judged in slices, and ends early after Ctrl-C.
+#[test]
+fn a_saved_chaos_run_verifies() {
+    let hash = "707381c2f9b30535a0ca7628874eb15b43ba3bc140587b23df0c115d1403e8d4";
+    let saved = Saved::unpack();
+    expect(&run(&["verify", &saved.path("chaos"), "--expect", hash]), 0, "1 verdict matches");
+    run(&["judge", &saved.path("chaos")]).expect_code(130);
+    let page = fs::read_to_string(saved.path("chaos/index.html")).unwrap();
+    assert!(page.contains("Largest backlog") && page.contains("3 faults confirmed"));
 }
 
 #[test]
