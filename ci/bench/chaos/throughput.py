@@ -65,7 +65,7 @@ def alone(unit: Any, configs: list[Any], is_last: bool) -> float:
         return rate
 
 
-bench = Bench(__doc__, events=200_000, rounds=5)
+bench = Bench(__doc__, events=200_000, rounds=3)
 events: int = bench.args.events
 ratios = []
 for number in range(1, bench.args.rounds + 1):
