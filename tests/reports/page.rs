@@ -116,6 +116,6 @@ fn many_seeds_with_hundreds_of_faults_stay_readable() {
     assert!(page.len() < 5_000_000, "{} bytes", page.len());
     assert!(page.contains("id=\"c199\"") && page.contains("499 of 500 confirmed"));
     let summary = ackproof::reports::markdown::render(&report);
-    assert_eq!(summary.matches("    fault: ").count(), 200 * 12);
+    assert_eq!(summary.matches("    fault: ").count(), 200 * 16);
     assert_eq!(summary.matches("injection NOT confirmed").count(), 200);
 }
