@@ -104,9 +104,9 @@ fn small(full: &Unit) -> Unit {
                 _ => true,
             });
         }
-        // A second process would only add a rebalance.
+        // A second process would only add a rebalance, and the pattern refuses a provider.
         if !has_database {
-            worker.count = 1;
+            (worker.count, unit.topology.provider) = (1, None);
         }
     }
     unit

@@ -59,6 +59,16 @@ fn order_is_checked_only_where_pulsar_guarantees_it() {
 }
 
 #[test]
+fn the_control_of_a_charging_consumer_gets_no_provider() {
+    let dir = tempfile::tempdir().unwrap();
+    chaos(dir.path(), "--broker kafka --pattern charge").expect_code(3);
+    let plan = fs::read(dir.path().join("out/plan.json")).unwrap();
+    let Plan { units, cells, .. } = serde_json::from_slice(&plan).unwrap();
+    let charging = units.iter().filter(|unit| unit.topology.provider.is_some());
+    assert!(charging.map(|unit| &unit.id).eq([&cells[0].subject]));
+}
+
+#[test]
 fn chaos_rejects_options_that_it_would_ignore() {
     let dir = tempfile::tempdir().unwrap();
     for (line, message) in [
