@@ -65,11 +65,12 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
         _ => None,
     });
     let consumers: BTreeMap<String, &Process> = started.collect();
+    let planned = history.planned_count();
     // A service also writes rows without an id, and finishes work that an earlier process stored.
     for row in history.audit(ReadWhy::Final).filter(|_| unit.state().is_none()) {
         if let Some(process) = consumers.get(&row.application)
             && !heard.contains(&(*process, row.event.as_str()))
-            && !(is_program(unit, process) && is_phantom(history, &row.event))
+            && !(is_program(unit, process) && is_phantom(&row.event, planned))
         {
             let why = || format!("an effect for {} without a reported delivery", row.event);
             wrong.entry(process).or_insert_with(why);
@@ -86,8 +87,8 @@ pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
 
 /// Whether this is a valid event id that the workload does not have. No delivery can exist for it,
 /// so the checks decide about its effect. An id of another form may come from the wrong column.
-pub(super) fn is_phantom(history: &History, event: &str) -> bool {
-    ordinal_of(event).is_some_and(|ordinal| ordinal as usize > history.planned_count())
+pub(super) fn is_phantom(event: &str, planned: usize) -> bool {
+    ordinal_of(event).is_some_and(|ordinal| ordinal as usize > planned)
 }
 
 type ByTopic = BTreeMap<String, Vec<Place>>;

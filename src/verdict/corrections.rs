@@ -53,8 +53,9 @@ fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str>
     let marks = Sums::of(history, &unit.scope).marks;
     let is_lost = is_lost_during_cut(unit, &receipts(history, &unit.scope), &marks);
     let is_refused = publications(history).values().any(|own| *own == Publication::Refused);
+    let planned = history.planned_count();
     let has_phantom = unit.programs().next().is_some()
-        && history.audit(ReadWhy::Final).any(|row| claims::is_phantom(history, &row.event));
+        && history.audit(ReadWhy::Final).any(|row| claims::is_phantom(&row.event, planned));
     [
         (has_phantom, "a program's effect for an event outside the workload is a failure"),
         (liveness::unfinished(unit, history).is_some(), "a missed deadline alone is not a failure"),
