@@ -61,9 +61,7 @@ impl KafkaObserver {
     /// An observer of the broker at `bootstrap` (`host:port` of the observer's listener), which is
     /// one of so many.
     pub fn new(bootstrap: &str, brokers: usize) -> Result<Self, BrokerError> {
-        let observer = Self::with_group(bootstrap, brokers, OBSERVER_GROUP.to_owned());
-        observer.clients.admin()?;
-        Ok(observer)
+        Ok(Self::with_group(bootstrap, brokers, OBSERVER_GROUP.to_owned()))
     }
 
     fn with_group(bootstrap: &str, brokers: usize, group: String) -> Self {
