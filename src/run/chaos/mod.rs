@@ -216,7 +216,8 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
         allowed = limit.max(allowed);
         board.feed.allow(allowed);
         // A consumer that has not caught up is for the checks to judge.
-        if u64::from(progress - unsent) >= counters.confirmed {
+        let has_caught_up = u64::from(progress - unsent) >= counters.confirmed;
+        if has_caught_up {
             give_up_on_stuck_producer(stage, spec, moved.elapsed());
         }
         if !chaos.is_active() && has_published(stage) {
@@ -224,7 +225,7 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
             let poison = stage.unit.workload.poison.len() as u64;
             let owed = effects_owed(&stage.unit.checks, counters.confirmed, poison);
             let is_idle = moved.elapsed() > IDLE
-                && u64::from(progress - unsent) >= counters.confirmed
+                && has_caught_up
                 && counters.effects >= owed * stage.names.destinations.len() as u64;
             if !has_resent && stage.unit.state().is_some() && counters.confirmed < u64::from(events)
             {
