@@ -8,7 +8,7 @@ import time
 
 from measure import Bench, read_json, subject
 
-# Each consumer pattern that can lose or duplicate an effect, with the option that it requires.
+# Consumer patterns that lose or duplicate effects, and the options that some of them require.
 PATTERNS = ("no-inbox,unguarded,ack-then-effect,inbox-before,inbox-after,find-then-insert,"
             "announce-without-effect,lease-without-generation,processing-is-done,"
             "batch-ack-first,issue-without-inbox,last-arrival,charge-without-key")
