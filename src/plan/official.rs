@@ -7,8 +7,11 @@ use crate::names::{BrokerKind, Level};
 
 /// The set of each report revision, oldest first. Never edit a released set: saved reports
 /// depend on it.
-const SETS: [&str; 2] =
-    [include_str!("official/revision-1.txt"), include_str!("official/revision-2.txt")];
+const SETS: [&str; 3] = [
+    include_str!("official/revision-1.txt"),
+    include_str!("official/revision-2.txt"),
+    include_str!("official/revision-3.txt"),
+];
 /// Stands for every client library without `client_options` of its own.
 const ANY: &str = "*";
 

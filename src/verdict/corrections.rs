@@ -1,4 +1,4 @@
-//! Names the corrected rules that can change the verdict of a run recorded with revision 1.
+//! Names the corrected rules that can change the verdict of a run with an older revision.
 
 use std::collections::BTreeSet;
 
@@ -15,13 +15,30 @@ use crate::evidence::source::Source;
 use crate::plan::{Cell, Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
 
-/// The corrected rules whose preconditions the evidence of a cell meets.
-pub(crate) fn applied(plan: &Plan, cell: &Cell, source: Source<'_>) -> Vec<&'static str> {
-    let history = |id: &String| source.whole(id)?.ok();
+/// The rules that were corrected after `revision`, and whose preconditions a cell's evidence meets.
+pub(crate) fn applied(
+    plan: &Plan,
+    cell: &Cell,
+    source: Source<'_>,
+    revision: u32,
+) -> Vec<&'static str> {
+    let mut rules = BTreeSet::new();
+    if revision < 2 {
+        rules.extend(in_revision_2(plan, cell, source));
+    }
+    rules.into_iter().collect()
+}
+
+fn units<'a>(plan: &'a Plan, cell: &'a Cell) -> impl Iterator<Item = &'a Unit> {
     let controls = cell.controls.iter().map(|control| &control.unit);
     let ids: BTreeSet<_> = cell.subjects().chain(controls).chain([&cell.baseline]).collect();
+    plan.units.iter().filter(move |unit| ids.contains(&unit.id))
+}
+
+fn in_revision_2(plan: &Plan, cell: &Cell, source: Source<'_>) -> BTreeSet<&'static str> {
+    let history = |id: &String| source.whole(id)?.ok();
     let mut rules = BTreeSet::new();
-    for unit in plan.units.iter().filter(|unit| ids.contains(&unit.id)) {
+    for unit in units(plan, cell) {
         let own = history(&unit.id);
         rules.extend(own.iter().flat_map(|history| of_unit(unit, history)));
         let is_swept = cell.crash_point.is_some() && unit.id == cell.subject;
@@ -33,7 +50,7 @@ pub(crate) fn applied(plan: &Plan, cell: &Cell, source: Source<'_>) -> Vec<&'sta
             rules.insert("a sweep must reach the commit and the ACK");
         }
     }
-    rules.into_iter().collect()
+    rules
 }
 
 fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str> {

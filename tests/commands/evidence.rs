@@ -27,7 +27,7 @@ pub fn write(mut world: World, dir: &Path) {
     world.run.plan_sha256 = sha256_of(plan.as_bytes());
     json("plan.json", plan);
     let mut record = serde_json::to_value(&world.run).unwrap();
-    record["revision"] = 2.into();
+    record["revision"] = 3.into();
     json("run.json", record.to_string());
 }
 

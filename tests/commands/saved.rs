@@ -1,4 +1,4 @@
-//! Runs saved by the first release must keep working with every command that reads a run.
+//! Runs saved by a release must keep working with every command that reads a run.
 
 use std::fs;
 use std::path::Path;
@@ -10,14 +10,14 @@ use tempfile::TempDir;
 use super::evidence::{edit_plan, read_json, unit_of, without_engine};
 use crate::program::{Ended, run};
 
-/// The unpacked runs `pass`, `fail` and `sweep` of revision 1, and `programs` and `chaos` of
-/// revision 2.
+/// The unpacked runs `pass`, `fail` and `sweep` of revision 1, and `programs`, `chaos`, `merged`,
+/// `try-pass/out` and `try-fail/out` of revision 2.
 struct Saved(TempDir);
 
 impl Saved {
     fn unpack() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        for name in ["4119861", "revision-2", "chaos"] {
+        for name in ["4119861", "revision-2", "chaos", "a1d0913"] {
             let mut tar = Command::new("tar");
             tar.args(["-xzf", &format!("fixtures/saved-runs-{name}.tar.gz"), "-C"]).arg(dir.path());
             assert!(tar.status().unwrap().success());
@@ -52,6 +52,18 @@ fn saved_runs_verify() {
     let hash = "45ef20e22cf3b647fa05e2490d4b62893de312738a460dea1186ecae33275f2a";
     expect(&run(&["verify", &saved.path("pass"), "--expect", hash]), 0, "11 verdicts");
     expect(&run(&["verify", &saved.path("programs")]), 0, "4 verdicts");
+}
+
+#[test]
+fn the_runs_of_the_second_release_verify_and_keep_their_exit_codes() {
+    let saved = Saved::unpack();
+    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_code(0);
+    for (name, code) in [("merged", 0), ("try-pass/out", 0), ("try-fail/out", 1)] {
+        let dir = saved.path(name);
+        expect(&run(&["verify", &dir]), 0, "text was not compared");
+        run(&["judge", &dir]).expect_code(code);
+        run(&["verify", &dir]).expect_code(0);
+    }
 }
 
 /// Its history is compressed, judged in slices, and ends early after Ctrl-C.
@@ -122,7 +134,7 @@ fn rerun_plans_the_failed_cells_in_the_current_revision() {
         without_engine(&["rerun", &saved.path(name), "--out", &out]).expect_code(3);
         let written = |file: &str| read_json(&Path::new(&out).join(file));
         assert_eq!(written("plan.json")["cells"].as_array().unwrap().len(), cells);
-        assert_eq!(written("run.json")["revision"], 2);
+        assert_eq!(written("run.json")["revision"], 3);
     }
 }
 

@@ -52,7 +52,8 @@ impl Audit {
         for part in run.parts.iter().filter(|_| run.revision < REVISION) {
             let Verified { plan, files, .. } = &part.evidence;
             for cell in &plan.cells {
-                let rules = verdict::corrections::applied(plan, cell, Source::Disk(files));
+                let source = Source::Disk(files);
+                let rules = verdict::corrections::applied(plan, cell, source, run.revision);
                 if !rules.is_empty() {
                     corrections.insert(cell.id.clone(), rules);
                 }
@@ -111,10 +112,10 @@ impl Audit {
     /// Like [`Self::check_report`], for a conformance document.
     pub(super) fn check_conformance(&self, stored: &ConformanceFile) -> Differences {
         let mut found = Differences::default();
-        // A document with a coverage section was written with the corrected rules.
-        let is_original = self.is_old() && stored.coverage.is_none();
+        // Revision 2 added the coverage section.
+        let is_original = self.run.revision == 1 && stored.coverage.is_none();
         let mut report = self.run.report.clone();
-        if is_original {
+        if self.is_old() {
             found.corrected = self.assume_results(&mut report, &stored.results);
         }
         let (own, hash) = (&stored.results.implementation, &self.run.plan_sha256());
