@@ -4,8 +4,8 @@
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, LazyLock};
 
 use super::EnvError;
 use super::run_lock::pid_namespace;
@@ -13,6 +13,13 @@ use super::settings::PORTS;
 
 /// Ports that are tried when nobody names any; Linux hands out its own from 32768 on.
 const ANY: RangeInclusive<u16> = 20_000..=31_999;
+
+/// The search position in [`ANY`]. It is shared, because a port that was handed out may not be
+/// bound yet. Concurrent runs start in different places.
+static NEXT_OF_ANY: LazyLock<Arc<AtomicU32>> = LazyLock::new(|| {
+    let start = u32::from((std::process::id() as u16) ^ pid_namespace()).wrapping_mul(37);
+    Arc::new(AtomicU32::new(start))
+});
 
 /// Chooses ports for one run.
 #[derive(Debug, Clone)]
@@ -25,10 +32,8 @@ pub struct Ports {
 impl Ports {
     /// Of this range only, or of whatever is free.
     pub fn new(fixed: Option<RangeInclusive<u16>>) -> Self {
-        // Two runs at once begin in different places, so that they seldom want the same port.
-        let start = u32::from((std::process::id() as u16) ^ pid_namespace()).wrapping_mul(37);
-        let start = if fixed.is_some() { 0 } else { start };
-        Self { fixed, next: Arc::new(AtomicU32::new(start)) }
+        let next = if fixed.is_some() { Arc::default() } else { Arc::clone(&NEXT_OF_ANY) };
+        Self { fixed, next }
     }
 
     /// A free port. A range that the user fixed gives each of its ports once; any other port comes
@@ -90,6 +95,12 @@ mod tests {
         let second = ports.free().expect("another port");
         assert_ne!(first, second);
         assert_eq!(ports.for_listener().expect("any"), 0);
+    }
+
+    #[test]
+    fn separate_choosers_do_not_repeat_an_unbound_port() {
+        let first = Ports::new(None).free().expect("a port");
+        assert_ne!(Ports::new(None).free().expect("another port"), first);
     }
 
     /// Ports that nobody held a moment ago, side by side.
