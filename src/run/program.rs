@@ -20,7 +20,7 @@ use crate::wait::{self, Seen};
 
 const IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 const PUBLISH_TIMEOUT_S: u16 = 70;
-const VARIABLES: [(&str, &str); 10] = [
+const VARIABLES: [(&str, &str); 11] = [
     ("BROKER", "{broker}"),
     ("TOPIC", "{topic}"),
     ("GROUP", "{group}"),
@@ -31,6 +31,8 @@ const VARIABLES: [(&str, &str); 10] = [
     ("PGDATABASE", "{database_name}"),
     ("PGUSER", "{database_user}"),
     ("PGPASSWORD", "{database_password}"),
+    // Go's lib/pq requires TLS by default. Not every driver accepts `sslmode` in the URL.
+    ("PGSSLMODE", "disable"),
 ];
 
 /// The command and environment of one process, with a database login of its own.
@@ -64,7 +66,7 @@ pub(super) async fn command(
         output.map(|own| provision::other_topic(stage, own).source).unwrap_or_default(),
         process.worker.clone(),
         Ports::new(None).free()?.to_string(),
-        format!("postgres://{user}:{password}@{address}"),
+        format!("postgresql://{user}:{password}@{address}"),
         format!("jdbc:postgresql://{address}?user={user}&password={password}"),
         String::from("127.0.0.1"),
         link.to_string(),
