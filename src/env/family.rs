@@ -14,8 +14,8 @@ pub use super::mark::MARK;
 /// Looks after which a family that keeps growing is given up; the next sweep ends it.
 const LOOKS: u32 = 200;
 
-/// Ids of all living processes that carry this mark. A process that cleared its environment before
-/// it executed another program is not found; it is still in the group of its leader.
+/// Ids of all living processes that carry this mark. A process that has both cleared its
+/// environment and left its process group is not found.
 pub fn members(mark: &str) -> Vec<u32> {
     processes().into_iter().filter(|pid| carries(*pid, mark)).collect()
 }

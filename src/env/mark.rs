@@ -1,17 +1,73 @@
-//! The mark of a worker: a variable in its environment that all of its children inherit.
-//! A process id comes in; the mark that the process carries comes out.
-//! It must never take a process for marked that is gone, or that cleared its environment.
+//! Finds the worker that a process belongs to. Its mark is an inherited environment variable.
+//! A process that has cleared its environment, or overwritten it with a new title, is identified by
+//! its process group.
 
+use std::collections::BTreeMap;
 use std::fs;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use nix::unistd::{Pid, getpgid};
 
 /// Name of the variable.
 pub const MARK: &str = "ACKPROOF_WORKER";
 /// How long to wait for a process that is loading another program.
 const EXEC_LIMIT: Duration = Duration::from_secs(1);
 
+/// Positions in `/proc/PID/stat`, counted from the field after the program name.
+const STATE: usize = 0;
+const START_TIME: usize = 19;
+const MEMORY_SIZE: usize = 20;
+const CODE_START: usize = 23;
+
+/// The process groups of workers, by id.
+static GROUPS: Mutex<BTreeMap<u32, Group>> = Mutex::new(BTreeMap::new());
+
+#[derive(Clone)]
+struct Group {
+    mark: String,
+    leader_start_time: Option<String>,
+}
+
+/// Marks the members of a process group until it is dropped.
+#[derive(Debug)]
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) struct MarkedGroup(u32);
+
+impl MarkedGroup {
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
+    pub(crate) fn new(leader: u32, mark: &str) -> Self {
+        let leader_start_time = stat_field(leader, START_TIME);
+        groups().insert(leader, Group { mark: mark.to_owned(), leader_start_time });
+        Self(leader)
+    }
+}
+
+impl Drop for MarkedGroup {
+    fn drop(&mut self) {
+        groups().remove(&self.0);
+    }
+}
+
+fn groups() -> MutexGuard<'static, BTreeMap<u32, Group>> {
+    GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// The mark that a living process carries.
 pub fn mark_of(pid: u32) -> Option<String> {
+    mark_in_environment(pid).or_else(|| mark_of_group(pid))
+}
+
+fn mark_of_group(pid: u32) -> Option<String> {
+    let leader = getpgid(Some(Pid::from_raw(pid.cast_signed()))).ok()?.as_raw().cast_unsigned();
+    let group = groups().get(&leader)?.clone();
+    let start_time = stat_field(leader, START_TIME);
+    let is_id_reused = start_time.is_some() && start_time != group.leader_start_time;
+    let is_dead = matches!(stat_field(pid, STATE)?.as_str(), "Z" | "X");
+    (!is_id_reused && !is_dead).then_some(group.mark)
+}
+
+fn mark_in_environment(pid: u32) -> Option<String> {
     environment(pid)?.split(|byte| *byte == 0).find_map(|entry| {
         std::str::from_utf8(entry).ok()?.strip_prefix(MARK)?.strip_prefix('=').map(str::to_owned)
     })
@@ -33,10 +89,15 @@ fn environment(pid: u32) -> Option<Vec<u8>> {
 
 /// Whether the process has memory but no code yet. Linux sets `startcode` after the environment.
 fn is_loading(pid: u32) -> bool {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    let mut fields = stat.rsplit_once(") ").unwrap_or_default().1.split(' ');
-    let (vsize, startcode) = (fields.nth(20), fields.nth(2));
-    vsize != Some("0") && startcode == Some("0")
+    let is_zero = |field| stat_field(pid, field).is_some_and(|value| value == "0");
+    !is_zero(MEMORY_SIZE) && is_zero(CODE_START)
+}
+
+fn stat_field(pid: u32, position: usize) -> Option<String> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    // The program name is in parentheses, and may contain more of them.
+    let (_, fields) = stat.rsplit_once(") ")?;
+    fields.split(' ').nth(position).map(str::to_owned)
 }
 
 /// Ids of all processes.
@@ -47,9 +108,30 @@ pub fn processes() -> Vec<u32> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::process::CommandExt;
     use std::process::Command;
 
     use super::*;
+
+    #[test]
+    fn a_process_without_the_variable_has_the_mark_of_its_group() {
+        let sleep_in = |group| {
+            let mut command = Command::new("/bin/sleep");
+            command.arg("60").env_clear().process_group(group).spawn().expect("sleep")
+        };
+        let mut leader = sleep_in(0);
+        let mut member = sleep_in(leader.id().cast_signed());
+        let mut stranger = sleep_in(0);
+        let group = MarkedGroup::new(leader.id(), "worker");
+        leader.kill().and_then(|()| leader.wait()).expect("ended");
+        let marks = [leader.id(), member.id(), stranger.id()].map(mark_of);
+        drop(group);
+        let afterwards = mark_of(member.id());
+        member.kill().and_then(|()| member.wait()).expect("ended");
+        stranger.kill().and_then(|()| stranger.wait()).expect("ended");
+        assert_eq!(marks, [None, Some(String::from("worker")), None]);
+        assert_eq!(afterwards, None);
+    }
 
     /// `spawn` returns before the kernel has finished loading the program.
     #[test]

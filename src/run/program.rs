@@ -20,7 +20,7 @@ use crate::wait::{self, Seen};
 
 const IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 const PUBLISH_TIMEOUT_S: u16 = 70;
-const VARIABLES: [(&str, &str); 11] = [
+const VARIABLES: [(&str, &str); 12] = [
     ("BROKER", "{broker}"),
     ("TOPIC", "{topic}"),
     ("GROUP", "{group}"),
@@ -33,6 +33,8 @@ const VARIABLES: [(&str, &str); 11] = [
     ("PGPASSWORD", "{database_password}"),
     // Go's lib/pq requires TLS by default. Not every driver accepts `sslmode` in the URL.
     ("PGSSLMODE", "disable"),
+    // Stops Python's setproctitle from overwriting the environment, which has the process tag.
+    ("SPT_NOENV", "1"),
 ];
 
 /// The command and environment of one process, with a database login of its own.

@@ -20,6 +20,7 @@ use self::credit::Credits;
 use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse};
 use crate::env::EnvError;
 use crate::env::family;
+use crate::env::mark::MarkedGroup;
 use crate::env::process::{Program, SignalHandle, Spawner};
 use crate::env::sockets::Holder;
 use crate::evidence::event::{Exit, Process};
@@ -66,6 +67,7 @@ pub struct LiveWorker {
     peak_kib: OnceLock<u64>,
     /// Marks the process and whatever it starts.
     mark: String,
+    _group: MarkedGroup,
     /// Until its standard input is closed.
     lines: Option<std::sync::mpsc::Sender<String>>,
     tail: Arc<Mutex<VecDeque<String>>>,
@@ -97,6 +99,7 @@ impl LiveWorker {
         program.env.insert(family::MARK.to_owned(), mark.clone());
         let started = spawner.spawn(program).await?;
         let pid = started.process.pid();
+        let _group = MarkedGroup::new(pid, &mark);
         let signals = started.process.signal_handle().map_err(|e| error(&e))?;
         started_as(pid);
         let tail = Arc::new(Mutex::new(VecDeque::new()));
@@ -132,7 +135,7 @@ impl LiveWorker {
             let _ = said.send(Said::Ended(name, exit));
         });
         let peak_kib = OnceLock::new();
-        Ok(Self { process, pid, signals, peak_kib, mark, lines: Some(lines), tail })
+        Ok(Self { process, pid, signals, peak_kib, mark, _group, lines: Some(lines), tail })
     }
 
     /// Sends a message. A worker that is gone does not read it, which its end will show.
