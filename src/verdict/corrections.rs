@@ -8,6 +8,7 @@ use super::numbers::Sums;
 use super::{black_box, claims, coverage, liveness};
 use crate::checks::aborted::aborted_reads;
 use crate::checks::observed::{Publication, publications};
+use crate::checks::state::has_times;
 use crate::checks::{CheckSpec, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::ReadWhy;
@@ -26,7 +27,16 @@ pub(crate) fn applied(
     if revision < 2 {
         rules.extend(in_revision_2(plan, cell, source));
     }
+    if revision < 3 {
+        rules.extend(units(plan, cell).flat_map(|unit| in_revision_3(unit, source)));
+    }
     rules.into_iter().collect()
+}
+
+fn in_revision_3(unit: &Unit, source: Source<'_>) -> Vec<&'static str> {
+    let Some(Ok(history)) = source.whole(&unit.id) else { return Vec::new() };
+    let rules = [(has_times(&history), "times are compared with a tolerance")];
+    rules.into_iter().filter_map(|(applies, rule)| applies.then_some(rule)).collect()
 }
 
 fn units<'a>(plan: &'a Plan, cell: &'a Cell) -> impl Iterator<Item = &'a Unit> {

@@ -8,7 +8,7 @@ use super::program::run;
 /// Scenario, outcome, and a part of the `state` finding.
 const VERDICTS: &[(&str, &str, &str)] = &[
     ("killed-mode-double-entry", "pass", "ignored: payments.number"),
-    ("killed-mode-upsert-now", "pass", "ignored: orders.updated_at"),
+    ("killed-mode-upsert-now", "pass", "compared as times: orders.updated_at"),
     ("killed-mode-counter-unguarded", "fail", "off by the amount of e-0007"),
     ("killed-mode-inbox-then-effect", "fail", "payments has 0 rows"),
     ("slow-mode-double-entry", "pass", "0 differences"),

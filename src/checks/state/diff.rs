@@ -10,7 +10,7 @@ use crate::evidence::event::table::{Row, Table, TableKind, is_within};
 /// Stands for an ignored value that must still be present.
 const ANY: &str = "(any value)";
 
-type Values<'a> = BTreeMap<&'a str, &'a str>;
+pub(super) type Values<'a> = BTreeMap<&'a str, &'a str>;
 
 #[derive(Debug)]
 pub(super) struct Difference {
@@ -91,7 +91,15 @@ impl Mask {
         self.0.keys()
     }
 
-    fn group<'a>(&self, table: &'a Table) -> BTreeMap<Values<'a>, Vec<&'a Row>> {
+    /// The masked columns that are set in the same rows in every run.
+    pub(super) fn varying_columns(&self) -> impl Iterator<Item = &str> {
+        let is_ignored = |column: &str| {
+            self.0.iter().any(|(masked, is_set)| !is_set && is_within(column, masked))
+        };
+        self.0.keys().map(String::as_str).filter(move |column| !is_ignored(column))
+    }
+
+    pub(super) fn group<'a>(&self, table: &'a Table) -> BTreeMap<Values<'a>, Vec<&'a Row>> {
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for row in rows(table) {
             let values = row.values.iter().filter_map(|(column, value)| {
@@ -158,7 +166,7 @@ impl Mask {
 }
 
 /// What identifies a row in every run: its primary key, or else its events.
-fn identity(table: &Table, values: &Values<'_>, row: &Row) -> Option<String> {
+pub(super) fn identity(table: &Table, values: &Values<'_>, row: &Row) -> Option<String> {
     let key = table.primary_key.iter().map(|column| values.get(column.as_str()).copied());
     let key: Option<Vec<&str>> = key.map(|value| value.filter(|value| *value != ANY)).collect();
     let key = key.filter(|key| !key.is_empty());
@@ -166,7 +174,7 @@ fn identity(table: &Table, values: &Values<'_>, row: &Row) -> Option<String> {
     (!key.is_empty()).then(|| key.join(", "))
 }
 
-fn writers(rows: &[&Row]) -> String {
+pub(super) fn writers(rows: &[&Row]) -> String {
     let writers: BTreeSet<&str> = rows.iter().filter_map(|row| row.writer.as_deref()).collect();
     match writers.into_iter().take(3).collect::<Vec<_>>().as_slice() {
         [] => String::new(),

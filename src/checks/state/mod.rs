@@ -1,15 +1,20 @@
 //! Check `state`: faults do not change the final state of a service.
 
+mod comparison;
 mod diff;
 #[cfg(test)]
 mod tests;
+mod timed_columns;
+mod times;
 
 use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use self::diff::{Difference, Mask};
+use self::comparison::Comparison;
+use self::diff::Difference;
+use self::times::{Period, TimedValue};
 use super::finding::{Tally, counted, named};
 use super::observed::final_reads_done;
 use super::{Check, Finding, Scope};
@@ -71,6 +76,14 @@ pub(crate) fn tables(history: &History) -> impl Iterator<Item = &Table> {
         Event::Table(table) => Some(table),
         _ => None,
     })
+}
+
+/// Whether any recorded value contains a time.
+pub(crate) fn has_times(history: &History) -> bool {
+    let Some(period) = Period::of(history) else { return false };
+    let rows = tables(history).flat_map(|table| table.rows.iter().flatten());
+    rows.flat_map(|row| row.values.values())
+        .any(|value| TimedValue::parse(value, period).has_time())
 }
 
 /// Why the recorded state is not final.
@@ -150,23 +163,26 @@ impl StateSpec {
             return (tally.unknown(why), Attribution::default());
         }
         let (mut notes, mut ignored, mut differences) = (Vec::new(), Vec::new(), Vec::new());
-        for [own, first, second] in written([history, references[0], references[1]]) {
-            if self.ignores(&first) {
-                ignored.push(first.label());
+        let mut timed = Vec::new();
+        let histories = [history, references[0], references[1]];
+        for versions in written(histories) {
+            let [table, reference, _] = &versions;
+            if self.ignores(reference) {
+                ignored.push(reference.label());
                 continue;
             }
-            let mask = Mask::of(&first, &second, &self.ignore);
-            let found = mask.differences(&own, [&first, &second], history);
-            if !self.decides(&first) {
-                let found = found.unwrap_or_default().into_iter().take(3);
-                notes.extend(found.map(|own| format!("; warning: {}", own.text)));
+            let comparison = Comparison::of(&versions, histories, &self.ignore);
+            if !self.decides(reference) {
+                let found = comparison.differences.unwrap_or_default().into_iter().take(3);
+                notes.extend(found.map(|difference| format!("; warning: {}", difference.text)));
                 continue;
             }
-            ignored.extend(mask.columns().map(|column| format!("{}.{column}", first.label())));
-            first.rows.iter().flatten().for_each(|_| tally.examined());
-            match found {
+            ignored.extend(comparison.ignored);
+            timed.extend(comparison.timed);
+            reference.rows.iter().flatten().for_each(|_| tally.examined());
+            match comparison.differences {
                 Err(why) => tally.doubt(why),
-                Ok(found) if !is_ordered && diff::is_reordering(&own, &first, &found) => {
+                Ok(found) if !is_ordered && diff::is_reordering(table, reference, &found) => {
                     let why = "the state depends on the delivery order, which is not guaranteed";
                     tally.doubt(format!("{why}: {}", found[0].text));
                 }
@@ -180,6 +196,9 @@ impl StateSpec {
         let summary = counted(differences.len() as u64, "difference");
         let attribution = account(&mut tally, differences, &diverted);
         let mut finding = tally.decide(summary);
+        if !timed.is_empty() {
+            notes.push(format!("; compared as times: {}", timed.join(", ")));
+        }
         if !ignored.is_empty() {
             notes.push(format!("; ignored: {}", ignored.join(", ")));
         }

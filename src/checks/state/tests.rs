@@ -25,9 +25,13 @@ fn table(name: &str, rows: &str) -> Table {
 }
 
 fn history(tables: &[Table]) -> History {
+    history_from(tables, None)
+}
+
+fn history_from(tables: &[Table], began_ms: Option<i64>) -> History {
     let done = |step| Event::Settle { step, done: true, detail: String::new() };
     let (unit, run) = (String::new(), String::new());
-    let mut events = vec![Event::Unit { version: 1, unit, run, seed: 0, began_ms: None }];
+    let mut events = vec![Event::Unit { version: 1, unit, run, seed: 0, began_ms }];
     events.extend(tables.iter().cloned().map(Event::Table));
     events.extend([done(SettleStep::Expected), done(SettleStep::FinalReads)]);
     events.push(Event::Sealed { records: events.len() as u64 });
@@ -113,4 +117,35 @@ fn a_varying_column_hides_neither_another_column_nor_a_missing_value() {
         let [a, b, c] = runs.map(|rows| [table("t", rows)]);
         assert_eq!(compare(&StateSpec::default(), [&a, &b, &c], true).result, Violated, "{runs:?}");
     }
+}
+
+/// Three runs start at 1,800,000,000 s, and 100 and 200 s later.
+fn compare_timed(spec: &StateSpec, [first, second, run]: [&str; 3]) -> Finding {
+    let started = |rows, delay_s: i64| {
+        history_from(&[table("t", rows)], Some((1_800_000_000 + delay_s) * 1000))
+    };
+    spec.compare(&started(run, 200), [&started(first, 0), &started(second, 100)], true).0
+}
+
+#[test]
+fn a_time_that_a_fault_moved_is_a_difference() {
+    let spec = StateSpec::default();
+    let (first, second) = ("k=1 until=1802592000", "k=1 until=1802592100");
+    let same = compare_timed(&spec, [first, second, "k=1 until=1802592200"]);
+    assert_eq!(same.result, Holds, "{same:?}");
+    assert!(same.observed.ends_with("compared as times: t.until"), "{same:?}");
+    let extended = "k=1 until=1805184200";
+    let moved = compare_timed(&spec, [first, second, extended]);
+    assert_eq!(moved.result, Violated, "{moved:?}");
+    assert!(moved.observed.contains("t.until for 1 is 1805184200, expected about"), "{moved:?}");
+    let ignoring = StateSpec { ignore: vec!["t.until".into()], ..spec };
+    assert_eq!(compare_timed(&ignoring, [first, second, extended]).result, Holds);
+}
+
+#[test]
+fn a_time_that_varies_without_faults_is_ignored() {
+    let random = ["k=1 until=1802592000", "k=1 until=1802599999", "k=1 until=1805184200"];
+    let finding = compare_timed(&StateSpec::default(), random);
+    assert_eq!(finding.result, Holds, "{finding:?}");
+    assert!(finding.observed.ends_with("ignored: t.until"), "{finding:?}");
 }
