@@ -102,6 +102,15 @@ pub(super) fn in_role(stage: &Stage, role: Role) -> impl Iterator<Item = &String
     workers.filter(move |(_, spec)| spec.role == role && spec.program.is_some()).map(|own| own.0)
 }
 
+/// The workers that run a program as a consumer of this destination.
+pub(super) fn consumers_of<'a>(
+    stage: &'a Stage,
+    destination: &'a str,
+) -> impl Iterator<Item = &'a String> {
+    in_role(stage, Role::Consumer)
+        .filter(move |name| stage.unit.workers[*name].destination.as_deref() == Some(destination))
+}
+
 /// A program that should be running and has not connected yet.
 pub(super) fn starting(stage: &Stage) -> Option<&String> {
     let alive = stage.alive();

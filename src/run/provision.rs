@@ -8,11 +8,14 @@ use tokio::sync::mpsc::unbounded_channel;
 use super::stage::Stage;
 use super::{program, staff};
 use crate::brokers::UnitNames;
+use crate::brokers::kafka::offsets;
 use crate::env::EnvError;
 use crate::env::ledger::programs::ProgramTables;
 use crate::env::ledger::{Ledger, UnitLedger, script};
 use crate::env::link::Link;
 use crate::evidence::event::{Exit, Process};
+use crate::faults::FaultSpec;
+use crate::faults::withhold::Piece;
 use crate::names::{BrokerKind, Role};
 use crate::plan::Unit;
 use crate::suite::model::{Topology, WorkerSpec};
@@ -123,6 +126,7 @@ pub(super) async fn create(stage: &Stage) -> Result<(), EnvError> {
             .await
             .map_err(|e| EnvError::new("provision", e))?;
     }
+    commit_initial_offsets(stage).await?;
     stage.ledger.begin_setup().await?;
     let (mut applied, mut migrated) = (Vec::new(), BTreeSet::new());
     for (name, spec) in &stage.unit.workers {
@@ -141,6 +145,32 @@ pub(super) async fn create(stage: &Stage) -> Result<(), EnvError> {
     }
     stage.ledger.end_setup().await?;
     if audits_late(&stage.unit) { Ok(()) } else { audit(stage).await }
+}
+
+/// Whether the scenario tests a group or subscription that the broker has not seen before.
+pub(super) fn is_new_group(unit: &Unit) -> bool {
+    unit.faults.iter().any(
+        |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == Piece::Subscription),
+    )
+}
+
+/// Starts a service's Kafka group in steady state, so that `auto.offset.reset` does not apply.
+async fn commit_initial_offsets(stage: &Stage) -> Result<(), EnvError> {
+    if stage.unit.broker != BrokerKind::Kafka || is_new_group(&stage.unit) {
+        return Ok(());
+    }
+    let bootstrap = staff::broker_url(stage);
+    for (destination, group) in &stage.names.destinations {
+        let is_service = program::consumers_of(stage, destination).next().is_some();
+        if !is_service || stage.names.share_groups.contains(group) {
+            continue;
+        }
+        let partitions = stage.unit.topology.partitions;
+        let committed = offsets::commit_start(&bootstrap, group, &stage.names.source, partitions);
+        let what = format!("cannot commit the initial offsets of group {group}");
+        committed.await.map_err(|error| EnvError::new(what, error))?;
+    }
+    Ok(())
 }
 
 /// Whether the tables are known only once the service has started.

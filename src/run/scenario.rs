@@ -13,8 +13,6 @@ use super::{
 };
 use crate::env::EnvError;
 use crate::evidence::event::{Attested, AttestedSubject, Event};
-use crate::faults::FaultSpec;
-use crate::faults::withhold::Piece;
 use crate::names::{Cause, Role, TopicRole};
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
@@ -92,11 +90,8 @@ fn is_left_to_client(unit: &Unit, destination: &str) -> bool {
             && spec.destination.as_deref().is_none_or(|own| own == destination)
             && options.is_some_and(|options| options.contains_key("initial_position"))
     };
-    let is_withheld = unit.faults.iter().any(
-        |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == Piece::Subscription),
-    );
     unit.broker.semantics().needs_subscription
-        && (is_withheld || unit.workers.values().any(sets_position))
+        && (provision::is_new_group(unit) || unit.workers.values().any(sets_position))
 }
 
 async fn play_phase(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {

@@ -28,7 +28,7 @@ pub enum Piece {
     DeadLetterSubscription,
     /// The dead letter topic itself.
     DeadLetterTopic,
-    /// The Pulsar subscriptions on the source topic. Each is created by its first consumer, at the
-    /// client's initial position.
+    /// The subscriptions or committed offsets on the source topic. Each consumer then starts at its
+    /// client's initial position or `auto.offset.reset`.
     Subscription,
 }

@@ -24,7 +24,7 @@ pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, String> {
     Ok(response.members.iter().map(|member| u32::from(member.error_code == 0)).sum())
 }
 
-async fn coordinator(bootstrap: &str, group: &GroupId) -> Result<String, String> {
+pub(super) async fn coordinator(bootstrap: &str, group: &GroupId) -> Result<String, String> {
     let request = FindCoordinatorRequest::default().with_key(group.0.clone());
     let response = call(bootstrap, request, 3, REQUEST_LIMIT).await?;
     match ResponseError::try_from_code(response.error_code) {

@@ -11,6 +11,7 @@ mod features;
 pub(crate) mod leader;
 mod log;
 pub(crate) mod members;
+pub(crate) mod offsets;
 mod probe;
 mod resize;
 mod server;
@@ -284,8 +285,15 @@ impl Broker for KafkaObserver {
                 };
                 Ok(Answer { text, holds: shape == Shape::Absent })
             }
-            Piece::DeadLetterSubscription | Piece::Subscription => {
-                Ok(Answer { text: NO_PIECE.to_owned(), holds: false })
+            Piece::DeadLetterSubscription => Ok(Answer { text: NO_PIECE.to_owned(), holds: false }),
+            Piece::Subscription => {
+                for group in names.destinations.values() {
+                    if !self.cursor(names, TopicRole::Source, group).await?.is_blank() {
+                        let text = format!("{group} has committed offsets");
+                        return Ok(Answer { text, holds: false });
+                    }
+                }
+                Ok(Answer { text: String::from("no group has a committed offset"), holds: true })
             }
         }
     }

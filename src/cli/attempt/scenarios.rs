@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::service::Service;
+use crate::cli::generated::merge;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::event_id::event_id;
@@ -107,11 +108,8 @@ impl Service {
         let before = fault(at("Ack"), "swallow");
         all.push(scenario("killed-before-ack", &format!("Killed before the {ack}"), before));
         all.push(scenario("killed-after-ack", &format!("Killed after the {ack}"), after));
-        let restart = json!({"faults": [{"restart": {
-            "id": "fault", "target": "broker", "how": "killed", "in_phase": "flow",
-            "at": at("Ack"), "down_for": "1 s",
-        }}]});
-        all.push(scenario("broker-restart", "The broker is killed and restarted", restart));
+        all.push(self.broker_restart("Ack"));
+        all.extend((self.broker == BrokerKind::Kafka).then(|| self.new_group()));
         all.extend(self.consumer.poison.as_ref().map(|_| self.missing_dlq()));
         if !self.consumer.outputs.is_empty() {
             let worker = if self.relay.is_some() { "relay" } else { "consumer" };
@@ -120,6 +118,56 @@ impl Service {
         all.extend(self.producer.iter().flat_map(|_| self.around_publish("producer", "producer")));
         all.extend(self.redriver.iter().flat_map(|_| self.interrupted_redrives()));
         all
+    }
+
+    fn broker_restart(&self, frame: &str) -> Scenario {
+        let event = self.target().min(self.events - 1).max(1);
+        let restart = json!({"faults": [{"restart": {
+            "id": "fault", "target": "broker", "how": "killed", "in_phase": "flow",
+            "at": self.at_broker("consumer", frame, json!({"event": event})), "down_for": "1 s",
+        }}]});
+        let title = "The broker is killed and restarted";
+        scenario("broker-restart", title, self.with_later_event(restart))
+    }
+
+    fn new_group(&self) -> Scenario {
+        let mut first_ack = self.at_broker("consumer", "Ack", json!({"event": 1}));
+        // The backlog is complete before the service starts again.
+        first_ack["held_for"] = json!("2 s");
+        let kill = fault(first_ack, "swallow");
+        let no_offsets = json!({"withhold": {"id": "no-offsets", "piece": "subscription"}});
+        let keys = json!({"faults": [no_offsets, kill["faults"][0]]});
+        let title = "Killed before a new group's first offset commit";
+        scenario("new-group", title, self.with_later_event(keys))
+    }
+
+    /// Publishes the last event after the fault. A consumer may leave a lost cumulative ACK or
+    /// offset commit to its next one, and without a later message there is none.
+    fn with_later_event(&self, mut keys: Value) -> Value {
+        if self.events == 1 {
+            return keys;
+        }
+        let producer = |events: Vec<u32>| {
+            let mut worker = json!({"role": "producer", "publishes": {"events": events}});
+            if let Some(program) = &self.producer {
+                worker["program"] = json!(program);
+            }
+            worker
+        };
+        let start = [self.consumers(), vec!["producer"]].concat();
+        let later = json!({
+            "workers": {
+                "producer": producer((1..self.events).collect()),
+                "second-producer": producer(vec![self.events]),
+            },
+            "phases": [
+                {"name": "flow", "start": start, "until": {"exited": "producer"}},
+                {"name": "recover", "until": "faults_done"},
+                {"name": "later", "start": ["second-producer"], "until": "drained"},
+            ],
+        });
+        merge(&mut keys, &later);
+        keys
     }
 
     fn at_database(&self, traffic: &Traffic) -> Vec<Scenario> {

@@ -427,7 +427,7 @@ fn withhold(scene: &mut Scene, route: &Route, spec: &WithholdSpec) {
             let (at, help) = (route.key("heal_in"), String::from("remove `heal_in`"));
             return scene.report_with_help(Rule::WithheldButCreated, &at, message, help);
         }
-        (Piece::Subscription, _) => (Presence::Absent, "subscription", BrokerKind::Kafka, no_group),
+        (Piece::Subscription, _) => return,
         (_, None) => {
             let message = "`withhold` requires a DLQ topic in the topology";
             return scene.report(Rule::NoDeadLetterTopic, &piece, message);

@@ -1,0 +1,56 @@
+//! Gives a new consumer group the committed offsets of one that has been running.
+
+use std::time::Instant;
+
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use kafka_protocol::messages::{GroupId, OffsetCommitRequest, TopicName};
+
+use super::LOOK_EVERY;
+use super::client::{CALL_LIMIT, REQUEST_LIMIT};
+use super::members::coordinator;
+use super::wire::call;
+use crate::wait::{self, Seen};
+
+/// The generation of a commit from outside the group.
+const NO_GENERATION: i32 = -1;
+
+/// Commits offset 0 for every partition of an empty topic. The group must have no members.
+pub(crate) async fn commit_start(
+    bootstrap: &str,
+    group: &str,
+    topic: &str,
+    partitions: u32,
+) -> Result<(), String> {
+    let partition = |index| OffsetCommitRequestPartition::default().with_partition_index(index);
+    let topic = OffsetCommitRequestTopic::default()
+        .with_name(TopicName(topic.to_owned().into()))
+        .with_partitions((0..partitions.cast_signed()).map(partition).collect());
+    let request = OffsetCommitRequest::default()
+        .with_group_id(GroupId(group.to_owned().into()))
+        .with_generation_id_or_member_epoch(NO_GENERATION)
+        .with_topics(vec![topic]);
+    let deadline = Instant::now() + CALL_LIMIT;
+    let committed = wait::until("the group coordinator", deadline, LOOK_EVERY, || async {
+        match commit(bootstrap, request.clone()).await {
+            Ok(None) => Seen::Done(Ok(())),
+            Ok(Some(error)) if error.is_retriable() => Seen::NotYet(error.to_string()),
+            Ok(Some(error)) => Seen::Done(Err(error.to_string())),
+            Err(unreachable) => Seen::NotYet(unreachable),
+        }
+    });
+    committed.await.map_err(|error| error.to_string())?
+}
+
+/// Returns the first error in the response.
+async fn commit(
+    bootstrap: &str,
+    request: OffsetCommitRequest,
+) -> Result<Option<ResponseError>, String> {
+    let address = coordinator(bootstrap, &request.group_id).await?;
+    let response = call(&address, request, 8, REQUEST_LIMIT).await?;
+    let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+    Ok(partitions.find_map(|partition| ResponseError::try_from_code(partition.error_code)))
+}
