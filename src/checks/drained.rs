@@ -16,7 +16,7 @@ use super::observed::{
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::ReadWhy;
+use crate::evidence::event::{Event, ReadWhy};
 use crate::names::{Grade, TopicRole};
 
 /// Requires every message to be acknowledged.
@@ -54,6 +54,7 @@ impl Check for DrainedSpec {
             Arc::make_mut(&mut positions).entry(position.to_string()).or_default().insert(position);
         }
         let mut left = Vec::new();
+        let self_managed: Vec<&str> = history.self_managed().collect();
         for (event, positions) in positions.iter() {
             if positions.is_empty() {
                 tally.undecided(event, "the producer acknowledgment has no position");
@@ -61,11 +62,13 @@ impl Check for DrainedSpec {
             for (destination, cursor) in &cursors {
                 for position in positions {
                     tally.examined();
-                    if !cursor.acknowledges(position) {
-                        tally.broken_because(
-                            event,
-                            format!("{position} not acknowledged by `{destination}`"),
-                        );
+                    let (is_done, missing) = match self_managed.contains(destination) {
+                        true => (was_delivered(history, event), "never fetched"),
+                        false => (cursor.acknowledges(position), "not acknowledged"),
+                    };
+                    if !is_done {
+                        let why = format!("{position} {missing} by `{destination}`");
+                        tally.broken_because(event, why);
                         left.push(event.clone());
                     }
                 }
@@ -90,10 +93,15 @@ impl Check for DrainedSpec {
         }
         let messages = counted(positions.values().map(|p| p.len() as u64).sum(), "message");
         match left.is_empty() {
-            true => tally.decide(format!("{messages}, no backlog")),
+            true if self_managed.is_empty() => tally.decide(format!("{messages}, no backlog")),
+            true => tally.decide(format!("{messages} delivered to a service that commits none")),
             false => tally.decide(format!("{messages}, backlog: {}", named(&left))),
         }
     }
+}
+
+fn was_delivered(history: &History, event: &str) -> bool {
+    history.about(event).any(|record| matches!(record.event, Event::Delivered { .. }))
 }
 
 /// Destinations whose committed offsets are beyond what the topic has ever held: what is published

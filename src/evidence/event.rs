@@ -121,6 +121,15 @@ pub enum Event {
     Subscribed {
         process: Process,
     },
+    /// A Kafka coordinator admitted a program to its group.
+    Joined {
+        process: Process,
+    },
+    /// Without faults, the programs of this destination acknowledge nothing. They keep their
+    /// offsets elsewhere, or read without a group.
+    SelfManaged {
+        destination: String,
+    },
     /// A message with this event went over its link to a program, which says nothing itself.
     Delivered {
         process: Process,

@@ -76,6 +76,14 @@ impl History {
         self.global().map(|record| &record.event)
     }
 
+    /// The destinations whose consumers track their own position.
+    pub(crate) fn self_managed(&self) -> impl Iterator<Item = &str> {
+        self.global_events().filter_map(|event| match event {
+            Event::SelfManaged { destination } => Some(destination.as_str()),
+            _ => None,
+        })
+    }
+
     /// The records of one event, with its probes and lock waits, in order.
     pub(crate) fn about<'a>(&'a self, event: &str) -> impl Iterator<Item = &'a Record> + use<'a> {
         let records = self.records();

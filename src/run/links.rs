@@ -11,7 +11,7 @@ use super::chaos::proxy;
 use super::frames::Frames;
 use super::servers::Server;
 use super::stage::{LOOK_EVERY, Stage};
-use super::{nemesis, workload};
+use super::{consumption, nemesis, workload};
 use crate::checks::Need;
 use crate::env::Traffic;
 use crate::env::link::{Condition, Does, Lane, Owner, Pace, Strike, Whose};
@@ -115,6 +115,7 @@ fn is_fetch(kind: &str) -> bool {
 
 /// What a frame that goes on tells of a program.
 fn tells(stage: &Stage, process: &Process, frame: &Frame) {
+    consumption::observe(stage, process, frame);
     if is_fetch(&frame.kind) {
         note_ready(stage, process);
     }
@@ -198,7 +199,8 @@ impl Owner for Wire {
         let observed = wire::kinds(server).into_iter().filter(|kind| {
             counts && is_statement(kind)
                 || stage.unit.chaos().is_some_and(|spec| proxy::wants(spec, server, kind))
-                || has_program && (is_fetch(kind) || wire::is_delivery(kind))
+                || has_program
+                    && (is_fetch(kind) || wire::is_delivery(kind) || consumption::wants(kind))
         });
         struck.flat_map(kinds).chain(observed).collect()
     }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Mutex as AsyncMutex;
 
+use super::consumption::Consumption;
 use crate::evidence::event::Process;
 use crate::wire::Resource;
 
@@ -18,6 +19,7 @@ pub(super) struct Programs {
     pub supervised: AsyncMutex<BTreeSet<String>>,
     /// Held while a fault of the current phase is active.
     pub outage: AsyncMutex<()>,
+    pub consumption: Consumption,
     state: Mutex<State>,
 }
 

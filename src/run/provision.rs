@@ -162,7 +162,9 @@ async fn commit_initial_offsets(stage: &Stage) -> Result<(), EnvError> {
     let bootstrap = staff::broker_url(stage);
     for (destination, group) in &stage.names.destinations {
         let is_service = program::consumers_of(stage, destination).next().is_some();
-        if !is_service || stage.names.share_groups.contains(group) {
+        // In production, the group of a service that never commits has no offsets either.
+        let never_commits = stage.board.programs.consumption.is_self_managed(destination);
+        if !is_service || never_commits || stage.names.share_groups.contains(group) {
             continue;
         }
         let partitions = stage.unit.topology.partitions;

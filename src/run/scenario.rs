@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 use super::phase_reads::{record_audit, record_lookups, record_reads};
 use super::stage::Stage;
 use super::{
-    Notices, feed, nemesis, outbox, program, provision, settle, staff, state, supervisor, workload,
+    Notices, consumption, feed, nemesis, outbox, program, provision, settle, staff, state,
+    supervisor, workload,
 };
 use crate::env::EnvError;
 use crate::evidence::event::{Attested, AttestedSubject, Event};
@@ -65,6 +66,7 @@ async fn story(stage: &Arc<Stage>, notices: &Notices) -> Result<(), EnvError> {
     if is_probed && workload::is_large(&stage.unit) {
         stage.ledger.index_events().await?;
     }
+    consumption::inherit(stage, &state::references(stage));
     provision::create(stage).await?;
     stage.beside(super::monitor::watch);
     stage.beside(supervisor::watch);
@@ -347,7 +349,7 @@ async fn acknowledged(stage: &Stage, topic: TopicRole) -> Seen<()> {
             .await;
     }
     for (destination, group) in &stage.names.destinations {
-        if let Seen::NotYet(seen) = empty(stage, TopicRole::Source, destination, group).await {
+        if let Seen::NotYet(seen) = consumed(stage, destination, group).await {
             return Seen::NotYet(seen);
         }
     }
@@ -355,6 +357,18 @@ async fn acknowledged(stage: &Stage, topic: TopicRole) -> Seen<()> {
     match stage.put_off() {
         Some((destination, group)) => empty(stage, TopicRole::Retry, &destination, &group).await,
         None => Seen::Done(()),
+    }
+}
+
+async fn consumed(stage: &Stage, destination: &str, group: &str) -> Seen<()> {
+    consumption::detect_self_managed(stage, destination);
+    match stage.unit.state() {
+        Some(spec) if stage.board.programs.consumption.is_self_managed(destination) => {
+            consumption::caught_up(stage, state::pause(spec))
+        }
+        // The user of a service knows its group, but not the suite's name for it.
+        Some(_) => empty(stage, TopicRole::Source, group, group).await,
+        None => empty(stage, TopicRole::Source, destination, group).await,
     }
 }
 

@@ -8,6 +8,7 @@ use super::stage::Stage;
 use super::{admission, provision};
 use crate::checks::state::{StateSpec, tables};
 use crate::env::{EnvError, sockets};
+use crate::evidence::History;
 use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::evidence::event::{Event, LogEntry};
 use crate::names::id_scope::IdScope;
@@ -27,6 +28,12 @@ pub(super) fn scope_ids(unit: &mut Unit, run: &str, index: usize) {
     unit.change_state(|spec| spec.ids = Some(IdScope(first.wrapping_add(index as u32))));
 }
 
+/// The global records of the unit's fault-free runs.
+pub(super) fn references(stage: &Stage) -> Vec<History> {
+    let out = stage.logs.ancestors().nth(2).unwrap_or(&stage.logs);
+    admission::references(&stage.unit, out)
+}
+
 pub(super) fn pause(spec: &StateSpec) -> Duration {
     Duration::from_secs(spec.settle_s.unwrap_or(SETTLE_S).into())
 }
@@ -39,8 +46,7 @@ fn writes<'a>(spec: &StateSpec, all: impl Iterator<Item = &'a Table>) -> BTreeMa
 /// Waits until the service has stopped writing. It may acknowledge a message long before that.
 pub(super) async fn until_quiet(stage: &Stage) -> Result<(), EnvError> {
     let Some(spec) = stage.unit.state() else { return Ok(()) };
-    let out = stage.logs.ancestors().nth(2).unwrap_or(&stage.logs);
-    let references = admission::references(&stage.unit, out);
+    let references = references(stage);
     let usual = references.first().map(|reference| writes(spec, tables(reference)));
     // A duplicate that is processed in the background comes after all the usual writes.
     let usual = usual.filter(|_| spec.settle_s.is_none() && stage.unit.workload.again.is_empty());

@@ -165,7 +165,11 @@ fn misdirected(stage: &Stage, name: &str, spec: &WorkerSpec) -> Option<String> {
         }
     }
     topics.retain(|topic| !topic.is_empty());
-    let group = stage.names.destinations.get(spec.destination.as_deref()?)?;
+    let destination = spec.destination.as_deref()?;
+    let group = stage.names.destinations.get(destination)?;
+    // The group of a service that commits nothing is not read, so its name does not matter.
+    let has_group =
+        groups.contains(group) || stage.board.programs.consumption.is_self_managed(destination);
     // Pulsar clients add a scheme and a partition suffix; a pattern subscription names no topic.
     let source = stage.names.source.rsplit("://").next()?;
     let is_source = |topic: &String| {
@@ -173,10 +177,8 @@ fn misdirected(stage: &Stage, name: &str, spec: &WorkerSpec) -> Option<String> {
         topic.split("-partition-").next() == Some(source)
     };
     let has_topic = topics.iter().any(is_source) || stage.board.events_received() > 0;
-    let wrong = [
-        ("topic", &topics, has_topic, &stage.names.source),
-        ("group", &groups, groups.contains(group), group),
-    ];
+    let wrong =
+        [("topic", &topics, has_topic, &stage.names.source), ("group", &groups, has_group, group)];
     let wrong = wrong.iter().filter(|(_, used, is_right, _)| !used.is_empty() && !is_right);
     let wrong = wrong.map(|(what, used, _, expected)| {
         format!(

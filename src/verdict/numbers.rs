@@ -153,7 +153,8 @@ pub(super) fn counts(history: &History, sums: &Sums, findings: &[Finding]) -> Co
     }
     counts.dead_letters_ever = dead_letters_ever(history, sums.dead_lettered);
     if metrics.unread.is_none() {
-        counts.backlog = graded(sums.backlog, Grade::Broker);
+        let has_offsets = history.self_managed().next().is_none();
+        counts.backlog = graded(sums.backlog, Grade::Broker).filter(|_| has_offsets);
         counts.lost = graded(sums.lost, Grade::Ledger);
         counts.unresolved = graded(metrics.unresolved.len() as u64, Grade::Ledger);
         if counts.dead_letters_ever.is_some() {

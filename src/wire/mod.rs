@@ -22,6 +22,8 @@ pub use exchange::{answer_to, is_background};
 pub(crate) use exchange::{is_acknowledgment, is_delivery};
 pub(crate) use handling::Handling;
 pub use known::Known;
+#[cfg(feature = "servers")]
+pub(crate) use postgres::changes_schema;
 pub use pulsar::batch;
 #[cfg(feature = "servers")]
 pub(crate) use pulsar::protobuf;

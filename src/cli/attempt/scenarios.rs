@@ -23,17 +23,32 @@ pub(super) struct Traffic {
     is_identified: bool,
     ack_response: Option<String>,
     has_fixed_port: bool,
+    acknowledges: bool,
+    /// Whether the broker divides the work between instances.
+    has_group: bool,
 }
 
 impl Traffic {
-    pub const ASSUMED: Self =
-        Self { commits: 1, is_identified: true, ack_response: None, has_fixed_port: false };
+    pub const ASSUMED: Self = Self {
+        commits: 1,
+        is_identified: true,
+        ack_response: None,
+        has_fixed_port: false,
+        acknowledges: true,
+        has_group: true,
+    };
 
     pub fn of(service: &Service, references: &[History]) -> Self {
         let each = references.iter().map(|history| Self::of_run(service, history));
         // A commit that occurs in only one run is background work.
         let least = each.min_by_key(|own| own.commits).unwrap_or(Self::ASSUMED);
-        Self { has_fixed_port: fixed_port(references).is_some(), ..least }
+        let acknowledges = references.iter().flat_map(History::self_managed).next().is_none();
+        let mut events = references.iter().flat_map(History::events);
+        let has_group = match service.broker {
+            BrokerKind::Kafka => events.any(|event| matches!(event, Event::Joined { .. })),
+            BrokerKind::Pulsar => acknowledges,
+        };
+        Self { has_fixed_port: fixed_port(references).is_some(), acknowledges, has_group, ..least }
     }
 
     fn of_run(service: &Service, history: &History) -> Self {
@@ -99,17 +114,12 @@ impl Service {
         let again = json!({"workload": {"again": [{"event": self.target(), "payload": "same"}]}});
         let mut all = vec![scenario("published-twice", "An event is published twice", again)];
         all.extend(self.at_database(traffic).into_iter().filter(|_| traffic.commits > 0));
-        let at = |frame| self.at_broker("consumer", frame, json!({"event": self.target()}));
-        let after = match &traffic.ack_response {
-            Some(response) => fault(at(response), "die_before"),
-            None => fault(at("Ack"), "die_after"),
-        };
-        let ack = if self.broker == BrokerKind::Kafka { "offset commit" } else { "ACK" };
-        let before = fault(at("Ack"), "swallow");
-        all.push(scenario("killed-before-ack", &format!("Killed before the {ack}"), before));
-        all.push(scenario("killed-after-ack", &format!("Killed after the {ack}"), after));
-        all.push(self.broker_restart("Ack"));
-        all.extend((self.broker == BrokerKind::Kafka).then(|| self.new_group()));
+        if traffic.acknowledges {
+            all.extend(self.at_ack(traffic));
+        } else {
+            let is_kafka = self.broker == BrokerKind::Kafka;
+            all.push(self.broker_restart(if is_kafka { "FetchResponse" } else { "Message" }));
+        }
         all.extend(self.consumer.poison.as_ref().map(|_| self.missing_dlq()));
         if !self.consumer.outputs.is_empty() {
             let worker = if self.relay.is_some() { "relay" } else { "consumer" };
@@ -117,6 +127,24 @@ impl Service {
         }
         all.extend(self.producer.iter().flat_map(|_| self.around_publish("producer", "producer")));
         all.extend(self.redriver.iter().flat_map(|_| self.interrupted_redrives()));
+        all
+    }
+
+    fn at_ack(&self, traffic: &Traffic) -> Vec<Scenario> {
+        let at = |frame| self.at_broker("consumer", frame, json!({"event": self.target()}));
+        let before = fault(at("Ack"), "swallow");
+        let after = match &traffic.ack_response {
+            Some(response) => fault(at(response), "die_before"),
+            None => fault(at("Ack"), "die_after"),
+        };
+        let is_kafka = self.broker == BrokerKind::Kafka;
+        let ack = if is_kafka { "offset commit" } else { "ACK" };
+        let mut all = vec![
+            scenario("killed-before-ack", &format!("Killed before the {ack}"), before),
+            scenario("killed-after-ack", &format!("Killed after the {ack}"), after),
+            self.broker_restart("Ack"),
+        ];
+        all.extend(is_kafka.then(|| self.new_group()));
         all
     }
 
@@ -204,7 +232,7 @@ impl Service {
             slow["workers"]["consumer"]["program"]["single_instance"] = json!(true);
         }
         let title = "A handler outlasts the ACK timeout, and a second instance takes over";
-        all.push(scenario("ack-timeout", title, slow));
+        all.extend(traffic.has_group.then(|| scenario("ack-timeout", title, slow)));
         all.push(scenario(
             "sigterm",
             "SIGTERM in mid-stream",
@@ -285,6 +313,8 @@ impl Service {
                 !traffic.is_identified && traffic.commits > 0,
                 "a specific event's commits: the SQL has no event id, so the first ones were used",
             ),
+            (!traffic.acknowledges, "faults at the ACK: the service commits no offsets"),
+            (!traffic.has_group, "a second instance: the service joins no group"),
             (self.consumer.poison.is_none(), "a missing DLQ (add --poison and --dlq)"),
             (self.redriver.is_none(), "an interrupted redrive (add --redrive and --dlq)"),
             (

@@ -8,7 +8,7 @@ mod sql;
 use self::session::Session;
 use super::fields::{array, size};
 use super::known::Known;
-use super::{Content, Dissector, Length, OTHER, Way, is_tls};
+use super::{Content, Dissector, Frame, Length, OTHER, Way, is_tls};
 use crate::names::STATEMENT;
 
 /// Messages of clients by their letters, as the protocol's documentation names them.
@@ -62,6 +62,19 @@ const FIRST: [&str; 5] =
 pub(super) fn kinds() -> impl Iterator<Item = String> {
     let letters = QUESTIONS.iter().chain(ANSWERS).map(|(_, name)| *name);
     letters.chain(session::KINDS).chain(FIRST).chain([STATEMENT]).map(str::to_owned)
+}
+
+/// Whether a frame carries SQL that may change the schema.
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) fn changes_schema(frame: &Frame) -> bool {
+    let mut strings = frame.bytes.get(5..).unwrap_or_default().split(|byte| *byte == 0);
+    let sql = match frame.kind.split('+').next() {
+        Some("Query") => strings.next(),
+        // The statement's name comes first.
+        Some("Parse") => strings.nth(1),
+        _ => None,
+    };
+    sql.is_some_and(sql::changes_schema)
 }
 
 /// What one connection has said so far.

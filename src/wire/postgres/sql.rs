@@ -28,6 +28,17 @@ pub(super) fn verbs(sql: &[u8]) -> Vec<Verb> {
     verbs
 }
 
+/// Whether any statement may take a table lock that waits for other transactions' writes.
+pub(super) fn changes_schema(sql: &[u8]) -> bool {
+    let sql = sql.to_ascii_uppercase();
+    tokens(&sql).split(|token| *token == b";").any(|statement| {
+        matches!(
+            statement,
+            [b"CREATE" | b"ALTER" | b"DROP" | b"LOCK" | b"TRUNCATE" | b"DO" | b"CALL", ..]
+        )
+    })
+}
+
 fn verb(tokens: &[&[u8]]) -> Verb {
     let has = |word: &str| tokens.contains(&word.as_bytes());
     match tokens {
@@ -131,6 +142,12 @@ mod tests {
         for (sql, expected) in CASES {
             assert_eq!(verbs(sql.as_bytes()), *expected, "{sql}");
         }
+    }
+
+    #[test]
+    fn ddl_is_recognised_in_any_statement_but_not_in_a_string() {
+        assert!(changes_schema(b"set lock_timeout = 0; /* x */ create index on t (a)"));
+        assert!(!changes_schema(b"INSERT INTO log VALUES ('a; DROP TABLE t')"));
     }
 
     #[test]

@@ -174,7 +174,10 @@ impl Pulsar {
         let names = |field| pieces(&body, field).map(text);
         let resources = match kind {
             SUBSCRIBE => {
-                names(1).map(Resource::Topic).chain(names(2).map(Resource::Group)).collect()
+                // A reader's subscription is not durable, and has a generated name.
+                let is_durable = number(&body, 8) != Some(0);
+                let group = names(2).filter(|_| is_durable).map(Resource::Group);
+                names(1).map(Resource::Topic).chain(group).collect()
             }
             TOPIC_METADATA => names(1).map(Resource::Topic).collect(),
             _ => Vec::new(),

@@ -1,0 +1,143 @@
+//! Learns from a service's traffic how it consumes, and decides when one that acknowledges nothing
+//! has caught up. Such a service keeps its offsets elsewhere, or reads without a group.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use super::program;
+use super::stage::Stage;
+use crate::evidence::History;
+use crate::evidence::event::{Event, Process};
+use crate::names::{ACK, BrokerKind, goes_by};
+use crate::wait::Seen;
+use crate::wire::{self, Frame};
+
+/// How long a consumer may delay its first ACK. One that ignores the group's offsets gets twice the
+/// usual auto-commit interval.
+const FIRST_ACK_WITHIN: Duration = Duration::from_secs(70);
+const FIRST_ACK_WITHOUT_OFFSET_FETCH: Duration = Duration::from_secs(10);
+/// Longer than a client's reconnect backoff.
+const DELIVERY_WITHIN: Duration = Duration::from_secs(70);
+
+/// Kafka responses that admit a member to its group.
+const JOINED: [&str; 4] = [
+    "SyncGroupResponse",
+    "ConsumerGroupHeartbeatResponse",
+    "ShareGroupHeartbeatResponse",
+    "StreamsGroupHeartbeatResponse",
+];
+const OFFSET_FETCH: &str = "OffsetFetchRequest";
+
+/// Something that a service was seen to do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Activity {
+    Acknowledges,
+    FetchesOffsets,
+    ChangesSchema,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Consumption(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    by_worker: BTreeMap<String, BTreeSet<Activity>>,
+    members: BTreeSet<Process>,
+    /// Destinations whose consumers track their own position.
+    self_managed: BTreeSet<String>,
+}
+
+impl Consumption {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn has_seen(&self, worker: &str, activity: Activity) -> bool {
+        self.lock().by_worker.get(worker).is_some_and(|seen| seen.contains(&activity))
+    }
+
+    pub(super) fn has_joined(&self, process: &Process) -> bool {
+        self.lock().members.contains(process)
+    }
+
+    pub(super) fn is_self_managed(&self, destination: &str) -> bool {
+        self.lock().self_managed.contains(destination)
+    }
+}
+
+/// Whether [`observe`] needs broker frames of this kind.
+pub(super) fn wants(kind: &str) -> bool {
+    kind == OFFSET_FETCH || JOINED.contains(&kind) || goes_by(kind, ACK)
+}
+
+pub(super) fn observe(stage: &Stage, process: &Process, frame: &Frame) {
+    let consumption = &stage.board.programs.consumption;
+    let activity = match frame.kind.as_str() {
+        kind if JOINED.contains(&kind) => {
+            if consumption.lock().members.insert(process.clone()) {
+                stage.recorder.record(Event::Joined { process: process.clone() });
+            }
+            return;
+        }
+        OFFSET_FETCH => Activity::FetchesOffsets,
+        kind if goes_by(kind, ACK) => Activity::Acknowledges,
+        _ if wire::changes_schema(frame) => Activity::ChangesSchema,
+        _ => return,
+    };
+    let worker = stage.spec_name(process).to_owned();
+    consumption.lock().by_worker.entry(worker).or_default().insert(activity);
+}
+
+/// Takes over what the fault-free runs have shown. Under a fault, a missing ACK proves nothing.
+pub(super) fn inherit(stage: &Stage, references: &[History]) {
+    for destination in references.iter().flat_map(History::self_managed) {
+        note_self_managed(stage, destination);
+    }
+}
+
+fn note_self_managed(stage: &Stage, destination: &str) {
+    if stage.board.programs.consumption.lock().self_managed.insert(destination.to_owned()) {
+        stage.recorder.record(Event::SelfManaged { destination: destination.to_owned() });
+    }
+}
+
+/// In the first fault-free run, notices a service that has done its work without any ACK.
+pub(super) fn detect_self_managed(stage: &Stage, destination: &str) {
+    let is_first_reference = stage.unit.state().is_some_and(|spec| spec.references.is_empty());
+    let counters = stage.board.counters();
+    let has_worked = counters.received > 0 && counters.received >= counters.confirmed;
+    let Some(worker) = program::consumers_of(stage, destination).next() else { return };
+    if !is_first_reference || !has_worked {
+        return;
+    }
+    let programs = &stage.board.programs;
+    let has_seen = |activity| programs.consumption.has_seen(worker, activity);
+    let patience = match stage.unit.broker {
+        // A reader acknowledges on a non-durable subscription. On a durable one, a consumer that
+        // never acknowledges makes the backlog grow for ever.
+        BrokerKind::Pulsar if programs.groups(worker).is_empty() => Duration::ZERO,
+        BrokerKind::Pulsar => return,
+        BrokerKind::Kafka if has_seen(Activity::Acknowledges) => return,
+        BrokerKind::Kafka if has_seen(Activity::FetchesOffsets) => FIRST_ACK_WITHIN,
+        BrokerKind::Kafka => FIRST_ACK_WITHOUT_OFFSET_FETCH,
+    };
+    if programs.idle_for() >= patience {
+        note_self_managed(stage, destination);
+    }
+}
+
+/// Whether a self-managed service runs, has been sent every event, and has been idle for `pause`.
+/// An event that it never fetches is left for the checks.
+pub(super) fn caught_up(stage: &Stage, pause: Duration) -> Seen<()> {
+    if let Some(worker) = program::starting(stage) {
+        return Seen::NotYet(format!("{worker} has not subscribed"));
+    }
+    let counters = stage.board.counters();
+    let undelivered = counters.confirmed.saturating_sub(counters.received);
+    let needed = if undelivered > 0 { pause.max(DELIVERY_WITHIN) } else { pause };
+    match stage.board.programs.idle_for() >= needed {
+        true => Seen::Done(()),
+        false => Seen::NotYet(format!("the service is active, with {undelivered} events to fetch")),
+    }
+}
