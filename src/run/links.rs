@@ -11,7 +11,7 @@ use super::chaos::proxy;
 use super::frames::Frames;
 use super::servers::Server;
 use super::stage::{LOOK_EVERY, Stage};
-use super::{consumption, nemesis, workload};
+use super::{consumption, handover, nemesis, workload};
 use crate::checks::Need;
 use crate::env::Traffic;
 use crate::env::link::{Condition, Does, Lane, Owner, Pace, Strike, Whose};
@@ -181,6 +181,7 @@ impl Owner for Wire {
         let follows = |fault: &FaultSpec| {
             matches!(fault.awaited_frame(), Some((_, Which::Since(_) | Which::During(_))))
                 || parts(fault)
+                || handover::target(fault).is_some()
         };
         if stage.unit.records.is_some() || stage.unit.faults.iter().any(follows) {
             // The beginning of an exchange is to be seen, and nothing may pass at its end.
@@ -272,7 +273,7 @@ impl Owner for Wire {
         let held = match fault {
             FaultSpec::Frame(spec) if spec.action == FrameAction::HandOver => {
                 let event = workload::event_id(spec.which.event().unwrap_or(1));
-                super::handover::hand_over(&stage, &spec.id, process, &event).await
+                handover::hand_over(&stage, &spec.id, process, &event).await
             }
             _ => fault.action().frame_held(process, &frame.events, stage.as_ref()).await,
         };

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use super::phase_reads::{record_audit, record_lookups, record_reads};
 use super::stage::Stage;
 use super::{
-    Notices, consumption, feed, nemesis, outbox, program, provision, settle, staff, state,
-    supervisor, workload,
+    Notices, consumption, feed, handover, nemesis, outbox, program, provision, settle, staff,
+    state, supervisor, workload,
 };
 use crate::env::EnvError;
 use crate::evidence::event::{Attested, AttestedSubject, Event};
@@ -130,22 +130,25 @@ async fn start_workers(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError
     let publishes = |name: &String| is_there(name) && role(name).is_some_and(Role::has_workload);
     let begins = program::in_role(stage, Role::Consumer).any(is_there)
         && stage.unit.workers.keys().any(publishes);
-    if begins && provision::audits_late(&stage.unit) && stage.board.programs.begin_audit() {
-        if stage.board.confirmed() > 0
-            && !stage.unit.workers.values().any(|w| w.role == Role::Redriver)
-        {
-            // With a backlog there is no pause between start-up and the first event.
+    let audits_late = provision::audits_late(&stage.unit);
+    let has_handover = stage.unit.faults.iter().any(|fault| handover::target(fault).is_some());
+    if begins && (audits_late || has_handover) && stage.board.programs.begin_audit() {
+        // With a backlog there is no pause between start-up and the first event.
+        let has_backlog = stage.board.confirmed() > 0
+            && !stage.unit.workers.values().any(|spec| spec.role == Role::Redriver);
+        if !has_backlog {
+            for consumer in phase.start.iter().filter(|name| role(name) == Some(Role::Consumer)) {
+                staff::start_worker(stage, consumer).await?;
+            }
+            workers.retain(|name| role(name) != Some(Role::Consumer));
+            if let Some(starting) = program::starting(stage) {
+                until(stage, &phase.name, &Until::Assigned(starting.clone())).await;
+            }
+            handover::start_standby(stage).await?;
+        }
+        if audits_late {
             provision::audit(stage).await?;
-            return start_all(stage, workers).await;
         }
-        for consumer in phase.start.iter().filter(|name| role(name) == Some(Role::Consumer)) {
-            staff::start_worker(stage, consumer).await?;
-        }
-        workers.retain(|name| role(name) != Some(Role::Consumer));
-        if let Some(starting) = program::starting(stage) {
-            until(stage, &phase.name, &Until::Assigned(starting.clone())).await;
-        }
-        provision::audit(stage).await?;
     }
     start_all(stage, workers).await
 }
