@@ -6,6 +6,7 @@ pub(crate) mod encoding;
 pub mod event_id;
 pub(crate) mod id_scope;
 mod semantics;
+pub(crate) mod settings;
 pub(crate) mod syntax;
 
 use std::collections::BTreeMap;

@@ -27,6 +27,7 @@ use crate::env::image::ImageChoice;
 use crate::env::run_lock::Keep;
 use crate::evidence::History;
 use crate::evidence::store::history_path;
+use crate::names::settings::SettingNames;
 use crate::names::{BrokerKind, Outcome};
 use crate::plan::{Plan, Request, Unit};
 use crate::verdict::CellReport;
@@ -190,7 +191,8 @@ impl Attempt {
             |unit: &Unit| History::read(&out.join(history_path(&unit.id, unit.workload.events)));
         let references: Vec<History> = first.units.iter().flat_map(read).collect();
         let [a, b] = references.as_slice() else { return Ok(Vec::new()) };
-        if self.service.state.compare(b, [a, b], true).0.result != FindingResult::Holds {
+        let (finding, _) = self.service.state.compare(b, [a, b], true, SettingNames::FLAGS);
+        if finding.result != FindingResult::Holds {
             return Ok(Vec::new());
         }
         let traffic = Traffic::of(&self.service, &references);

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{control_kinds, long_runs, text};
 use crate::checks::{Finding, FindingResult};
+use crate::names::settings::SettingNames;
 use crate::names::{Cause, Outcome};
 use crate::verdict::{
     Ages, CellReport, Counts, ExpectationReport, FaultReport, Graded, KnownReport, KnownStatus,
@@ -377,7 +378,20 @@ pub fn finding_lines(finding: &Finding) -> [String; 4] {
 /// the images are known to work, so `doctor` has nothing to add.
 pub(super) fn advice(cell: &CellReport) -> Option<&'static str> {
     let servers_started = cell.server_attested.is_some() || cell.database_attested.is_some();
+    let is_generated = SettingNames::of_property(&cell.property) == SettingNames::FLAGS;
     cell.cause.map(|cause| match cause {
+        Cause::Deadline if is_generated => {
+            "the consumer did not finish in time; read its log under logs/ in the output \
+             directory, and raise --timeout if it is only slow"
+        }
+        Cause::NothingExamined | Cause::BaselineFailed if cell.property == "try" => {
+            "fix the problem given in the reason; the service's output is under logs/ in the \
+             output directory"
+        }
+        Cause::FaultNotLanded if cell.property == "try" => {
+            "the fault injection was not confirmed; read its receipt, then repeat the scenario \
+             with --only"
+        }
         Cause::Environment if !servers_started => {
             "the servers could not be set up; run `ackproof doctor`, then read the server logs \
              under logs/ in the output directory"

@@ -17,6 +17,7 @@ use crate::checks::{AlwaysOn, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
 use crate::evidence::source::{Loaded, Source};
+use crate::names::settings::SettingNames;
 use crate::names::{Cause, EventSet};
 use crate::plan::{Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
@@ -110,7 +111,9 @@ impl<'a> Judged<'a> {
         let facts = Facts::of(unit, &run.id, loaded, &sets)?;
         let Facts { faults, mut problems, mut findings, sums, .. } = facts;
         let history = loaded.global();
-        let state = super::state::compare(unit, history, source, &mut findings);
+        let property = plan.cells.first().map_or("", |cell| &cell.property);
+        let names = SettingNames::of_property(property);
+        let state = super::state::compare(unit, history, source, names, &mut findings);
         // A worker that went past its link is no broken guarantee: nothing about links is proven.
         let past = findings.iter().find(|finding| {
             finding.check == AlwaysOn::LinksOnly.name() && finding.result == FindingResult::Violated
@@ -134,7 +137,7 @@ impl<'a> Judged<'a> {
             stuck: None,
             too_few_events: super::chaos::too_few_events(unit, &sums),
         };
-        let left = facts.backlog.unfinished(unit, history);
+        let left = facts.backlog.unfinished(unit, history, names);
         judged.allow_for_slowness(history, run.host.cpus, left, &sums.marks);
         let mut counts = counts(history, &sums, &judged.findings);
         let (unpublished, mut marks) = (sums.unpublished(), sums.marks);

@@ -13,6 +13,7 @@ use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, Exit, Process, ReadWhy, Record, SettleStep};
 use crate::evidence::source::Loaded;
+use crate::names::settings::SettingNames;
 use crate::names::{CallOutcome, Operation, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
@@ -50,7 +51,7 @@ pub(super) enum State {
 /// The unfinished work of a unit, if one of its waits timed out.
 pub(super) fn unfinished(unit: &Unit, history: &History) -> Option<Unfinished> {
     let pace = Pace::of_slice(unit, history)?;
-    Backlog::of(unit, history, &pace)?.unfinished(unit, history)
+    Backlog::of(unit, history, &pace)?.unfinished(unit, history, SettingNames::KEYS)
 }
 
 /// An event id that sorts in workload order, also beyond `e-9999`.
@@ -170,7 +171,12 @@ impl Backlog {
         self.worst = self.worst.take().max(other.worst);
     }
 
-    pub(super) fn unfinished(self, unit: &Unit, history: &History) -> Option<Unfinished> {
+    pub(super) fn unfinished(
+        self,
+        unit: &Unit,
+        history: &History,
+        names: SettingNames,
+    ) -> Option<Unfinished> {
         // The delivery cap is a finding of its own.
         let is_capped = history.global_events().any(|own| matches!(own, Event::CapReached { .. }));
         let Self { events, worst } = self;
@@ -178,12 +184,13 @@ impl Backlog {
             worst.filter(|left| !is_capped || left.state == State::CrashLoop)?;
         let why = match state {
             State::Advancing | State::NotDue => format!(
-                "time ran out with {} unfinished, but {why}; raise `limits.deadline_s` (now {})",
+                "time ran out with {} unfinished, but {why}; raise {} (now {})",
                 named(&events),
+                names.deadline,
                 unit.limits.deadline_s
             ),
             State::Stalled => {
-                format!("{why} (raise `limits.deadline_s` if such a pause is expected)")
+                format!("{why} (raise {} if such a pause is expected)", names.deadline)
             }
             State::CrashLoop => why,
         };

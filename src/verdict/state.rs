@@ -8,6 +8,7 @@ use crate::checks::{AlwaysOn, Finding};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::source::Source;
+use crate::names::settings::SettingNames;
 use crate::names::{Grade, Role};
 use crate::plan::{Unit, UnitKind};
 use crate::suite::model::SubscriptionType;
@@ -17,6 +18,7 @@ pub(super) fn compare(
     unit: &Unit,
     history: &History,
     source: Source<'_>,
+    names: SettingNames,
     findings: &mut Vec<Finding>,
 ) -> Option<Attribution> {
     let spec = unit.state()?;
@@ -33,7 +35,7 @@ pub(super) fn compare(
         return Some(Attribution::default());
     };
     let (finding, attribution) =
-        spec.compare(history, [first.as_ref(), second.as_ref()], is_ordered(unit));
+        spec.compare(history, [first.as_ref(), second.as_ref()], is_ordered(unit), names);
     *findings.iter_mut().find(|own| own.check == "state")? = finding;
     Some(attribution)
 }

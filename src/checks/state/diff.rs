@@ -123,7 +123,7 @@ impl Mask {
     ) -> Result<Vec<Difference>, String> {
         let label = first.label();
         if [own, first, second].iter().any(|table| table.rows.is_none()) {
-            return Err(format!("{label} is too large to compare; seed fewer rows or ignore it"));
+            return Err(format!("{label} is too large to compare"));
         }
         let (found, mut expected, again) = (self.group(own), self.group(first), self.group(second));
         // Topics are at-least-once: further copies of a message are no difference.
@@ -132,7 +132,7 @@ impl Mask {
         if !expected.keys().eq(again.keys())
             || !is_topic && pairs().any(|(a, b)| a.len() != b.len())
         {
-            return Err(format!("{label} differs between two fault-free runs; ignore it"));
+            return Err(format!("{label} differs between two fault-free runs"));
         }
         expected.values_mut().zip(again.values()).for_each(|(a, b)| a.truncate(b.len()));
         let mut extra: BTreeMap<_, _> =

@@ -23,6 +23,7 @@ use crate::evidence::event::table::{Table, TableKind};
 use crate::evidence::event::{Event, SettleStep};
 use crate::names::Grade;
 use crate::names::id_scope::IdScope;
+use crate::names::settings::SettingNames;
 
 /// Compares the tables, output topics and DLQ of black-box programs with two fault-free runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -87,14 +88,20 @@ pub(crate) fn has_times(history: &History) -> bool {
 }
 
 /// Why the recorded state is not final.
-fn unfinished(history: &History) -> Option<String> {
+fn unfinished(history: &History, names: SettingNames) -> Option<String> {
     let late = history.events().find_map(|event| match event {
         Event::Settle { step: SettleStep::Expected, done: false, detail } => Some(detail.clone()),
         Event::Waited { met: false, last_seen, .. } => Some(last_seen.clone()),
         _ => None,
     });
     let unread = || String::from("the final reads did not complete");
-    let late = late.map(|why| format!("the service did not finish its work: {why}"));
+    let late = late.map(|why| {
+        let SettingNames { deadline, ignore, .. } = names;
+        format!(
+            "the service did not finish its work: {why}; raise {deadline} if it is slow, or add \
+             tables that never stop changing to {ignore}"
+        )
+    });
     late.or_else(|| (!final_reads_done(history)).then(unread))
 }
 
@@ -119,12 +126,15 @@ impl StateSpec {
     }
 
     /// Why a fault-free run cannot serve as a reference.
-    fn unusable(&self, reference: &History) -> Option<String> {
+    fn unusable(&self, reference: &History, settings: SettingNames) -> Option<String> {
         let all: Vec<&Table> = tables(reference).collect();
         let mut names = self.tables.iter().chain(&self.ignore);
         if let Some(name) = names.find(|name| all.iter().all(|own| own.select(name).is_none())) {
             let known: Vec<String> = all.iter().map(|table| table.label()).collect();
-            return Some(format!("unknown table or column `{name}`; tables: {}", named(&known)));
+            let setting =
+                if self.tables.contains(name) { settings.tables } else { settings.ignore };
+            let known = named(&known);
+            return Some(format!("unknown table or column `{name}` in {setting}; tables: {known}"));
         }
         let deciding = || all.iter().filter(|own| self.decides(own) && own.kind != TableKind::Dlq);
         if deciding().all(|table| table.writes == 0) {
@@ -156,10 +166,12 @@ impl StateSpec {
         history: &History,
         references: [&History; 2],
         is_ordered: bool,
+        names: SettingNames,
     ) -> (Finding, Attribution) {
         let mut tally = self.tally();
-        let unfinished = [history].into_iter().chain(references).find_map(unfinished);
-        if let Some(why) = unfinished.or_else(|| self.unusable(references[0])) {
+        let unfinished =
+            [history].into_iter().chain(references).find_map(|run| unfinished(run, names));
+        if let Some(why) = unfinished.or_else(|| self.unusable(references[0], names)) {
             return (tally.unknown(why), Attribution::default());
         }
         let (mut notes, mut ignored, mut differences) = (Vec::new(), Vec::new(), Vec::new());
@@ -181,7 +193,7 @@ impl StateSpec {
             timed.extend(comparison.timed);
             reference.rows.iter().flatten().for_each(|_| tally.examined());
             match comparison.differences {
-                Err(why) => tally.doubt(why),
+                Err(why) => tally.doubt(format!("{why}; add it to {}", names.ignore)),
                 Ok(found) if !is_ordered && diff::is_reordering(table, reference, &found) => {
                     let why = "the state depends on the delivery order, which is not guaranteed";
                     tally.doubt(format!("{why}: {}", found[0].text));

@@ -41,7 +41,7 @@ fn history_from(tables: &[Table], began_ms: Option<i64>) -> History {
 
 fn compare(spec: &StateSpec, runs: [&[Table]; 3], is_ordered: bool) -> Finding {
     let [own, first, second] = runs.map(history);
-    spec.compare(&own, [&first, &second], is_ordered).0
+    spec.compare(&own, [&first, &second], is_ordered, SettingNames::KEYS).0
 }
 
 #[test]
@@ -124,7 +124,8 @@ fn compare_timed(spec: &StateSpec, [first, second, run]: [&str; 3]) -> Finding {
     let started = |rows, delay_s: i64| {
         history_from(&[table("t", rows)], Some((1_800_000_000 + delay_s) * 1000))
     };
-    spec.compare(&started(run, 200), [&started(first, 0), &started(second, 100)], true).0
+    let references = [&started(first, 0), &started(second, 100)];
+    spec.compare(&started(run, 200), references, true, SettingNames::KEYS).0
 }
 
 #[test]

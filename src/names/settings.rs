@@ -1,0 +1,30 @@
+//! The names under which advice refers to settings: flags for a generated suite, and otherwise
+//! suite keys.
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SettingNames {
+    pub(crate) deadline: &'static str,
+    pub(crate) settle: &'static str,
+    pub(crate) ignore: &'static str,
+    pub(crate) tables: &'static str,
+}
+
+impl SettingNames {
+    pub(crate) const KEYS: Self = Self {
+        deadline: "`limits.deadline_s`",
+        settle: "`settle_s`",
+        ignore: "`ignore`",
+        tables: "`tables`",
+    };
+    pub(crate) const FLAGS: Self = Self {
+        deadline: "`--timeout`",
+        settle: "`--settle`",
+        ignore: "`--ignore`",
+        tables: "`--effects`",
+    };
+
+    /// `try` and `chaos` name the property of their suite after themselves.
+    pub(crate) fn of_property(property: &str) -> Self {
+        if matches!(property, "try" | "chaos") { Self::FLAGS } else { Self::KEYS }
+    }
+}
