@@ -262,9 +262,11 @@ impl Service {
         start.push("redriver");
         self.around_publish("redrive", "redriver").map(|mut own| {
             own.keys["workers"] = json!({
-                "redriver": {"role": "redriver", "destination": "work", "program": self.redriver},
+                "redriver": {
+                    "role": "redriver", "destination": self.destination(), "program": self.redriver,
+                },
                 "broken": {
-                    "role": "consumer", "destination": "work", "pattern": "inbox",
+                    "role": "consumer", "destination": self.destination(), "pattern": "inbox",
                     "handler": [{"of": "all", "does": "fail"}],
                     "dead_letter": {
                         "mode": "application", "max_deliveries": 1, "on_failure": "retry",

@@ -116,6 +116,20 @@ pub(crate) struct Service {
     pub secrets: Vec<String>,
 }
 
+impl Service {
+    /// The suite's name for the service's group. Findings show it, so it is as close to `--group`
+    /// as an id can be.
+    pub(super) fn destination(&self) -> String {
+        let group = self.consumer.group.as_deref().unwrap_or_default().to_ascii_lowercase();
+        let group = group.trim_start_matches(|c: char| !c.is_ascii_lowercase());
+        let in_id = |c: char| if c.is_ascii_alphanumeric() || c == '_' { c } else { '-' };
+        match group {
+            "" => String::from("work"),
+            group => group.chars().map(in_id).take(60).collect(),
+        }
+    }
+}
+
 fn pairs(option: &str, given: &[String]) -> Result<BTreeMap<String, String>, String> {
     let pair = |text: &String| match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),

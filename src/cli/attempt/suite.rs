@@ -11,15 +11,18 @@ use crate::cli::generated::{block, merge};
 /// The keys of a fault-free scenario.
 pub(crate) fn defaults(service: &Service) -> Value {
     let (start, events) = ([service.consumers(), vec!["producer"]].concat(), service.events);
+    let destination = service.destination();
     let mut keys = json!({
         "about": "The final state must equal that of a fault-free run.",
         "clauses": ["ACK-3"],
         "level": "core",
         "brokers": [service.broker],
-        "topology": {"partitions": 1, "destinations": {"work": {"subscription": "shared"}}},
+        "topology": {"partitions": 1, "destinations": {&destination: {"subscription": "shared"}}},
         "workload": {"events": events, "keys": events.min(5), "payload_bytes": 0},
         "workers": {
-            "consumer": {"role": "consumer", "destination": "work", "program": service.consumer},
+            "consumer": {
+                "role": "consumer", "destination": destination, "program": service.consumer,
+            },
             "producer": {"role": "producer"},
         },
         "phases": [{"name": "flow", "start": start, "until": "drained"}],
