@@ -66,7 +66,9 @@ async fn story(stage: &Arc<Stage>, notices: &Notices) -> Result<(), EnvError> {
     if is_probed && workload::is_large(&stage.unit) {
         stage.ledger.index_events().await?;
     }
-    consumption::inherit(stage, &state::references(stage));
+    let references = state::references(stage);
+    supervisor::repeat_trouble(stage, &references);
+    consumption::inherit(stage, &references);
     provision::create(stage).await?;
     stage.beside(super::monitor::watch);
     stage.beside(supervisor::watch);
@@ -144,6 +146,9 @@ async fn start_workers(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError
             if let Some(starting) = program::starting(stage) {
                 until(stage, &phase.name, &Until::Assigned(starting.clone())).await;
             }
+            if stage.board.halted().is_some() {
+                return Ok(());
+            }
             handover::start_standby(stage).await?;
         }
         if audits_late {
@@ -192,7 +197,10 @@ async fn until(stage: &Arc<Stage>, phase: &str, condition: &Until) {
     let (met, last_seen) = match outcome {
         Ok(Ok(())) => (true, String::from("met")),
         Ok(Err(why)) => (false, why),
-        Err(error) => (false, error.last_seen),
+        Err(error) => {
+            supervisor::report_unsubscribed(stage, error.waited);
+            (false, error.last_seen)
+        }
     };
     stage.recorder.record(Event::Waited { what, waited_us, met, last_seen });
 }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::stage::Stage;
-use super::{nemesis, staff};
+use super::{nemesis, program, staff};
 use crate::env::ledger::audit::EffectCount;
+use crate::evidence::History;
 use crate::evidence::event::{Event, Exit, Process};
 use crate::faults::FaultSpec;
 use crate::names::{Cause, Role, TopicRole};
@@ -70,6 +71,42 @@ pub(super) fn exited(stage: &Arc<Stage>, process: Process, exit: Exit) {
         }
         stage.board.programs.note_restarted(&process);
     });
+}
+
+/// After a timeout, ends the unit if a running consumer program has never asked for messages.
+pub(super) fn report_unsubscribed(stage: &Stage, waited: Duration) {
+    let all = stage.all();
+    let has_subscribed = |name: &str| {
+        all.iter().any(|live| live.process.is_of(name) && stage.board.is_ready(&live.process))
+    };
+    for live in stage.alive() {
+        let name = stage.spec_name(&live.process);
+        let is_consumer = program::in_role(stage, Role::Consumer).any(|worker| worker == name);
+        if !is_consumer || has_subscribed(name) || stage.board.halted().is_some() {
+            continue;
+        }
+        let seen = match stage.board.programs.asked(name, Duration::ZERO).is_empty() {
+            true => "it sent no request for a topic or group; check that it connects to $BROKER",
+            false => "it reached the broker but fetched nothing; check its topic and group",
+        };
+        let mut detail = format!("`{name}` never subscribed in {} s: {seen}", waited.as_secs());
+        let output = last_errors(stage, &live.process).unwrap_or_else(|| live.log_tail());
+        if !output.is_empty() {
+            detail.push_str(&format!("; its output ends with: {output}"));
+        }
+        nemesis::trouble(stage, Cause::NothingExamined, "program", detail);
+    }
+}
+
+/// Ends a unit at once if its service could not be used in a fault-free run.
+pub(super) fn repeat_trouble(stage: &Stage, references: &[History]) {
+    let trouble = references.iter().flat_map(History::events).find_map(|event| match event {
+        Event::Trouble { cause, place, detail } if place == "program" => Some((*cause, detail)),
+        _ => None,
+    });
+    if let Some((cause, detail)) = trouble {
+        nemesis::trouble(stage, cause, "program", detail.clone());
+    }
 }
 
 /// The last lines of a program's stderr, without the indented lines of a stack trace.

@@ -20,7 +20,7 @@ const VERDICTS: &[(&str, &str, &str)] = &[
     ("swallow", "fail", "lost"),
     ("hangs", "fail", "made no progress on e-0003"),
     ("late-write-slow", "deadline", "limits.deadline_s"),
-    ("late-write-slow-start", "deadline", "limits.deadline_s"),
+    ("late-write-slow-start", "nothing_examined", "never subscribed"),
     ("other-topic", "nothing_examined", "own-topic instead of"),
     ("other-group", "nothing_examined", "own-group instead of"),
     ("own-subscription", "fail", "lost"),
