@@ -149,6 +149,10 @@ pub enum Event {
         group: String,
         members: u32,
     },
+    /// Writes were missing, and the service kept querying its database without making them.
+    StillPolling {
+        quiet_s: u64,
+    },
     /// Part of the final state of a service.
     Table(Table),
     /// A program exited by itself, with the end of its output.

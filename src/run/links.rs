@@ -195,7 +195,9 @@ impl Owner for Wire {
             let name = name.clone();
             wire::kinds(server).into_iter().filter(move |kind| goes_by(kind, &name))
         };
-        let counts = server == ServerKind::Postgres && stage.unit.needs(Need::Statements);
+        // A service that still sends statements may have work pending.
+        let counts = server == ServerKind::Postgres
+            && (stage.unit.needs(Need::Statements) || stage.unit.state().is_some());
         let has_program = stage.unit.workers.values().any(|spec| spec.program.is_some());
         let observed = wire::kinds(server).into_iter().filter(|kind| {
             counts && is_statement(kind)

@@ -23,7 +23,7 @@ const FAILED_STARTS_MAX: u32 = 5;
 const BACKOFF: Duration = Duration::from_millis(300);
 /// How long a program with unacknowledged messages may pause before the deadline stops moving.
 /// Its timers are unknown, and waiting tells a long one from a stall.
-const PAUSE_MAX: Duration = Duration::from_secs(80);
+pub(super) const PAUSE_MAX: Duration = Duration::from_secs(80);
 const SAMPLE_EVERY: Duration = Duration::from_millis(250);
 
 /// Records that a program has exited by itself, and restarts it within the bounds.
