@@ -232,8 +232,7 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
                 has_resent = true;
                 chaos.close();
                 stage.beside(resend);
-            } else if !has_restarted && is_idle && stage.unit.broker.semantics().assigns_partitions
-            {
+            } else if !has_restarted && is_idle && may_have_lost_last_ack(stage).await {
                 has_restarted = true;
                 restart_idle(stage, spec, ready);
             }
@@ -325,8 +324,12 @@ fn effects_owed(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
     owed.max().unwrap_or(0)
 }
 
-/// A Kafka consumer may leave a failed offset commit to its next one. After the last event there
-/// is none, so the backlog of a correct consumer would never drain.
+/// A consumer may leave a lost offset commit or cumulative ACK to its next one. After the last
+/// event there is none, so the backlog of a correct consumer would never drain.
+async fn may_have_lost_last_ack(stage: &Stage) -> bool {
+    stage.unit.broker.semantics().assigns_partitions || super::state::has_written_all(stage).await
+}
+
 fn restart_idle(stage: &Arc<Stage>, spec: &ChaosSpec, ready: Vec<Process>) {
     stage.board.chaos.close();
     for process in ready {
