@@ -1,7 +1,6 @@
-//! Golden histories: every check gives the answer that its folder is named after.
-//! `fixtures/histories/<check>[.<variant>]/{holds,violated,indeterminate}/*.ndjson` come in, with
-//! the folder's `spec.json`; a list of all disagreements comes out.
-//! It must never let a check exist that was not seen to hold, to fail and to be unable to tell.
+//! Tests every check on histories that pass, fail and are inconclusive. `golden` builds most of
+//! them in memory; the others are `fixtures/histories/<check>[.<variant>]/<result>/*.ndjson`.
+//! `UPDATE_GOLDEN=1 cargo test --test histories` rewrites the two summaries in that directory.
 
 #![allow(clippy::unwrap_used)]
 
@@ -66,66 +65,99 @@ fn name(path: &Path) -> String {
     path.file_name().unwrap().to_string_lossy().into_owned()
 }
 
-fn spec(folder: &Path) -> Spec {
-    let text = fs::read_to_string(folder.join("spec.json")).unwrap();
-    serde_json::from_str(&text).unwrap()
+/// Each way in which the finding for a history differs from the expected one.
+fn disagreements(
+    label: &str,
+    spec: &Spec,
+    history: &History,
+    expected: FindingResult,
+) -> Vec<String> {
+    // A saved run is judged with specs that were read from JSON.
+    let spec: Spec = serde_json::from_str(&serde_json::to_string(spec).unwrap()).unwrap();
+    let finding = spec.examine(history);
+    let mut wrong = Vec::new();
+    if finding.result != expected {
+        let result = finding.result;
+        wrong.push(format!("{label}: {result:?} instead of {expected:?}: {}", finding.observed));
+    }
+    if finding.check != spec.name() {
+        wrong.push(format!("{label}: is called {}", finding.check));
+    }
+    if finding.result == FindingResult::Holds && finding.examined == 0 {
+        wrong.push(format!("{label}: holds on nothing"));
+    }
+    wrong
 }
 
 #[test]
-fn every_history_is_judged_as_its_folder_says() {
+fn every_generated_history_has_its_expected_result() {
+    let cases = golden::cases();
+    let mut wrong = Vec::new();
+    for case in &cases {
+        let label = format!("{}/{}", case.folder, case.name);
+        wrong.extend(disagreements(&label, &case.spec, &case.story.history(), case.result));
+    }
+    assert!(cases.len() > 100, "only {} histories were generated", cases.len());
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// A stored history is judged with the spec of the group that its directory is named after.
+#[test]
+fn every_stored_history_has_the_result_of_its_directory() {
+    let specs = specs();
     let mut wrong = Vec::new();
     let mut judged = 0;
-    for folder in sorted(&root()) {
-        let spec = spec(&folder);
-        for expected in RESULTS {
-            for path in sorted(&folder.join(wire_name(&expected))) {
+    for group in sorted(&root()).into_iter().filter(|path| path.is_dir()) {
+        let spec = specs.get(name(&group).as_str());
+        let spec = spec.unwrap_or_else(|| panic!("{} names no group", group.display()));
+        for directory in sorted(&group) {
+            let expected = RESULTS.into_iter().find(|result| wire_name(result) == name(&directory));
+            let expected =
+                expected.unwrap_or_else(|| panic!("{} names no result", directory.display()));
+            for path in sorted(&directory) {
                 let history = History::parse(&fs::read_to_string(&path).unwrap()).unwrap();
-                let finding = spec.examine(&history);
+                let label = path.display().to_string();
+                wrong.extend(disagreements(&label, spec, &history, expected));
                 judged += 1;
-                let shown = path.strip_prefix(root()).unwrap().display().to_string();
-                if finding.result != expected {
-                    wrong.push(format!("{shown}: {:?}: {}", finding.result, finding.observed));
-                }
-                if finding.check != spec.name() {
-                    wrong.push(format!("{shown}: is called {}", finding.check));
-                }
-                if finding.result == FindingResult::Holds && finding.examined == 0 {
-                    wrong.push(format!("{shown}: holds on nothing"));
-                }
             }
         }
     }
-    assert!(judged > 100, "only {judged} histories were found");
+    assert!(judged >= 6, "only {judged} histories were found");
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// The spec of each group, by the group's name.
+fn specs() -> BTreeMap<&'static str, Spec> {
+    golden::cases().into_iter().map(|case| (case.folder, case.spec)).collect()
 }
 
 #[test]
 fn no_check_is_without_all_three_answers() {
-    let mut seen: BTreeMap<&'static str, BTreeSet<FindingResult>> = BTreeMap::new();
-    for folder in sorted(&root()) {
-        let spec = spec(&folder);
-        let base = name(&folder);
-        assert_eq!(base.split('.').next().unwrap(), spec.name(), "{base} has another check's spec");
+    let cases = golden::cases();
+    let mut covered = BTreeSet::new();
+    for (group, spec) in specs() {
+        assert_eq!(
+            group.split('.').next().unwrap(),
+            spec.name(),
+            "{group} has another check's spec"
+        );
         for result in RESULTS {
-            let paths = sorted(&folder.join(wire_name(&result)));
-            assert!(!paths.is_empty(), "{base} has no history that is {result:?}");
-            seen.entry(spec.name()).or_default().insert(result);
+            let exists = cases.iter().any(|case| case.folder == group && case.result == result);
+            assert!(exists, "{group} has no history that is {result:?}");
         }
+        covered.insert(spec.name());
     }
     // `state` compares three histories; `src/checks/state/tests.rs` covers its three results.
     for check in check_names().into_iter().filter(|check| *check != "state") {
-        let answers = seen.get(check).map_or(0, BTreeSet::len);
-        assert_eq!(answers, RESULTS.len(), "{check} has golden histories for {answers} answers");
+        assert!(covered.contains(check), "{check} has no golden histories");
     }
 }
 
 #[test]
 fn an_empty_history_never_holds() {
-    for folder in sorted(&root()) {
-        let path = folder.join("indeterminate/empty.ndjson");
-        assert_eq!(fs::read_to_string(&path).unwrap(), "", "{}", path.display());
-        let finding = spec(&folder).examine(&History::default());
-        assert_eq!(finding.result, FindingResult::Indeterminate, "{}", name(&folder));
+    for (group, spec) in specs() {
+        let finding = spec.examine(&History::default());
+        assert_eq!(finding.result, FindingResult::Indeterminate, "{group}");
     }
 }
 
@@ -279,31 +311,21 @@ fn a_hazard_that_is_shown_names_what_is_gone() {
 }
 
 #[test]
-fn the_committed_histories_are_those_that_are_told_here() {
+fn the_generated_histories_match_their_summaries() {
+    let cases = golden::cases();
+    assert_golden("records.ndjson", &golden::summary::records(&cases));
+    assert_golden("summary.txt", &golden::summary::groups(&cases));
+}
+
+fn assert_golden(file: &str, actual: &str) {
+    let path = root().join(file);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        write_golden_histories();
+        fs::write(&path, actual).unwrap();
     }
-    for case in golden::cases() {
-        let path = path_of(&case);
-        let committed = fs::read_to_string(&path).unwrap_or_else(|_| {
-            panic!("{} is missing: UPDATE_GOLDEN=1 cargo test --test histories", path.display())
-        });
-        assert_eq!(committed, case.story.ndjson(), "{}", path.display());
+    let expected = fs::read_to_string(&path).unwrap();
+    let hint = "if the change is intended, run `UPDATE_GOLDEN=1 cargo test --test histories`";
+    for (actual_line, expected_line) in actual.lines().zip(expected.lines()) {
+        assert_eq!(actual_line, expected_line, "{file} differs: {hint}");
     }
-}
-
-fn path_of(case: &golden::Case) -> PathBuf {
-    let folder = root().join(case.folder).join(wire_name(&case.result));
-    folder.join(format!("{}.ndjson", case.name))
-}
-
-/// `UPDATE_GOLDEN=1 cargo test --test histories` writes fixtures/histories anew.
-fn write_golden_histories() {
-    for case in golden::cases() {
-        let path = path_of(&case);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, case.story.ndjson()).unwrap();
-        let spec = serde_json::to_string_pretty(&case.spec).unwrap() + "\n";
-        fs::write(root().join(case.folder).join("spec.json"), spec).unwrap();
-    }
+    assert_eq!(actual.lines().count(), expected.lines().count(), "lines in {file}: {hint}");
 }

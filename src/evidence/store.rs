@@ -233,7 +233,8 @@ mod tests {
 
     #[test]
     fn the_first_fields_agree_with_the_parsed_record() {
-        assert!(compare_below(Path::new("fixtures/histories")) > 1000);
+        assert!(compare_below(Path::new("fixtures/histories/records.ndjson")) > 50);
+        assert!(compare_below(Path::new("fixtures/replays")) > 1000);
     }
 
     #[test]

@@ -17,6 +17,7 @@ mod outbox;
 mod sampled;
 mod sentences;
 mod snapshots;
+pub mod summary;
 
 use std::collections::BTreeSet;
 

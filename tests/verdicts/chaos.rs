@@ -1,13 +1,10 @@
 //! Verdicts of chaos schedules: each step has a receipt, and a pass claims only confirmed ones.
 
-use std::fs;
-
 use ackproof::checks::{CheckSpec, FindingResult, Scope};
-use ackproof::evidence::History;
 use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
 use ackproof::faults::FaultSpec;
-use ackproof::names::{Cause, Outcome, ServerKind};
-use serde_json::{Value, json};
+use ackproof::names::{CallOutcome, Cause, Outcome, ServerKind};
+use serde_json::json;
 
 use crate::receipts::instead;
 use crate::story::*;
@@ -135,12 +132,21 @@ fn too_few_published_events_prevent_a_pass_but_not_a_failure() {
 
 #[test]
 fn a_refused_publish_violates_a_check_unless_chaos_can_explain_it() {
-    for check in ["effects", "charges"] {
-        let read = |name| fs::read_to_string(format!("fixtures/histories/{check}/{name}")).unwrap();
-        let history = History::parse(&read("violated/publish-refused.ndjson")).unwrap();
-        let spec: Value = serde_json::from_str(&read("spec.json")).unwrap();
-        let check: CheckSpec = serde_json::from_value(spec["rule"]["check"].clone()).unwrap();
-        let mut scope: Scope = serde_json::from_value(spec["scope"].clone()).unwrap();
+    let refused = [planned(1), publish(1, CallOutcome::Error, None), reads_done()];
+    let history = Story::new().all(refused).history();
+    for name in ["effects", "charges"] {
+        let check = json!({name: {"of": "all", "count": {"exactly": 1}}});
+        let check: CheckSpec = serde_json::from_value(check).unwrap();
+        let mut scope = Scope {
+            destinations: [SHOP.to_owned()].into(),
+            redriver: None,
+            ack_timeout_ms: None,
+            drained: true,
+            faults: Vec::new(),
+            pins: Vec::new(),
+            path: None,
+            delivery_cap: 20,
+        };
         assert_eq!(check.examine(&history, &scope).result, FindingResult::Violated);
         scope.faults = vec![schedule(Some(1), &["cut"])];
         // The history has no other event to examine.
