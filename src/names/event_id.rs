@@ -3,7 +3,7 @@
 //! It must never take an ordinary value for an id: both forms begin as nothing else does.
 
 /// What is added to an event's number: it fits PostgreSQL's `integer`. The trigger of the audit
-/// trail (`fixtures/schema/audit.sql`) knows this beginning, and the next one.
+/// trail (`fixtures/schema/service_audit.sql`) knows this beginning, and the next one.
 const INTEGERS: u32 = 1_770_000_000;
 /// Behind it are twelve digits.
 const UUIDS: &str = "e7e17000-0000-4000-8000-";

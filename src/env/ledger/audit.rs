@@ -76,6 +76,9 @@ impl UnitLedger {
         why: ReadWhy,
         mut sink: impl FnMut(AuditRow) + Send,
     ) -> Result<(), EnvError> {
+        if why == ReadWhy::Final {
+            self.verify_effect_tables().await?;
+        }
         let columns = "op, txid, pid, application_name, event_id, destination, \"row\"::text";
         self.stream(
             self.select_audit(&format!("{NUMBER}, {columns}")),

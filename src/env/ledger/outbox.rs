@@ -81,7 +81,7 @@ impl UnitLedger {
     pub async fn outbox_trail(&self) -> Result<Vec<Event>, EnvError> {
         let sql = format!(
             "SELECT relation, event_id, txid, lower(\"row\" ->> 'status') FROM {}.audit \
-             WHERE destination = '' ORDER BY seq",
+             WHERE destination = '' AND target IS NULL ORDER BY seq",
             self.schema
         );
         let rows = self.rows(sql, "read the outbox audit rows").await?;

@@ -11,8 +11,13 @@ use super::{DATABASE, Ledger, TO_CONNECT, UnitLedger, WORKER_PASSWORD, session};
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 
-const WATCH: &str = include_str!("../../../fixtures/schema/programs.sql");
-const STATE: &str = include_str!("../../../fixtures/schema/state.sql");
+/// Installed in the unit's schema, in this order, when the first program needs it.
+const SERVICE_SCHEMA: [&str; 4] = [
+    include_str!("../../../fixtures/schema/service_audit.sql"),
+    include_str!("../../../fixtures/schema/programs.sql"),
+    include_str!("../../../fixtures/schema/effect_tables.sql"),
+    include_str!("../../../fixtures/schema/state.sql"),
+];
 
 /// The tables of one program.
 pub(crate) struct ProgramTables<'a> {
@@ -99,9 +104,11 @@ impl UnitLedger {
             Some((name, _)) => format!("ALTER DATABASE {} OWNER TO {owner}", identifier(name)),
             None => format!("CREATE SCHEMA {own} AUTHORIZATION {owner}"),
         };
-        let sql = format!(
-            "BEGIN; CREATE ROLE {owner}; {owned}; SET LOCAL search_path = {owner}; {STATE} COMMIT"
-        );
+        // Functions keep this path. Unless `pg_temp` is last, a program's temporary tables would
+        // hide the audit tables.
+        let path = format!("SET LOCAL search_path = {owner}, pg_temp");
+        let objects = SERVICE_SCHEMA.concat();
+        let sql = format!("BEGIN; CREATE ROLE {owner}; {owned}; {path}; {objects} COMMIT");
         self.execute(sql, "create the owner role").await
     }
 
@@ -146,19 +153,21 @@ impl UnitLedger {
         programs: &[ProgramTables<'_>],
         others: Option<&str>,
     ) -> Result<(), EnvError> {
-        let error = |e: sqlx::Error| self.error("audit the program's tables", &e);
-        let mut connection = session(&self.pool).await.map_err(error)?.detach();
-        for sql in ["SET lock_timeout = '30s'", WATCH] {
-            sqlx::raw_sql(sql).execute(&mut connection).await.map_err(error)?;
-        }
-        sqlx::query("SELECT pg_temp.watch($1, $2::text::jsonb, $3)")
-            .bind(&self.schema)
-            .bind(effects_json(&self.prefix, programs).to_string())
-            .bind(others)
-            .execute(&mut connection)
-            .await
-            .map_err(error)?;
-        connection.close().await.map_err(error)
+        let sql = format!("SELECT {}.watch($1::text::jsonb, $2)", self.schema);
+        let effects = effects_json(&self.prefix, programs).to_string();
+        let query = sqlx::query(AssertSqlSafe(sql)).bind(effects).bind(others);
+        self.ask(query, "audit the program's tables").await.map(drop)
+    }
+
+    /// Fails if the audit table counts rows that the programs' `effects` tables no longer have.
+    pub(super) async fn verify_effect_tables(&self) -> Result<(), EnvError> {
+        // A unit without programs lacks the function.
+        let function = format!("{}.verify_effect_tables()", self.schema);
+        let sql = format!(
+            "DO $$ BEGIN IF to_regprocedure('{function}') IS NOT NULL THEN PERFORM {function}; \
+             END IF; END $$"
+        );
+        self.execute(sql, "count the program's effects").await
     }
 
     /// Advances every sequence, as a rollback or a restart can.
@@ -264,7 +273,7 @@ fn located(file: &str, statement: &Statement, error: &sqlx::Error) -> EnvError {
     EnvError::new(format!("{file}:{line}"), message)
 }
 
-/// The `effects` argument of `pg_temp.watch`. Logins are given without their incarnation.
+/// The `effects` argument of the SQL function `watch`. Logins are given without their incarnation.
 fn effects_json(prefix: &str, programs: &[ProgramTables<'_>]) -> Value {
     let mut all = Vec::new();
     for ProgramTables { worker, effects, destination } in programs {
