@@ -21,6 +21,7 @@ mod commands {
     mod first_failure;
     mod help;
     mod hidden;
+    mod ignored_options;
     mod installed;
     mod list;
     mod options;

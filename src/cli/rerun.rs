@@ -10,7 +10,7 @@ use super::select::{self, Selected};
 use super::{client_pins, exit, merge, output};
 use crate::checks::counted;
 use crate::names::Outcome;
-use crate::plan::Unit;
+use crate::plan::{Plan, Unit, ignored_options};
 use crate::saved::parts::SavedRun;
 use crate::suite::Problem;
 use crate::suite::manifest::Manifest;
@@ -41,7 +41,7 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
         output::message(&format!("nothing failed or was inconclusive in {shown} ({all})"));
         return merge::require_shards(dir, &earlier, exit::OK);
     }
-    let plan = match earlier.plan_for(&wanted) {
+    let mut plan = match earlier.plan_for(&wanted) {
         Ok(plan) => super::plan_secrets::externalized(plan),
         Err(why) => return refuse(&why),
     };
@@ -52,6 +52,33 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
     if let Err(problems) = client_pins::for_rerun(&plan, &report.run.command, &mut manifests) {
         return select::report(&problems);
     }
+    let problems = add_producers(&plan, &mut manifests);
+    if !problems.is_empty() {
+        return select::report(&problems);
+    }
+    let available: Vec<&Manifest> = manifests.iter().map(|(manifest, _)| manifest).collect();
+    for warning in ignored_options::remove(&mut plan, &available) {
+        output::message(&warning);
+    }
+    let command = command(&report.run.command, &wanted, &manner);
+    let words: Vec<String> = command.iter().map(|word| quoted(word)).collect();
+    output::message(&format!(
+        "rerunning {} of {}; equivalent command: {}",
+        wanted.len(),
+        counted(report.cells.len() as u64, "cell"),
+        words.join(" ")
+    ));
+    drop(earlier);
+    let code = run_selected(&manner, command, &Selected { plan, manifests }, None).await;
+    if matches!(code, exit::OK | exit::BROKEN) {
+        let dirs = [dir, manner.out.as_path()].map(|dir| quoted(&dir.to_string_lossy())).join(" ");
+        output::message(&format!("for one result of all cells: ackproof report merge {dirs}"));
+    }
+    code
+}
+
+/// Adds the built-in workers that only publish. Returns a problem for each other missing worker.
+fn add_producers(plan: &Plan, manifests: &mut Vec<(Manifest, PathBuf)>) -> Vec<Problem> {
     let mut problems = Vec::new();
     let needed: BTreeSet<&String> = plan.units.iter().flat_map(Unit::manifests).collect();
     for worker in needed {
@@ -69,24 +96,7 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
             problems.push(Problem::of_request(Rule::NoWorker, Words::new(message).help(help)));
         }
     }
-    if !problems.is_empty() {
-        return select::report(&problems);
-    }
-    let command = command(&report.run.command, &wanted, &manner);
-    let words: Vec<String> = command.iter().map(|word| quoted(word)).collect();
-    output::message(&format!(
-        "rerunning {} of {}; equivalent command: {}",
-        wanted.len(),
-        counted(report.cells.len() as u64, "cell"),
-        words.join(" ")
-    ));
-    drop(earlier);
-    let code = run_selected(&manner, command, &Selected { plan, manifests }, None).await;
-    if matches!(code, exit::OK | exit::BROKEN) {
-        let dirs = [dir, manner.out.as_path()].map(|dir| quoted(&dir.to_string_lossy())).join(" ");
-        output::message(&format!("for one result of all cells: ackproof report merge {dirs}"));
-    }
-    code
+    problems
 }
 
 fn refuse(why: &str) -> u8 {

@@ -103,9 +103,15 @@ fn learn<P: AsRef<Path>>(libraries: &mut Libraries, paths: &[P], workers: &Path)
     let above = places.iter().flat_map(|path| path.ancestors().map(|folder| folder.join(WORKERS)));
     let folders: BTreeSet<PathBuf> = above.chain(workers.canonicalize().ok()).collect();
     let paths: BTreeSet<PathBuf> = folders.iter().flat_map(|f| manifest_paths(f)).collect();
-    // What is wrong with a manifest is told where it is used.
-    let manifests = paths.iter().filter_map(|path| manifest::load(path).ok());
-    manifests.for_each(|manifest| libraries.learn(&manifest));
+    let selected = workers.canonicalize().map(|folder| manifest_paths(&folder)).unwrap_or_default();
+    for path in &paths {
+        // What is wrong with a manifest is told where it is used.
+        let Ok(manifest) = manifest::load(path) else { continue };
+        libraries.learn(&manifest);
+        if selected.contains(path) {
+            libraries.select(&manifest);
+        }
+    }
     // Exported suites name the libraries of every built-in worker.
     let parsed: Vec<Vec<u8>> = paths.iter().filter_map(|path| std::fs::read(path).ok()).collect();
     for path in built_in_manifests() {
@@ -186,7 +192,11 @@ pub(super) fn plan_with(
         request.publisher = Some(found.0.clone());
         manifests.push(found);
     }
-    let plan = super::plan_secrets::externalized(plan::build(loaded, &request)?);
+    let (plan, warnings) = plan::build_with_warnings(loaded, &request)?;
+    for warning in warnings {
+        output::message(&warning);
+    }
+    let plan = super::plan_secrets::externalized(plan);
     for pin in plan::idle_pins(&plan, &request) {
         output::message(&format!(
             "--pin {pin} has no effect: no selected cell uses that version (upgrade scenarios \

@@ -30,11 +30,8 @@ use crate::suite::source::Route;
 use crate::suite::vocabulary::{OPTIONAL, concerns};
 use crate::suite::{Loaded, validate};
 
-/// Resolves everything that was asked for.
-///
-/// # Errors
-/// Every problem of the files, or else every problem of the request.
-pub fn build(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
+/// The plan with every option that the suites set.
+pub(super) fn resolve(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
     refuse_errors(validate(loaded))?;
     let (images, request) = &Images::read(loaded, request)?;
     let mut problems = Vec::new();

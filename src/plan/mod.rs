@@ -12,6 +12,7 @@ pub(crate) mod external;
 mod filter;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod fingerprint;
+pub(crate) mod ignored_options;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod images;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
@@ -46,9 +47,9 @@ use crate::suite::manifest::Lack;
 use crate::suite::model::{Limits, Phase, Topology, WorkerSpec, Workload, is_one, one};
 use crate::suite::program::ProgramSpec;
 use crate::suite::versions::VersionRange;
+use crate::suite::{Loaded, Problem};
 
 pub use crate::suite::waits::ComputedWait;
-pub use build::build;
 pub use filter::taken;
 pub use request::{Request, Subjects, idle_pins, scenarios};
 
@@ -57,6 +58,25 @@ pub const REDRIVER: &str = "redriver";
 
 /// Version of the plan document; a reader refuses any other.
 pub const PLAN_VERSION: u32 = 2;
+
+/// Resolves everything that was asked for.
+///
+/// # Errors
+/// Every problem of the files, or else every problem of the request.
+pub fn build(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
+    build_with_warnings(loaded, request).map(|(plan, _)| plan)
+}
+
+/// Like [`build()`], with a warning for each option that is left out.
+pub(crate) fn build_with_warnings(
+    loaded: &Loaded,
+    request: &Request,
+) -> Result<(Plan, BTreeSet<String>), Vec<Problem>> {
+    let mut plan = build::resolve(loaded, request)?;
+    let manifests: Vec<_> = request.manifests.iter().chain(&request.publisher).collect();
+    let warnings = ignored_options::remove(&mut plan, &manifests);
+    Ok((plan, warnings))
+}
 
 /// Everything that a run will do.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -5,6 +5,7 @@
 use super::unit::Place;
 use crate::names::Role;
 use crate::suite::control::Story;
+use crate::suite::ignored_options::is_ignored;
 use crate::suite::manifest::ClientManifest;
 use crate::suite::options::own;
 use crate::suite::problem::Words;
@@ -39,6 +40,7 @@ pub(super) fn refused(story: &Story, place: &Place, client: &ClientManifest) -> 
             let (message, help) = match known.of(place.broker, spec.role, option) {
                 _ if own(option).is_some() => continue,
                 Some(values) if values.admit(value) => continue,
+                _ if is_ignored(client, place.broker, spec.role, option, value) => continue,
                 Some(values) => (
                     format!(
                         "client `{library}` does not support the value `{value}` for `{option}`"

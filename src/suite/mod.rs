@@ -12,11 +12,11 @@ pub use crate::spec::time;
 use crate::suite::deviations::DeviationsFile;
 use crate::suite::library::Libraries;
 use crate::suite::manifest::Manifest;
-pub(crate) use definition::server_pin;
 pub use definition::{
     change, control, deviations, handler, library, manifest, model, options, outbox, pins, program,
     repeat, share, versions, vocabulary, waits, workload,
 };
+pub(crate) use definition::{ignored_options, server_pin};
 pub use load::load;
 pub(crate) use load::open;
 pub(crate) use loading::{compose, parse};

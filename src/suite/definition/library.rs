@@ -17,6 +17,8 @@ pub struct Library {
     /// Those that some worker can be built with.
     pub versions: BTreeSet<String>,
     clients: Vec<ClientManifest>,
+    /// Whether one of the workers in `--workers` has it.
+    is_selected: bool,
 }
 
 impl Library {
@@ -44,6 +46,7 @@ impl Libraries {
                 options: Vec::new(),
                 versions: BTreeSet::new(),
                 clients: Vec::new(),
+                is_selected: false,
             };
             let known = self.0.entry(client.library.clone()).or_insert_with(unknown);
             known.options.extend(client.options.clone());
@@ -62,6 +65,30 @@ impl Libraries {
             }
         }
         self.learn(&manifest);
+    }
+
+    /// Marks the libraries of a manifest that was learned as selected.
+    #[cfg(feature = "servers")]
+    pub(crate) fn select(&mut self, manifest: &Manifest) {
+        for name in manifest.libraries() {
+            if let Some(library) = self.0.get_mut(name) {
+                library.is_selected = true;
+            }
+        }
+    }
+
+    /// The names of a broker's libraries.
+    pub(crate) fn of_broker(&self, broker: BrokerKind) -> Vec<&str> {
+        let libraries = self.0.iter().filter(|(_, library)| library.broker == broker);
+        libraries.map(|(name, _)| name.as_str()).collect()
+    }
+
+    /// The names of a broker's selected libraries, or of all of them if none is selected.
+    pub(crate) fn selected(&self, broker: BrokerKind) -> Vec<&str> {
+        let all = self.of_broker(broker);
+        let is_selected = |name: &&str| self.get(name).is_some_and(|library| library.is_selected);
+        let selected: Vec<&str> = all.iter().copied().filter(is_selected).collect();
+        if selected.is_empty() { all } else { selected }
     }
 
     /// What is known of one.

@@ -4,6 +4,7 @@ pub mod change;
 pub mod control;
 pub mod deviations;
 pub mod handler;
+pub(crate) mod ignored_options;
 pub mod library;
 pub mod manifest;
 pub mod model;

@@ -35,6 +35,10 @@ pub struct ClientOptions {
 pub struct Values(#[schemars(with = "Scalar")] String);
 
 impl Values {
+    pub(super) fn new(values: &str) -> Self {
+        Self(values.to_owned())
+    }
+
     /// For people.
     pub fn in_words(&self) -> String {
         let number = |text: &str| match text.split_once("..") {

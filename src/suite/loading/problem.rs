@@ -59,6 +59,7 @@ pub struct Words {
     message: String,
     help: Option<String>,
     note: Option<String>,
+    is_warning: bool,
 }
 
 impl Words {
@@ -77,12 +78,22 @@ impl Words {
         Self { note: Some(note.into()), ..self }
     }
 
+    /// Makes the problem a warning, even if its rule is usually an error.
+    pub(crate) fn warning(self) -> Self {
+        Self { is_warning: true, ..self }
+    }
+
+    fn severity(&self, rule: Rule) -> Severity {
+        if self.is_warning { Severity::Warning } else { rule.severity() }
+    }
+
     /// Everything made visible, and the help of the rule where there is no other.
     fn printable(self, rule: Rule) -> Self {
         Self {
             message: printable(&self.message),
             help: Some(printable(self.help.as_deref().unwrap_or(rule.help()))),
             note: self.note.as_deref().map(printable),
+            is_warning: self.is_warning,
         }
     }
 }
@@ -119,7 +130,7 @@ impl Problem {
         let column = lines.characters(&text[own.start..range.start]) + 1;
         let end = column + lines.characters(&text[range.clone()]);
         let end = u32::try_from(end).unwrap_or(u32::MAX);
-        let group = title(rule, &words.message);
+        let group = title(rule, words.severity(rule), &words.message);
         // Only the line itself is given to the renderer, which would look at all of a file.
         let group = if own.len() > MAX_LINE {
             group.element(Origin::path(file).line(line).char_column(column))
@@ -138,7 +149,7 @@ impl Problem {
         let words = words.printable(rule);
         let message = &words.message;
         let heading = if file.is_empty() { message.clone() } else { format!("{file}: {message}") };
-        let group = Group::with_title(title(rule, &heading));
+        let group = Group::with_title(title(rule, words.severity(rule), &heading));
         let rendered = render(group, &words);
         Self::made(rule, file, words, rendered)
     }
@@ -169,7 +180,7 @@ impl Problem {
             column: 0,
             end: 0,
             rule,
-            severity: rule.severity(),
+            severity: words.severity(rule),
             message: words.message,
             help: words.help.unwrap_or_default().into(),
             note: words.note.map(Into::into),
@@ -191,8 +202,8 @@ pub fn refuse_errors(problems: Vec<Problem>) -> Result<Vec<Problem>, Vec<Problem
     if problems.iter().any(Problem::is_error) { Err(problems) } else { Ok(problems) }
 }
 
-fn title(rule: Rule, message: &str) -> Title<'_> {
-    let level = match rule.severity() {
+fn title(rule: Rule, severity: Severity, message: &str) -> Title<'_> {
+    let level = match severity {
         Severity::Error => Level::ERROR,
         Severity::Warning => Level::WARNING,
     };

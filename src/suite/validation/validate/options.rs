@@ -5,9 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::names::{BrokerKind, Role};
+use crate::suite::ignored_options;
 use crate::suite::library::Library;
 use crate::suite::options::{self, ClientOptions, OWN, Values};
-use crate::suite::problem::near;
+use crate::suite::problem::{Words, near};
 use crate::suite::rule::Rule;
 use crate::suite::scene::Scene;
 use crate::suite::source::Route;
@@ -24,6 +25,7 @@ pub(super) struct Given<'a> {
 }
 
 pub(super) fn validate(scene: &mut Scene, worker: &Route, given: &Given) {
+    let libraries = scene.libraries;
     for (broker, own) in given.by_broker {
         let route = worker.key("options");
         if !scene.brokers().contains(broker) {
@@ -31,10 +33,21 @@ pub(super) fn validate(scene: &mut Scene, worker: &Route, given: &Given) {
             scene.report(Rule::OtherBroker, &route.name(&broker.to_string()), message);
         }
         let clients = scene.libraries.options(*broker);
-        let told =
-            Told { broker: *broker, role: given.role, clients, who: format!("{broker} clients") };
+        let told = Told {
+            broker: *broker,
+            role: given.role,
+            clients,
+            libraries: libraries.of_broker(*broker),
+            who: format!("{broker} clients"),
+        };
+        let route = route.key(&broker.to_string());
         for (name, value) in own {
-            told.one(scene, &route.key(&broker.to_string()), name, Some(value));
+            told.one(scene, &route, name, Some(value));
+            let mut recipients = libraries.selected(*broker);
+            recipients.retain(|library| {
+                given.by_library.get(*library).is_none_or(|options| !options.contains_key(name))
+            });
+            told.warn_if_ignored(scene, &route, &recipients, name, value);
         }
     }
     for (library, own) in given.by_library {
@@ -42,14 +55,22 @@ pub(super) fn validate(scene: &mut Scene, worker: &Route, given: &Given) {
         let known = scene.libraries.get(library);
         let broker = known.map_or(BrokerKind::Kafka, |known| known.broker);
         let clients = known.and_then(Library::told);
-        let own_client =
-            Told { broker, role: given.role, clients, who: format!("client `{library}`") };
+        let own_client = Told {
+            broker,
+            role: given.role,
+            clients,
+            libraries: vec![library.as_str()],
+            who: format!("client `{library}`"),
+        };
         // Whoever takes an option away has none of that name.
         let clients = known.and_then(|_| scene.libraries.options(broker));
-        let any = Told { clients, ..own_client.clone() };
+        let any = Told { clients, libraries: libraries.of_broker(broker), ..own_client.clone() };
         for (name, value) in own {
             let told = if value.is_some() { &own_client } else { &any };
             told.one(scene, &route, name, value.as_ref());
+            if let Some(value) = value {
+                told.warn_if_ignored(scene, &route, &told.libraries, name, value);
+            }
         }
     }
 }
@@ -61,6 +82,8 @@ struct Told<'a> {
     role: Role,
     /// One of them has to know each option; none where that cannot be said.
     clients: Option<Vec<&'a ClientOptions>>,
+    /// The names of their libraries.
+    libraries: Vec<&'a str>,
     /// In words.
     who: String,
 }
@@ -72,11 +95,13 @@ impl Told<'_> {
             return scene.report(Rule::OwnedOption, &route.name(name), message);
         }
         let own = options::own(name);
+        let ignored = self.ignored_values(&self.libraries, name);
         let known: Vec<&Values> = match (&own, &self.clients) {
             (Some((values, roles)), _) if roles.contains(&self.role) => vec![values],
             (None, None) => return,
             (None, Some(clients)) if self.role != Role::Reconciler => {
-                clients.iter().filter_map(|all| all.of(self.broker, self.role, name)).collect()
+                let listed = clients.iter().filter_map(|all| all.of(self.broker, self.role, name));
+                listed.chain(&ignored).collect()
             }
             _ => Vec::new(),
         };
@@ -92,6 +117,37 @@ impl Told<'_> {
             let message = format!("invalid value `{value}` for option `{name}`");
             let help = format!("allowed values: {}", known.join("; with another client: "));
             scene.report_with_help(Rule::OptionValue, &route.key(name), message, help);
+        }
+    }
+
+    fn ignored_values(&self, libraries: &[&str], name: &str) -> Vec<Values> {
+        libraries
+            .iter()
+            .filter_map(|library| ignored_options::values(library, self.broker, self.role, name))
+            .collect()
+    }
+
+    /// Warns only if none of these libraries uses the option. Planning reports the other cases.
+    fn warn_if_ignored(
+        &self,
+        scene: &mut Scene,
+        route: &Route,
+        libraries: &[&str],
+        name: &str,
+        value: &str,
+    ) {
+        let lists_it = |options: &ClientOptions| {
+            options.of(self.broker, self.role, name).is_some_and(|values| values.admit(value))
+        };
+        let is_used = libraries.iter().any(|library| {
+            let manifests = scene.libraries.get(library).and_then(Library::told);
+            manifests.is_none_or(|all| all.into_iter().any(lists_it))
+        });
+        let ignored = self.ignored_values(libraries, name);
+        if !is_used && ignored.iter().any(|values| values.admit(value)) {
+            let words = Words::new(format!("option `{name}: {value}` has no effect"))
+                .help(format!("remove it: it is not passed to {}", libraries.join(", ")));
+            scene.say(Rule::UnknownOption, &route.name(name), words.warning());
         }
     }
 

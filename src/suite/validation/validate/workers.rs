@@ -9,7 +9,7 @@ use crate::names::{BrokerKind, Role};
 use crate::suite::model::{
     DeadLetterMode, Destination, OnDeadLetterFailure, Share, SubscriptionType, WorkerSpec,
 };
-use crate::suite::problem::suggest;
+use crate::suite::problem::{Words, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::scene::Scene;
 use crate::suite::share::{has_copies, left_out};
@@ -254,7 +254,8 @@ fn dead_letter(scene: &mut Scene, route: &Route, spec: &WorkerSpec) {
     if letter.mode == DeadLetterMode::Client && letter.on_failure != OnDeadLetterFailure::Retry {
         let message = "`on_failure` has no effect with `mode: client`: the client library retries";
         let help = String::from("set `on_failure: retry`, or use `mode: application`");
-        scene.report_with_help(Rule::WrongForRole, &route.key("on_failure"), message, help);
+        let words = Words::new(message).help(help).warning();
+        scene.say(Rule::WrongForRole, &route.key("on_failure"), words);
     }
     let needed = match letter.mode {
         DeadLetterMode::Client => Some(("dead_letter_policy", "`mode: client`")),

@@ -1,0 +1,36 @@
+//! Removes the options that have no effect from a plan, because workers refuse to start with them.
+
+use std::collections::BTreeSet;
+
+use super::Plan;
+use crate::suite::ignored_options::is_ignored;
+use crate::suite::manifest::Manifest;
+
+/// Returns a warning for each option and library.
+pub(crate) fn remove(plan: &mut Plan, manifests: &[&Manifest]) -> BTreeSet<String> {
+    let mut warnings = BTreeSet::new();
+    for unit in &mut plan.units {
+        let broker = unit.broker;
+        let manifest_names: Vec<String> =
+            unit.workers.values().map(|worker| unit.manifest_of(worker).clone()).collect();
+        for (worker, manifest_name) in unit.workers.values_mut().zip(manifest_names) {
+            let manifest = manifests.iter().find(|manifest| manifest.name == manifest_name);
+            let Some(client) = manifest.and_then(|found| found.clients.get(&broker)) else {
+                continue;
+            };
+            let role = worker.role;
+            let Some(options) = worker.options.get_mut(&broker) else { continue };
+            options.retain(|name, value| {
+                let is_removed = is_ignored(client, broker, role, name, value);
+                if is_removed {
+                    let library = &client.library;
+                    warnings.insert(format!(
+                        "warning: option `{name}` has no effect with {library} and is left out"
+                    ));
+                }
+                !is_removed
+            });
+        }
+    }
+    warnings
+}
