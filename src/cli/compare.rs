@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 
-use super::{exit, output};
+use super::{exit, merge, output};
 use crate::evidence::source::Source;
 use crate::reports::divergence::{Divergence, Row};
 use crate::reports::json;
@@ -50,6 +50,7 @@ pub fn compare(dirs: &[PathBuf], form: Form) -> u8 {
                         code = exit::INCONCLUSIVE;
                     }
                 }
+                code = merge::require_complete(dir, &run, code);
                 rows.extend(rows_of(&run, &dir.display().to_string()));
             }
             Err(error) => {

@@ -38,6 +38,15 @@ pub(super) fn require_shards(dir: &Path, run: &SavedRun, code: u8) -> u8 {
     if code == exit::OK { exit::INCONCLUSIVE } else { code }
 }
 
+/// For commands that do not print the run's summary: says if the run ended early or lacks a shard.
+/// Both make a success inconclusive.
+pub(super) fn require_complete(dir: &Path, run: &SavedRun, code: u8) -> u8 {
+    let code = require_shards(dir, run, code);
+    let Some(why) = reports::early_end(&run.report) else { return code };
+    output::message(&format!("{} ended early: {why}", dir.display()));
+    if code == exit::OK { exit::INCONCLUSIVE } else { code }
+}
+
 fn merged(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
     if out.join(evidence::PLAN).exists() {
         let out = out.display();

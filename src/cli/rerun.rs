@@ -39,7 +39,7 @@ pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
         let all = counted(report.cells.len() as u64, "cell");
         let shown = dir.display();
         output::message(&format!("nothing failed or was inconclusive in {shown} ({all})"));
-        return merge::require_shards(dir, &earlier, exit::OK);
+        return merge::require_complete(dir, &earlier, exit::OK);
     }
     let mut plan = match earlier.plan_for(&wanted) {
         Ok(plan) => super::plan_secrets::externalized(plan),

@@ -40,6 +40,10 @@ pub(super) fn render_named(report: &RunReport, names: Names) -> io::Result<Strin
     }
     if story::nothing_decided(report) {
         document.add_test_suite(nothing_decided());
+    } else if report.exit_code() == 0
+        && let Some(why) = incomplete(report)
+    {
+        document.add_test_suite(run_error("the run finished", Cause::Cancelled, &why));
     }
     document.to_string().map_err(io::Error::other)
 }
@@ -82,11 +86,25 @@ fn suite(property: &str, cells: &[&CellReport], report: &RunReport, names: Names
 
 /// A report without a decided cell must not read as green: CI systems count errors, not cells.
 fn nothing_decided() -> TestSuite {
+    let message = "no conclusive results: the run is empty or every cell is unsupported";
+    run_error("something was decided", Cause::NothingExamined, message)
+}
+
+/// Why a run must not read as green although none of its cells is red.
+fn incomplete(report: &RunReport) -> Option<String> {
+    // Only the entry of a missing shard has no cells.
+    let missing_shard = report.run.left_out.iter().find(|entry| entry.cells.is_empty());
+    let missing = missing_shard.map(|entry| format!("incomplete run, missing: {}", entry.word));
+    story::early_end(report).or(missing)
+}
+
+/// An error of the whole run, as a test suite with one case.
+fn run_error(name: &str, cause: Cause, message: &str) -> TestSuite {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
-    status.set_type(Cause::NothingExamined.to_string());
-    status.set_message("no conclusive results: the run is empty or every cell is unsupported");
+    status.set_type(cause.to_string());
+    status.set_message(text::line(message, text::LINE));
     let mut suite = TestSuite::new("ackproof");
-    suite.add_test_case(TestCase::new("something was decided", status));
+    suite.add_test_case(TestCase::new(name.to_owned(), status));
     suite
 }
 

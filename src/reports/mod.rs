@@ -29,6 +29,9 @@ pub(crate) mod status;
 mod story;
 mod text;
 
+#[cfg(feature = "servers")]
+pub(crate) use story::early_end;
+
 /// Name of the JUnit report below the output directory.
 pub const JUNIT: &str = "junit.xml";
 /// Name of the report document below the output directory.

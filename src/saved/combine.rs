@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::parts::Part;
+use crate::evidence::History;
+use crate::evidence::event::Event;
 use crate::names::Outcome;
 use crate::plan::LeftOut;
 use crate::verdict::{self, CellReport, RunInfo, RunReport, Summary};
@@ -36,22 +38,16 @@ pub(crate) fn chosen(parts: &[Part]) -> BTreeMap<&str, (usize, &CellReport)> {
 pub(super) fn report(parts: &[Part], root_hash: String) -> Result<RunReport, String> {
     of_one_run(parts)?;
     let (first, others) = parts.split_first().ok_or("there is nothing to merge")?;
-    let mut run =
-        RunInfo { root_hash, cancelled: false, stopped_after: None, ..first.report.run.clone() };
+    let mut run = RunInfo { root_hash, ..first.report.run.clone() };
     for part in others {
         add(&mut run, &part.report.run);
     }
     run.command = command(parts);
     run.left_out.extend(missing(parts).into_iter().map(|word| LeftOut { word, cells: Vec::new() }));
+    inherit_early_ends(&mut run, parts, keeps_early_end);
     let mut cells = Vec::new();
     for (index, cell) in chosen(parts).into_values() {
         let (part, mut cell) = (&parts[index], cell.clone());
-        // An early end no longer matters once a rerun has decided the remaining cells.
-        if cell.outcome == Outcome::Inconclusive {
-            run.cancelled |= part.report.run.cancelled;
-            run.stopped_after =
-                run.stopped_after.take().or_else(|| part.report.run.stopped_after.clone());
-        }
         let own = cell.histories.iter_mut().map(|history| &mut history.path);
         let controls = cell.controls.iter_mut().map(|control| &mut control.history);
         for path in own.chain(controls).filter(|path| !path.is_empty()) {
@@ -62,6 +58,43 @@ pub(super) fn report(parts: &[Part], root_hash: String) -> Result<RunReport, Str
     let summary = summary(parts, &cells);
     let crash_map = first.report.crash_map.clone().filter(|_| others.is_empty());
     Ok(RunReport { version: first.report.version, run, cells, summary, crash_map })
+}
+
+/// Sets the early end of a merged run from the parts of the results that `counts` selects.
+pub(super) fn inherit_early_ends(
+    run: &mut RunInfo,
+    parts: &[Part],
+    counts: fn(&Part, &CellReport) -> bool,
+) {
+    run.cancelled = false;
+    run.stopped_after = None;
+    for (index, cell) in chosen(parts).into_values() {
+        let part = &parts[index];
+        let RunInfo { cancelled, stopped_after, .. } = &part.report.run;
+        if (*cancelled || stopped_after.is_some()) && counts(part, cell) {
+            run.cancelled |= *cancelled;
+            run.stopped_after = run.stopped_after.take().or_else(|| stopped_after.clone());
+        }
+    }
+}
+
+/// Only a rerun of the inconclusive cells makes up for an early end. It cannot if there were none,
+/// or if a cell got its verdict from an incomplete chaos schedule.
+fn keeps_early_end(part: &Part, cell: &CellReport) -> bool {
+    cell.outcome == Outcome::Inconclusive
+        || part.report.summary.inconclusive == 0
+        || was_cut_short(part, cell)
+}
+
+fn was_cut_short(part: &Part, cell: &CellReport) -> bool {
+    let planned = part.evidence.plan.cells.iter().find(|planned| planned.id == cell.id);
+    let Some(planned) = planned else { return false };
+    let repetitions = planned.rate.iter().flat_map(|rate| &rate.others);
+    std::iter::once(&planned.subject).chain(repetitions).any(|unit| {
+        let Some(Ok(path)) = part.evidence.files.get(unit) else { return false };
+        let Ok(history) = History::read_global(path) else { return false };
+        history.events().any(|event| matches!(event, Event::Interrupted {}))
+    })
 }
 
 /// The totals of these results. A control that several parts needed ran, and counts, in each.

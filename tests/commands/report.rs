@@ -5,6 +5,7 @@
 use std::fs;
 use std::path::Path;
 
+use ackproof::evidence::event::Event;
 use tempfile::TempDir;
 
 use super::evidence::{edit_json, judged, read_json, without_engine, write};
@@ -283,6 +284,43 @@ fn a_rerun_completes_a_killed_run_but_does_not_hide_a_failure() {
     assert!(!conformance(&whole, OWN).expect_code(0).stdout.contains("partial: "));
     merged(&[&judged(world(|world| world.tell(SUBJECT, doubled)), 1), &rerun], 1);
     merged(&[&judged(world(|_| {}), 0), &rerun], 2);
+}
+
+#[test]
+fn an_interrupted_or_missing_shard_shows_in_the_merged_run() {
+    let [one, two, three] = shards();
+    let mut interrupted = shard(3, "three");
+    interrupted.run.cancelled = true;
+    let partial = merged(&[&one, &two, &judged(interrupted, 130)], 130);
+    let whole = merged(&[&one, &two, &three], 0);
+    run(&["diff", text(whole.path()), text(partial.path())]).expect_code(3);
+    let from_partial = run(&["diff", text(partial.path()), text(whole.path())]);
+    assert!(from_partial.expect_code(0).stdout.contains("the old run ended early"));
+    let junit = |dir: &TempDir| fs::read_to_string(dir.path().join("junit.xml")).unwrap();
+    assert!(!junit(&whole).contains("<error"));
+    assert!(junit(&partial).contains("<error"));
+    assert!(junit(&merged(&[&one, &two], 3)).contains("incomplete run, missing: shard 3/3"));
+}
+
+#[test]
+fn a_rerun_does_not_complete_a_cell_that_ran_part_of_its_schedule() {
+    let rerun = judged(world(|world| world.run.started = "2031-01-01T00:00:00Z".into()), 0);
+    for (is_cut_short, code) in [(false, 1), (true, 130)] {
+        let interrupted = world(|world| {
+            world.run.cancelled = true;
+            world.stories.remove(SUBJECT);
+            world.run.units.remove(SUBJECT);
+            let mut failed = world.plan.cells[0].clone();
+            failed.id = "failed".to_owned();
+            failed.subject = CONTROL.to_owned();
+            failed.controls.clear();
+            world.plan.cells.push(failed);
+            if is_cut_short {
+                world.tell(CONTROL, |story| story.and(Event::Interrupted {}));
+            }
+        });
+        merged(&[&judged(interrupted, 130), &rerun], code);
+    }
 }
 
 #[test]

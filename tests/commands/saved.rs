@@ -176,3 +176,30 @@ fn a_saved_report_is_a_baseline_for_the_shipped_suites() {
         assert!(!ended.stdout.contains("--accept suites"), "{}", ended.stdout);
     }
 }
+
+#[test]
+fn no_command_turns_an_interrupted_run_into_a_success() {
+    let saved = Saved::unpack();
+    let [chaos, merged, again] = ["chaos", "merged", "again"].map(|name| saved.path(name));
+    for (from, to) in [(&chaos, &merged), (&merged, &again)] {
+        expect(&run(&["report", "merge", from, "--out", to]), 130, "the run was interrupted");
+        run(&["verify", to]).expect_code(0);
+    }
+    let implementation = saved.path("implementation.yaml");
+    fs::write(&implementation, super::report::OWN).unwrap();
+    for dir in [chaos.as_str(), again.as_str()] {
+        expect(&run(&["judge", dir]), 130, "the run was interrupted");
+        let junit = fs::read_to_string(Path::new(dir).join("junit.xml")).unwrap();
+        assert!(junit.contains(r#"<error message="the run was interrupted""#), "{junit}");
+        let conformance = run(&["report", "conformance", dir, "--implementation", &implementation]);
+        expect(&conformance, 0, "partial: the run ended early");
+        for format in ["text", "markdown", "json", "junit"] {
+            let words = ["diff", dir, dir, "--accept", "missing", "--format", format];
+            expect(&run(&words), 3, "ended early");
+        }
+        for command in ["compare", "rerun"] {
+            let ended = without_engine(&[command, dir]);
+            assert!(ended.expect_code(3).stderr.contains("ended early"), "{}", ended.stderr);
+        }
+    }
+}

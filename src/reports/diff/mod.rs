@@ -191,8 +191,10 @@ impl Diff {
         cells.sort_by_key(|change| (change.verdict, change.transition));
         let worst = cells.iter().map(|change| change.verdict).min();
         let is_compared = cells.iter().any(Change::is_compared);
+        differs_in.extend(early_end(old, new));
         let verdict = match worst {
-            Some(worst) if is_compared || worst == Verdict::Regression => worst,
+            Some(Verdict::Regression) => Verdict::Regression,
+            Some(worst) if is_compared && !new.ended_early() => worst,
             _ => Verdict::NotComparable,
         };
         let mut summary = BTreeMap::new();
@@ -202,6 +204,19 @@ impl Diff {
         let (old, new) = (old.run.clone(), new.run.clone());
         Self { version: DIFF_VERSION, verdict, old, new, differs_in, summary, cells }
     }
+}
+
+/// A new run that ended early may have missed a regression. An old one cannot hide any.
+fn early_end(old: &Report, new: &Report) -> Option<Difference> {
+    let ending = |report: &Report| {
+        String::from(if report.ended_early() { "ended early" } else { "finished" })
+    };
+    (old.ended_early() || new.ended_early()).then(|| Difference {
+        what: Aspect::Missing,
+        old: ending(old),
+        new: ending(new),
+        is_accepted: !new.ended_early(),
+    })
 }
 
 /// A change for every cell of both runs.

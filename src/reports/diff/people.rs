@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 
-use super::{Change, Diff, Difference, Number, Run, Side, Transition, Verdict};
+use super::{Aspect, Change, Diff, Difference, Number, Run, Side, Transition, Verdict};
 use crate::checks::Finding;
 use crate::names::{Outcome, wire_name};
 use crate::reports::console::Style;
@@ -115,13 +115,18 @@ impl Diff {
     }
 
     fn is_barred(&self) -> bool {
-        self.differs_in.iter().any(|difference| !difference.is_accepted)
+        let bars = |found: &Difference| !found.is_accepted && found.what != Aspect::Missing;
+        self.differs_in.iter().any(bars)
     }
 }
 
 impl Difference {
     /// In what the runs differ, and what can be done about it.
     pub fn sentence(&self) -> String {
+        if self.what == Aspect::Missing {
+            let (old, new) = (&self.old, &self.new);
+            return format!("incomplete comparison: the old run {old}, and the new run {new}");
+        }
         let what = wire_name(&self.what);
         let values = format!("was {}, now {}", short(&self.old), short(&self.new));
         match self.is_accepted {

@@ -49,6 +49,37 @@ pub struct Cell {
     counts: BTreeMap<String, Option<Graded>>,
     /// In milliseconds.
     ages: BTreeMap<String, Option<u64>>,
+    /// Whether its run ended early. `Run` and `Report` are public and cannot gain a field.
+    #[serde(skip)]
+    ended_early: bool,
+}
+
+/// The fields of `run` that record an early end.
+#[derive(Deserialize)]
+struct Ending {
+    #[serde(default)]
+    cancelled: bool,
+    stopped_after: Option<String>,
+}
+
+impl Report {
+    fn read(text: &str) -> serde_json::Result<Self> {
+        #[derive(Deserialize)]
+        struct Ended {
+            run: Ending,
+        }
+        let mut report: Self = serde_json::from_str(text)?;
+        let Ended { run } = serde_json::from_str(text)?;
+        for cell in &mut report.cells {
+            cell.ended_early = run.cancelled || run.stopped_after.is_some();
+        }
+        Ok(report)
+    }
+
+    /// Whether the run was interrupted, or stopped by `--fail-fast`.
+    pub(super) fn ended_early(&self) -> bool {
+        self.cells.iter().any(|cell| cell.ended_early)
+    }
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -78,7 +109,7 @@ impl FromStr for Report {
         }
         let broken = |error: serde_json::Error| format!("not a valid report: {error}");
         match serde_json::from_str::<Versioned>(text).map_err(broken)?.version {
-            Some(OLDEST..=REPORT_VERSION) => serde_json::from_str(text).map_err(broken),
+            Some(OLDEST..=REPORT_VERSION) => Self::read(text).map_err(broken),
             Some(other) => Err(format!(
                 "unsupported report version {other}: expected {OLDEST} to {REPORT_VERSION}"
             )),
