@@ -235,14 +235,16 @@ impl UnitLedger {
         &self.schema
     }
 
-    /// Committed effects of an event for a destination that stand, by the trail.
+    /// The committed effects of an event for a destination: rows inserted and not deleted again.
+    /// A program's effect can also be an update or a delete, so each of its transactions counts.
     ///
     /// # Errors
     /// When the database does not answer.
     pub async fn effects(&self, event: &str, destination: &str) -> Result<u64, EnvError> {
         let sql = format!(
-            "SELECT coalesce(sum({STANDING}), 0) FROM {}.audit_rows \
-             WHERE event_id = $1 AND destination = $2 \
+            "SELECT greatest(sum({STANDING}), \
+                 count(DISTINCT txid) FILTER (WHERE target IS NOT NULL)) \
+             FROM {}.audit_rows WHERE event_id = $1 AND destination = $2 \
              AND left(entry_event_id, 64) IN (left($1, 64), '')",
             self.schema
         );
@@ -250,16 +252,13 @@ impl UnitLedger {
         self.count(question.persistent(false), "count effects").await
     }
 
-    /// Committed effects of the whole unit that stand.
+    /// The committed effects of the whole unit: rows inserted and not deleted again, and at least
+    /// one for each event for which a program has changed a row.
     ///
     /// # Errors
     /// When the database does not answer.
     pub async fn effects_in_all(&self) -> Result<u64, EnvError> {
-        let sql = format!(
-            "SELECT coalesce(sum(changes * {STANDING}), 0) FROM {}.audit WHERE destination <> ''",
-            self.schema
-        );
-        self.count(sqlx::query(AssertSqlSafe(sql)), "count all effects").await
+        self.count_effects(&mut audit::EffectCount::default()).await
     }
 
     /// Pages that the database reads to find out whether an event was handled, in the table where

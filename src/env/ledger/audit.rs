@@ -1,5 +1,6 @@
 //! Reads the audit table row by row, and counts its effects incrementally.
 
+use rustc_hash::FxHashMap;
 use sqlx::{AssertSqlSafe, Row};
 
 use super::{STANDING, UnitLedger, unsigned};
@@ -13,6 +14,8 @@ const NUMBER: &str = "seq * 10000000 + nth";
 #[derive(Debug)]
 pub(crate) struct EffectCount {
     standing: i64,
+    /// The rows that programs have inserted minus those deleted, by destination and event.
+    program_rows: FxHashMap<(String, String), i64>,
     /// Inclusive ranges of sequence numbers. A lower number can commit after a higher one.
     unseen: Vec<(i64, i64)>,
     /// When the database started. A restart can lose rows and reuse their numbers.
@@ -21,7 +24,12 @@ pub(crate) struct EffectCount {
 
 impl Default for EffectCount {
     fn default() -> Self {
-        Self { standing: 0, unseen: vec![(1, i64::MAX)], started: String::new() }
+        Self {
+            standing: 0,
+            program_rows: FxHashMap::default(),
+            unseen: vec![(1, i64::MAX)],
+            started: String::new(),
+        }
     }
 }
 
@@ -33,6 +41,18 @@ impl EffectCount {
         let rest = [(start, first - 1), (last + 1, end)];
         self.unseen.splice(index..=index, rest.into_iter().filter(|(start, end)| start <= end));
         self.standing += effects;
+    }
+
+    /// Adds a program's change: 1 for an insert, 0 for an update, -1 for a delete. Any change gives
+    /// its event one effect. Only inserts add more, because a heartbeat or a retry counter that is
+    /// updated for ever must not look like progress.
+    fn add_program_change(&mut self, destination: String, event: String, added_rows: i64) {
+        let minimum = i64::from(!event.is_empty());
+        let key = (destination, event);
+        let counted = self.program_rows.get(&key).map_or(0, |rows| minimum.max(*rows));
+        let rows = self.program_rows.entry(key).or_default();
+        *rows += added_rows;
+        self.standing += minimum.max(*rows) - counted;
     }
 }
 
@@ -46,10 +66,15 @@ impl UnitLedger {
             *count = EffectCount { started, ..EffectCount::default() };
         }
         let sql = format!(
-            "SELECT min(seq), max(seq), sum(change) \
+            "SELECT min(seq), max(seq), \
+                 coalesce(sum(change) FILTER (WHERE destination <> '' AND NOT by_program), 0), \
+                 coalesce(array_agg(destination) FILTER (WHERE by_program), ARRAY[]::text[]), \
+                 coalesce(array_agg(event_id) FILTER (WHERE by_program), ARRAY[]::text[]), \
+                 coalesce(array_agg(change) FILTER (WHERE by_program), ARRAY[]::integer[]) \
              FROM unnest($1::bigint[], $2::bigint[]) AS unseen (low, high), LATERAL ( \
-                 SELECT seq, seq - row_number() OVER (ORDER BY seq) AS run, \
-                     (destination <> '')::int * changes * {STANDING} AS change \
+                 SELECT seq, seq - row_number() OVER (ORDER BY seq) AS run, destination, \
+                     event_id, changes * {STANDING} AS change, \
+                     destination <> '' AND target IS NOT NULL AS by_program \
                  FROM {}.audit WHERE seq BETWEEN low AND high) AS added \
              GROUP BY low, run",
             self.schema
@@ -59,6 +84,13 @@ impl UnitLedger {
         let query = sqlx::query(AssertSqlSafe(sql)).bind(low).bind(high).persistent(false);
         for row in self.ask(query, "count new effects").await? {
             count.add(row.get(0), row.get(1), row.get(2));
+            let destinations: Vec<String> = row.get(3);
+            let events: Vec<String> = row.get(4);
+            let changes: Vec<i32> = row.get(5);
+            for ((destination, event), change) in destinations.into_iter().zip(events).zip(changes)
+            {
+                count.add_program_change(destination, event, change.into());
+            }
         }
         Ok(unsigned(count.standing))
     }
@@ -127,5 +159,25 @@ mod tests {
         assert_eq!(count.unseen, [(4, 5), (10, i64::MAX)]);
         count.add(4, 5, 2);
         assert_eq!((count.standing, count.unseen), (9, vec![(10, i64::MAX)]));
+    }
+
+    #[test]
+    fn a_program_makes_progress_once_per_event_unless_it_inserts() {
+        let mut count = EffectCount::default();
+        for (event, added_rows, expected) in [
+            ("e-0001", 0, 1),
+            ("e-0001", 0, 1),
+            ("e-0002", -1, 2),
+            ("e-0003", 1, 3),
+            ("e-0003", 1, 4),
+            ("e-0003", -1, 3),
+            ("", 0, 3),
+            ("", 1, 4),
+            ("", -1, 3),
+            ("", -1, 3),
+        ] {
+            count.add_program_change(String::from("billing"), event.to_owned(), added_rows);
+            assert_eq!(count.standing, expected, "after {added_rows} for `{event}`");
+        }
     }
 }
