@@ -226,16 +226,19 @@ pub fn outbox_rows(history: &History) -> BTreeMap<&str, Vec<RowStep>> {
 pub struct Changes {
     /// Changes of the domain by different handlings.
     pub made: u64,
-    /// Effect rows that still stand.
+    /// Effect rows that still stand. A program's update or delete of an older row counts as one.
     pub standing: u64,
     /// Transactions that inserted an effect row.
     inserted_by: BTreeSet<i64>,
+    /// Whether a row was inserted or updated, so that a delete takes that effect back.
+    has_written: bool,
     /// Workers that made them, as their connections named themselves.
     pub applications: BTreeSet<String>,
 }
 
 impl Changes {
-    fn add(&mut self, row: &AuditRow) {
+    /// A reference worker's effect is always an insert, but a program's can be any change.
+    fn add(&mut self, row: &AuditRow, by_program: bool) {
         self.applications.insert(row.application.clone());
         match row.operation.as_str() {
             "INSERT" => {
@@ -245,12 +248,20 @@ impl Changes {
             }
             // What a handling corrects in its own transaction is a part of its one effect.
             "UPDATE" if self.inserted_by.contains(&row.transaction) => {}
+            "DELETE" if by_program && !self.has_written => {
+                self.made += 1;
+                self.standing = 1;
+            }
             "DELETE" => {
                 self.made += 1;
                 self.standing = self.standing.saturating_sub(1);
             }
-            _ => self.made += 1,
+            _ => {
+                self.made += 1;
+                self.standing = self.standing.max(u64::from(by_program));
+            }
         }
+        self.has_written |= row.operation != "DELETE";
     }
 }
 
@@ -259,7 +270,7 @@ impl Changes {
 /// An effect is an inserted row. An update or delete of one by *another* transaction changes the
 /// domain once more, so it counts too: a handler that overwrites its effect is no idempotent one.
 pub fn changes(history: &History) -> BTreeMap<EventAt, Changes> {
-    changed_by(history.audit(ReadWhy::Final).collect())
+    changed_by(history, history.audit(ReadWhy::Final).collect())
 }
 
 /// The changes of one event, for each destination.
@@ -280,7 +291,9 @@ pub fn changes_after(history: &History, phase: &str) -> Option<BTreeMap<EventAt,
     for event in history.events() {
         match event {
             Event::AuditRow(row) if row.why == ReadWhy::During => rows.push(row),
-            Event::AuditRead { after, .. } if after == phase => return Some(changed_by(rows)),
+            Event::AuditRead { after, .. } if after == phase => {
+                return Some(changed_by(history, rows));
+            }
             Event::AuditRead { .. } => rows.clear(),
             _ => {}
         }
@@ -288,11 +301,22 @@ pub fn changes_after(history: &History, phase: &str) -> Option<BTreeMap<EventAt,
     None
 }
 
-fn changed_by(mut rows: Vec<&AuditRow>) -> BTreeMap<EventAt, Changes> {
+/// The processes of black-box programs, as audit rows name them.
+pub(crate) fn program_processes(history: &History) -> BTreeSet<String> {
+    let processes = history.global_events().filter_map(|event| match event {
+        Event::Subscribed { process } => Some(process.to_string()),
+        _ => None,
+    });
+    processes.collect()
+}
+
+fn changed_by(history: &History, mut rows: Vec<&AuditRow>) -> BTreeMap<EventAt, Changes> {
+    let programs = program_processes(history);
     rows.sort_by_key(|row| row.audit_seq);
     let mut changes: BTreeMap<EventAt, Changes> = BTreeMap::new();
     for row in rows {
-        changes.entry((row.event.clone(), row.destination.clone())).or_default().add(row);
+        let key = (row.event.clone(), row.destination.clone());
+        changes.entry(key).or_default().add(row, programs.contains(&row.application));
     }
     changes
 }

@@ -3,6 +3,7 @@
 //! It must never find a zero where nothing was read.
 
 use ackproof::checks::Bound;
+use ackproof::checks::observed::changes;
 use ackproof::evidence::event::{Event, ReadWhy, TopicCounts};
 use ackproof::names::{CallOutcome, EventSet, Grade, Operation, Point, Role, TopicRole};
 use ackproof::verdict::{CellReport, Counts, Graded};
@@ -178,6 +179,26 @@ fn order_is_that_of_the_first_effects_of_a_key() {
     let story = Story::new().all((1..=6).map(planned));
     let story = story.all([change(1, "UPDATE", 1, A, 5), effect(2, A, 1), effect(3, A, 5)]);
     assert!(numbers(story).marks.reordered.is_empty());
+}
+
+#[test]
+fn a_programs_update_or_delete_is_an_effect() {
+    let standing = |writer: &str, operations: &[&str]| {
+        let rows = (1..).zip(operations).map(|(seq, kind)| change(seq, kind, seq, writer, 1));
+        let story = Story::new().and(Event::Subscribed { process: process(A) }).all(rows);
+        changes(&story.history()).values().map(|changes| changes.standing).sum::<u64>()
+    };
+    for (operations, of_program, of_worker) in [
+        ("UPDATE", 1, 0),
+        ("DELETE", 1, 0),
+        ("INSERT UPDATE", 1, 1),
+        ("INSERT DELETE", 0, 0),
+        ("UPDATE DELETE", 0, 0),
+    ] {
+        let operations: Vec<&str> = operations.split(' ').collect();
+        assert_eq!(standing(A, &operations), of_program, "{operations:?}");
+        assert_eq!(standing("worker/1", &operations), of_worker, "{operations:?}");
+    }
 }
 
 #[test]
