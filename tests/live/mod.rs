@@ -2,6 +2,7 @@
 //! A broker and a pin come in; a ready, observed server comes out.
 //! It must never end a container that it did not start.
 
+mod auditing;
 pub mod database;
 
 use std::collections::BTreeMap;
