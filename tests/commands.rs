@@ -29,5 +29,6 @@ mod commands {
     mod rerun;
     mod saved;
     mod slices;
+    mod unused_pins;
     mod verify;
 }

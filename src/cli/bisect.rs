@@ -157,6 +157,12 @@ impl Bisection<'_> {
                 let why = format!("no selected cell runs with {name} {version}");
                 return Err(stop(exit::USAGE, &format!("{why}; change the selection")));
             }
+            // Both ends have the same other pins, so one check is enough.
+            if version == good {
+                self.selection_at(version)
+                    .check_pins(&self.suites, &self.arguments.chance, &selected)
+                    .map_err(|problems| select::report(&problems))?;
+            }
         }
         Ok(())
     }
@@ -210,12 +216,17 @@ impl Bisection<'_> {
         Err(stop(exit::INCONCLUSIVE, &format!("cannot confirm {option} {version}: {why}")))
     }
 
+    fn selection_at(&self, version: &str) -> Selection {
+        let mut selection = self.arguments.selection.clone();
+        selection.pins.push(format!("{}={version}", self.arguments.name));
+        selection
+    }
+
     /// The plan for a version, and the `run` command that selects the same cells.
     fn plan(&self, version: &str) -> Result<(Selected, Vec<String>), Vec<Problem>> {
-        let Arguments { name, selection, chance, .. } = self.arguments;
-        let mut selection = selection.clone();
-        selection.pins.push(format!("{name}={version}"));
-        let Selected { mut plan, manifests } = selection.plan(&self.suites, chance)?;
+        let chance = &self.arguments.chance;
+        let selection = self.selection_at(version);
+        let Selected { mut plan, manifests } = selection.plan_unchecked(&self.suites, chance)?;
         let users = plan.units.iter().filter(|unit| self.target.is_used_by(unit));
         let users: BTreeSet<String> = users.map(|unit| unit.id.clone()).collect();
         let mut cells = BTreeSet::new();

@@ -48,6 +48,7 @@ pub mod schema;
 pub mod select;
 mod selection;
 pub mod sweep;
+mod unused_pins;
 pub mod validate;
 mod verbosity;
 pub mod verify;

@@ -9,7 +9,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::{client_pins, defaults, exit, output};
+use super::{client_pins, defaults, exit, output, unused_pins};
 use crate::checks::counted;
 use crate::env::checkout::{self, embedded};
 use crate::plan::{self, Plan, Request};
@@ -154,7 +154,9 @@ pub fn select_from(
     request: Request,
 ) -> Result<Selected, Vec<Problem>> {
     warn(&refuse_errors(suite::validate(loaded))?);
-    plan_valid(loaded, workers, request)
+    let selected = plan_valid(loaded, workers, request.clone())?;
+    unused_pins::check(loaded, &request, &selected)?;
+    Ok(selected)
 }
 
 pub(super) fn warn(warnings: &[Problem]) {
@@ -197,12 +199,6 @@ pub(super) fn plan_with(
         output::message(&warning);
     }
     let plan = super::plan_secrets::externalized(plan);
-    for pin in plan::idle_pins(&plan, &request) {
-        output::message(&format!(
-            "--pin {pin} has no effect: no selected cell uses that version (upgrade scenarios \
-             take their versions from `paths`)"
-        ));
-    }
     Ok(Selected { plan, manifests })
 }
 

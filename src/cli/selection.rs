@@ -87,6 +87,27 @@ impl Selection {
     }
 
     pub(super) fn plan(&self, suites: &Suites, chance: &Chance) -> Result<Selected, Vec<Problem>> {
+        let selected = self.plan_unchecked(suites, chance)?;
+        self.check_pins(suites, chance, &selected)?;
+        Ok(selected)
+    }
+
+    /// Reports the pins that the final selection does not use.
+    pub(super) fn check_pins(
+        &self,
+        suites: &Suites,
+        chance: &Chance,
+        selected: &Selected,
+    ) -> Result<(), Vec<Problem>> {
+        super::unused_pins::check(&suites.loaded, &self.request(chance), selected)
+    }
+
+    /// For callers that narrow the plan further, and then call [`Self::check_pins`].
+    pub(super) fn plan_unchecked(
+        &self,
+        suites: &Suites,
+        chance: &Chance,
+    ) -> Result<Selected, Vec<Problem>> {
         let (file, request) = (chance.cluster.as_deref(), self.request(chance));
         super::cluster::select(file, request, |own| suites.select(self.workers.as_deref(), own))
     }

@@ -246,7 +246,8 @@ fn the_worker_of_a_pinned_library_is_selected_by_default() {
     assert_has(&ended.stdout, "+kafka-clients-4.1.2");
     assert_has(&ended.stderr, "using the built-in workers java, rust (");
     assert_eq!(workers(&user.plan("")), ["rust"]);
-    assert_eq!(workers(&user.plan("--clients old --workers rust")), ["rust"]);
+    let refused = user.run("plan --clients old --workers rust", 2);
+    assert_has(&refused.stderr, "no selected worker has kafka-clients");
 }
 
 #[test]
