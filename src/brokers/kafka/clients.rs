@@ -7,8 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use rdkafka::admin::AdminClient;
 use rdkafka::error::KafkaError;
 
-use super::client::{self, Observing, Traced};
-use super::{blocking, trouble};
+use super::client::{self, Observing, REQUEST_LIMIT, Traced};
+use super::failure::{Failure, retry};
+use super::trouble;
 use crate::brokers::BrokerError;
 
 pub(super) struct Clients {
@@ -54,19 +55,30 @@ impl Clients {
         Ok(made)
     }
 
-    /// Makes one blocking call. After a connection error, later calls get new clients.
+    /// Makes a blocking call, and repeats it while a coordinator or leader is being elected.
     pub(super) async fn call<T: Send + 'static>(
         &self,
         group: &str,
         what: &str,
-        call: impl FnOnce(&Observing) -> Result<T, KafkaError> + Send + 'static,
+        call: impl FnOnce(&Observing) -> Result<T, KafkaError> + Clone + Send + 'static,
     ) -> Result<T, BrokerError> {
-        let client = self.of_group(group).map_err(|e| trouble(what, &e))?;
-        let result = blocking(what, move || Ok(call(&client))).await?;
+        let attempt = move || self.call_once(group, call.clone());
+        retry(what, REQUEST_LIMIT, Failure::is_transient, attempt).await
+    }
+
+    /// Makes one blocking call. After a connection error, later calls get new clients.
+    pub(super) async fn call_once<T: Send + 'static>(
+        &self,
+        group: &str,
+        call: impl FnOnce(&Observing) -> Result<T, KafkaError> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let client = self.of_group(group)?;
+        let joined = tokio::task::spawn_blocking(move || call(&client)).await;
+        let result = joined.map_err(Failure::other)?;
         if result.as_ref().is_err_and(client::is_passing) {
             self.reset();
         }
-        result.map_err(|e| trouble(what, &e))
+        result.map_err(Failure::from)
     }
 
     /// Calls in progress keep their clients.
@@ -88,10 +100,25 @@ fn close(clients: impl Send + 'static) {
 #[cfg(test)]
 mod tests {
     use std::net::TcpListener;
+    use std::sync::atomic::{AtomicU32, Ordering};
 
-    use rdkafka::error::RDKafkaErrorCode::{BrokerTransportFailure, TopicAuthorizationFailed};
+    use rdkafka::error::RDKafkaErrorCode::{
+        self, BrokerTransportFailure, TopicAuthorizationFailed,
+    };
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_call_outlasts_a_coordinator_election() {
+        let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let clients = Clients::new(&silent.local_addr().expect("an address").to_string());
+        let calls = Arc::new(AtomicU32::new(0));
+        let call = move |_: &Observing| match calls.fetch_add(1, Ordering::Relaxed) {
+            0 | 1 => Err(KafkaError::MetadataFetch(RDKafkaErrorCode::NotCoordinator)),
+            earlier => Ok(earlier),
+        };
+        assert_eq!(clients.call("group", "read", call).await.expect("retried"), 2);
+    }
 
     #[tokio::test]
     async fn only_a_connection_error_replaces_the_clients() {

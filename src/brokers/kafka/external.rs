@@ -15,6 +15,7 @@ use kafka_protocol::messages::{
 use tokio::sync::Mutex;
 
 use super::client::REQUEST_LIMIT;
+use super::failure::{GROUP_PERMISSIONS, TOPIC_PERMISSIONS};
 use super::{KafkaObserver, LOOK_EVERY};
 use crate::brokers::external::Session;
 use crate::brokers::external::gateway::{Gateway, Route, Traffic};
@@ -57,11 +58,16 @@ impl Remote {
         let topics = vec![MetadataRequestTopic::default().with_name(Some(name))];
         let request = MetadataRequest::default().with_topics(Some(topics));
         let deadline = Instant::now() + REQUEST_LIMIT;
+        let denied = ResponseError::TopicAuthorizationFailed.code();
         for stream in self.connect_all().await? {
             let stream = Mutex::new(stream);
             wait::until("topic metadata on every broker", deadline, LOOK_EVERY, || async {
                 let mut stream = stream.lock().await;
                 match metadata(&mut stream, request.clone()).await {
+                    Ok(found) if found.topics.iter().any(|topic| topic.error_code == denied) => {
+                        let why = format!("no permission to describe {topic}; {TOPIC_PERMISSIONS}");
+                        Seen::Done(Err(Error::other(why)))
+                    }
                     Ok(found) if found.topics.iter().any(|topic| topic.error_code != 0) => {
                         Seen::NotYet(format!("a broker does not have {topic}"))
                     }
@@ -95,12 +101,7 @@ impl KafkaObserver {
             observer.probe(&name).await?;
             observer.delete_topics(&[name.as_str()]).await
         };
-        probed.await.map_err(|error| {
-            Error::other(format!(
-                "{error}; the user needs Create, Write, Read and Delete on topics that start with \
-                 `ap-`"
-            ))
-        })?;
+        probed.await.map_err(Error::other)?;
         Ok(observer)
     }
 }
@@ -119,10 +120,7 @@ async fn check_group_permissions(stream: &mut Stream, group: &str) -> Result<()>
     } else {
         return Ok(());
     };
-    Err(Error::other(format!(
-        "no {missing} permission on group {group}; the user needs Read and Delete on groups that \
-         start with `ap-`"
-    )))
+    Err(Error::other(format!("no {missing} permission on group {group}; {GROUP_PERMISSIONS}")))
 }
 
 /// Deletes the run's topics and groups until no broker lists any.

@@ -9,6 +9,7 @@ use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use tokio::sync::mpsc;
 
 use super::client::{self, Observing};
+use super::failure::Failure;
 use super::{KafkaObserver, Marks, blocking};
 use crate::brokers::{BrokerError, LogSink};
 use crate::evidence::event::LogEntry;
@@ -126,6 +127,7 @@ impl Reader {
                 }
                 None | Some(Err(KafkaError::PartitionEOF(_))) => {}
                 Some(Err(error)) if client::is_passing(&error) => {}
+                Some(Err(error)) if Failure::from(error.clone()).is_transient() => {}
                 Some(Err(error)) => return Err(error),
             }
         }

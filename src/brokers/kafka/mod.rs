@@ -7,6 +7,7 @@ mod client;
 mod clients;
 mod compaction;
 pub(super) mod external;
+mod failure;
 mod features;
 pub(crate) mod leader;
 mod log;
@@ -29,6 +30,7 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
 use self::client::{CALL_LIMIT, Observing, REQUEST_LIMIT, Shape};
 use self::clients::Clients;
+use self::failure::{Failure, retry};
 pub use self::server::server_spec;
 use super::{Answer, Attestation, Broker, BrokerError, LogSink, UnitNames};
 use crate::evidence::cursor::Cursor;
@@ -76,12 +78,12 @@ impl KafkaObserver {
         }
     }
 
-    /// Makes one blocking call about a topic.
+    /// Makes a blocking call about a topic.
     async fn look<T: Send + 'static>(
         &self,
         what: &str,
         topic: &str,
-        call: impl FnOnce(&Observing, &str) -> Result<T, KafkaError> + Send + 'static,
+        call: impl FnOnce(&Observing, &str) -> Result<T, KafkaError> + Clone + Send + 'static,
     ) -> Result<T, BrokerError> {
         let topic = topic.to_owned();
         self.clients.call(&self.reader_group, what, move |client| call(client, &topic)).await
@@ -137,6 +139,22 @@ impl KafkaObserver {
     ) -> Result<BTreeMap<i32, i64>, BrokerError> {
         let (what, topic) = ("read committed offsets", topic.to_owned());
         self.clients.call(group, what, move |own| client::committed(own, &topic, partitions)).await
+    }
+
+    async fn request_group_deletion(&self, groups: &[&str]) -> Result<(), Failure> {
+        let admin = self.clients.admin().map_err(Failure::other)?;
+        let results = admin.delete_groups(groups, &options()).await?;
+        for result in results {
+            match result {
+                Ok(_)
+                | Err((_, RDKafkaErrorCode::GroupIdNotFound))
+                // A killed member's session still runs; offsets went with the topics, and the
+                // group ends with that session.
+                | Err((_, RDKafkaErrorCode::NonEmptyGroup)) => {}
+                Err((name, code)) => return Err(Failure::of_resource(&name, code)),
+            }
+        }
+        Ok(())
     }
 
     /// All settings of a topic.
@@ -408,20 +426,8 @@ impl Broker for KafkaObserver {
         let groups: Vec<&str> =
             names.destinations.values().chain([&names.redriver]).map(String::as_str).collect();
         self.forget(&groups);
-        let results = self.clients.admin()?.delete_groups(&groups, &options()).await;
-        for result in results.map_err(|e| trouble("delete groups", &e))? {
-            match result {
-                Ok(_)
-                | Err((_, RDKafkaErrorCode::GroupIdNotFound))
-                // A killed member's session still runs; offsets went with the topics, and the
-                // group ends with that session.
-                | Err((_, RDKafkaErrorCode::NonEmptyGroup)) => {}
-                Err((name, code)) => {
-                    return Err(trouble("delete groups", &format!("{name}: {code}")));
-                }
-            }
-        }
-        Ok(())
+        let attempt = || self.request_group_deletion(&groups);
+        retry("delete groups", REQUEST_LIMIT, Failure::is_transient, attempt).await
     }
 }
 
@@ -436,7 +442,7 @@ async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T, KafkaError> + Send + 'static,
 ) -> Result<T, BrokerError> {
     match tokio::task::spawn_blocking(call).await {
-        Ok(answer) => answer.map_err(|e| trouble(what, &e)),
+        Ok(answer) => answer.map_err(|error| Failure::from(error).into_error(what)),
         Err(error) => Err(trouble(what, &error)),
     }
 }

@@ -3,12 +3,13 @@
 //! It must never touch a topic or group of a unit.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use rdkafka::util::Timeout;
 
-use super::client::{self, REQUEST_LIMIT};
+use super::client::{self, Observing, REQUEST_LIMIT};
+use super::failure::{Failure, retry};
 use super::{KafkaObserver, trouble};
 use crate::brokers::BrokerError;
 use crate::evidence::event::LogEntry;
@@ -16,6 +17,8 @@ use crate::names::TopicRole;
 
 /// What the probe writes and must read back.
 const RECORD: &[u8] = b"ackproof probe";
+/// How long a fresh cluster may take to create its offsets topic and elect a group coordinator.
+const COORDINATOR_LIMIT: Duration = Duration::from_secs(60);
 
 /// A topic name that no other probe on this broker has, whichever process made it.
 pub(super) fn unique_topic() -> String {
@@ -45,11 +48,15 @@ impl KafkaObserver {
         }
         // The first use of any group makes the offsets topic, which takes a second or two that
         // the first unit should not pay.
-        self.look("query the group coordinator", topic, |own, topic| {
-            client::committed(own, topic, 1)
-        })
-        .await?;
-        Ok(())
+        let what = "query the group coordinator";
+        let attempt = || self.query_coordinator(topic);
+        retry(what, COORDINATOR_LIMIT, Failure::is_transient_or_timeout, attempt).await
+    }
+
+    async fn query_coordinator(&self, topic: &str) -> Result<(), Failure> {
+        let topic = topic.to_owned();
+        let query = move |reader: &Observing| client::committed(reader, &topic, 1).map(drop);
+        self.clients.call_once(&self.reader_group, query).await
     }
 
     async fn produce(&self, topic: &str) -> Result<(), BrokerError> {
@@ -63,7 +70,7 @@ impl KafkaObserver {
         let sent = producer.send(record, Timeout::After(REQUEST_LIMIT)).await;
         // Dropping a producer joins its polling thread.
         tokio::task::spawn_blocking(move || drop(producer));
-        sent.map(drop).map_err(|(error, _)| trouble(what, &error))
+        sent.map(drop).map_err(|(error, _)| Failure::from(error).into_error(what))
     }
 }
 

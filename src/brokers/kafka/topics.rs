@@ -6,6 +6,7 @@ use rdkafka::admin::{NewTopic, TopicReplication};
 use rdkafka::error::RDKafkaErrorCode;
 
 use super::client::{self, REQUEST_LIMIT, Shape};
+use super::failure::{Failure, retry};
 use super::{KafkaObserver, LOOK_EVERY, options, trouble};
 use crate::brokers::BrokerError;
 use crate::wait::{self, Seen};
@@ -33,16 +34,8 @@ impl KafkaObserver {
         for (name, value) in settings {
             wanted = wanted.set(name, value);
         }
-        let results = self.clients.admin()?.create_topics([&wanted], &options()).await;
-        let answer = match results.map_err(|e| trouble(what, &e))?.pop() {
-            Some(Ok(name)) => format!("created {name}"),
-            // Calls may be repeated.
-            Some(Err((name, RDKafkaErrorCode::TopicAlreadyExists))) => {
-                format!("{name} already exists")
-            }
-            Some(Err((name, code))) => return Err(trouble(what, &format!("{name}: {code}"))),
-            None => return Err(trouble(what, &"empty response")),
-        };
+        let attempt = || self.request_creation(&wanted);
+        let answer = retry(what, REQUEST_LIMIT, Failure::is_transient, attempt).await?;
         if let Some(remote) = &self.remote {
             remote.until_propagated(topic).await.map_err(|e| trouble(what, &e))?;
         }
@@ -50,14 +43,32 @@ impl KafkaObserver {
         Ok(format!("{answer} with {partitions} partition(s)"))
     }
 
+    async fn request_creation(&self, topic: &NewTopic<'_>) -> Result<String, Failure> {
+        let admin = self.clients.admin().map_err(Failure::other)?;
+        let mut results = admin.create_topics([topic], &options()).await?;
+        match results.pop() {
+            Some(Ok(name)) => Ok(format!("created {name}")),
+            // Calls may be repeated.
+            Some(Err((name, RDKafkaErrorCode::TopicAlreadyExists))) => {
+                Ok(format!("{name} already exists"))
+            }
+            Some(Err((name, code))) => Err(Failure::of_resource(&name, code)),
+            None => Err(Failure::other("empty response")),
+        }
+    }
+
     pub(super) async fn delete_topics(&self, topics: &[&str]) -> Result<(), BrokerError> {
-        let results = self.clients.admin()?.delete_topics(topics, &options()).await;
-        for result in results.map_err(|e| trouble("delete topics", &e))? {
+        let attempt = || self.request_deletion(topics);
+        retry("delete topics", REQUEST_LIMIT, Failure::is_transient, attempt).await
+    }
+
+    async fn request_deletion(&self, topics: &[&str]) -> Result<(), Failure> {
+        let admin = self.clients.admin().map_err(Failure::other)?;
+        let results = admin.delete_topics(topics, &options()).await?;
+        for result in results {
             match result {
                 Ok(_) | Err((_, RDKafkaErrorCode::UnknownTopicOrPartition)) => {}
-                Err((name, code)) => {
-                    return Err(trouble("delete topics", &format!("{name}: {code}")));
-                }
+                Err((name, code)) => return Err(Failure::of_resource(&name, code)),
             }
         }
         Ok(())
