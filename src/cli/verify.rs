@@ -11,9 +11,9 @@ use std::path::Path;
 use self::audit::{Audit, Differences};
 use super::{evidence, exit, output};
 use crate::names::Cause;
-use crate::reports::JSON;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::{self, Document};
+use crate::reports::{JSON, early_end};
 use crate::saved::limit::Limit;
 use crate::saved::parse_versioned;
 use crate::verdict::{REPORT_VERSION, REVISION};
@@ -34,13 +34,19 @@ pub fn verify(report: &Path, expect: Option<&RootHash>) -> u8 {
             return exit::USAGE;
         }
     };
-    let audit = match Audit::of(evidence::directory_of(report)) {
+    let dir = evidence::directory_of(report);
+    let mut audit = match Audit::of(dir) {
         Ok(audit) => audit,
         Err(error) => {
             let text = format!("NOT verified: cannot load the evidence: {error}");
             return output::result(&text, exit::BROKEN);
         }
     };
+    let ended_early = early_end(&audit.run.report);
+    // An older merge may omit the early end, unless `judge` has rewritten its report since.
+    if ended_early.is_some() && !stored.check(&audit).unexplained.is_empty() {
+        audit.run.assume_stored_early_end(dir);
+    }
     let (run, cells) = (&audit.run.report.run, &audit.run.report.cells);
     let hash = &run.root_hash;
     let mut differences = Vec::new();
@@ -69,6 +75,9 @@ pub fn verify(report: &Path, expect: Option<&RootHash>) -> u8 {
         let verdicts = if count == 1 { "verdict matches" } else { "verdicts match" };
         (format!("verified: {count} {verdicts} the evidence; root hash {hash}"), exit::OK)
     };
+    if let Some(why) = ended_early {
+        text.push_str(&format!("\nended early: {why}"));
+    }
     if audit.is_old() {
         text.push_str(&format!(
             "\nexplanatory text was not compared: the run has report revision {}, and this \

@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 use super::{EvidenceError, PLAN, RUN, Verified, combine, error};
 use crate::evidence::seal::{root_hash, sha256_of_file};
 use crate::evidence::source::Source;
+use crate::names::Outcome;
 use crate::plan::Plan;
 use crate::plan::fingerprint::{Fingerprints, Key};
-use crate::verdict::{self, REVISION, RunReport};
+use crate::verdict::{self, CellReport, REVISION, RunReport};
 
 pub(crate) const MERGED: &str = "merged.json";
 pub(crate) const MERGED_VERSION: u32 = 1;
@@ -100,6 +101,15 @@ impl SavedRun {
         combine::sort(&mut parts);
         let report = combine::report(&parts, root_hash(&hashes)).map_err(|e| error(dir, e))?;
         Ok(Self { parts, report, revision: index.revision })
+    }
+
+    /// Gives the report the early end that a merge of revision 2 stored, which it took only from
+    /// the parts of inconclusive cells. Changes no other run.
+    pub(crate) fn assume_stored_early_end(&mut self, dir: &Path) {
+        if is_merged(dir) && self.revision == 2 {
+            let counts = |_: &Part, cell: &CellReport| cell.outcome == Outcome::Inconclusive;
+            combine::inherit_early_ends(&mut self.report.run, &self.parts, counts);
+        }
     }
 
     /// The hash of the plan, or one hash over the plans of all parts.

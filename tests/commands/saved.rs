@@ -203,3 +203,24 @@ fn no_command_turns_an_interrupted_run_into_a_success() {
         }
     }
 }
+
+#[test]
+fn an_older_merge_without_the_early_end_verifies_and_reports_it() {
+    let saved = Saved::unpack();
+    let [chaos, merged] = ["chaos", "merged"].map(|name| saved.path(name));
+    expect(&run(&["verify", &chaos]), 0, "ended early: the run was interrupted");
+    run(&["report", "merge", &chaos, "--out", &merged]).expect_code(130);
+    let drop_early_end = || {
+        let path = saved.path("merged/report.json");
+        let report = fs::read_to_string(&path).unwrap();
+        fs::write(path, report.replace(r#""cancelled": true"#, r#""cancelled": false"#)).unwrap();
+    };
+    super::evidence::edit_json(Path::new(&saved.path("merged/merged.json")), |index| {
+        index["revision"] = 2.into();
+    });
+    run(&["judge", &merged]).expect_code(130);
+    run(&["verify", &merged]).expect_code(0);
+    drop_early_end();
+    expect(&run(&["verify", &merged]), 0, "ended early: the run was interrupted");
+    run(&["judge", &merged]).expect_code(130);
+}
