@@ -11,7 +11,9 @@ use super::{Ages, Counts, Graded, Marks};
 pub(super) use crate::checks::disposition::Accounts;
 use crate::checks::disposition::{Disposition, Fate, shared_accounts};
 use crate::checks::numbers::{Longest, Metrics};
-use crate::checks::observed::{Publication, changes, entries, final_reads_done, publications};
+use crate::checks::observed::{
+    Publication, changes, entries, final_reads_done, program_processes, publications,
+};
 use crate::checks::unavailable::{Success, Unavailable, successes};
 use crate::checks::{AlwaysOn, Finding, FindingResult, Scope, named};
 use crate::evidence::History;
@@ -38,8 +40,9 @@ fn reordered(history: &History) -> BTreeSet<String> {
         .enumerate()
         .map(|(at, planned)| (planned.event.as_str(), (planned.key.as_str(), at)))
         .collect();
-    let mut rows: Vec<_> =
-        history.audit(ReadWhy::Final).filter(|row| row.operation == "INSERT").collect();
+    let programs = program_processes(history);
+    let mut rows: Vec<_> = history.audit(ReadWhy::Final).collect();
+    rows.retain(|row| row.operation == "INSERT" || programs.contains(&row.application));
     rows.sort_by_key(|row| row.audit_seq);
     let mut latest: FxHashMap<(&str, &str), usize> = FxHashMap::default();
     let mut seen = FxHashSet::default();
