@@ -30,6 +30,7 @@ pub mod course;
 mod coverage;
 pub mod crash_map;
 mod facts;
+mod hang;
 mod judged;
 mod judgement;
 mod known;

@@ -84,6 +84,11 @@ pub enum Event {
         exit: Exit,
         signalled_by_us: Option<i32>,
     },
+    /// A protocol worker was killed because it was still running this long after SIGTERM.
+    StopIgnored {
+        process: Process,
+        waited_s: u64,
+    },
     /// The worker broke the protocol, or died before it was ready.
     WorkerMisbehaved {
         process: Process,

@@ -22,6 +22,8 @@ use crate::workers::live::LiveWorker;
 
 /// Time after SIGTERM in which a worker has to end in good order.
 const GRACE: Duration = Duration::from_secs(5);
+/// A protocol worker that is still running this long after SIGTERM hangs, and is not just slow.
+const HANG: Duration = Duration::from_secs(30);
 /// Time in which everything that a worker has said before its end is heard.
 const HEARD: Duration = Duration::from_secs(30);
 /// Time in which the database has to notice that a worker is gone: its connection check runs every
@@ -100,6 +102,7 @@ pub async fn stop_workers(stage: &Stage, only: Option<&str>) -> Result<String, E
         let _ = worker.terminate();
     }
     let grace = Instant::now() + GRACE;
+    let hang = Instant::now() + HANG;
     let mut stubborn = Vec::new();
     for worker in &workers {
         let mut ended = stage.reaped(&worker.process, grace).await.is_ok();
@@ -108,8 +111,14 @@ pub async fn stop_workers(stage: &Stage, only: Option<&str>) -> Result<String, E
         }
         // The grace period is part of the worker protocol. A program is just killed after it.
         let has_promised = stage.speaks(&worker.process);
-        if !ended {
-            stubborn.extend(has_promised.then(|| worker.process.to_string()));
+        if !ended && has_promised && stage.reaped(&worker.process, hang).await.is_ok() {
+            stubborn.push(worker.process.to_string());
+            worker.end_family();
+        } else if !ended {
+            if has_promised {
+                let process = worker.process.clone();
+                stage.recorder.record(Event::StopIgnored { process, waited_s: HANG.as_secs() });
+            }
             stage.kill(&worker.process).await?;
         } else if family_gone(worker, grace).await.is_err() {
             stubborn.extend(has_promised.then(|| format!("a child process of {}", worker.process)));
@@ -117,7 +126,7 @@ pub async fn stop_workers(stage: &Stage, only: Option<&str>) -> Result<String, E
         }
     }
     if stubborn.is_empty() {
-        return Ok(format!("{} processes shut down cleanly", workers.len()));
+        return Ok(format!("{} processes ended", workers.len()));
     }
     let detail =
         format!("{} did not exit within {} s of SIGTERM", stubborn.join(", "), GRACE.as_secs());

@@ -188,7 +188,11 @@ fn decide(
     if let Some(problem) = subject.invalid() {
         return Decision::inconclusive(problem.clone());
     }
-    if let Some(problem) = cell.baselines().find_map(|id| baseline(&id, units)) {
+    // A client that hangs in every unit has no baseline, and fails all the more.
+    let hangs = |unit: &Judged<'_>| unit.hang.is_some();
+    let always_hangs = hangs(subject) && units.get(cell.baseline.as_str()).is_some_and(hangs);
+    let failed_baseline = cell.baselines().find_map(|id| baseline(&id, units));
+    if let Some(problem) = failed_baseline.filter(|_| !always_hangs) {
         return Decision::inconclusive(problem);
     }
     let known = match known {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::facts::can_slice;
 use super::judged::is_lost_during_cut;
 use super::landing::receipts;
 use super::numbers::Sums;
@@ -13,6 +14,7 @@ use crate::checks::{CheckSpec, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::ReadWhy;
 use crate::evidence::source::Source;
+use crate::names::{CallOutcome, Operation};
 use crate::plan::{Cell, Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
 
@@ -34,8 +36,19 @@ pub(crate) fn applied(
 }
 
 fn in_revision_3(unit: &Unit, source: Source<'_>) -> Vec<&'static str> {
-    let Some(Ok(history)) = source.whole(&unit.id) else { return Vec::new() };
-    let rules = [(has_times(&history), "times are compared with a tolerance")];
+    let Some(Ok(loaded)) = source.load(&unit.id, can_slice(unit)) else { return Vec::new() };
+    let history = loaded.global();
+    let is_program = unit.programs().next().is_some();
+    let has_updates = history.audit(ReadWhy::Final).any(|row| row.operation != "INSERT");
+    let has_timeout = history.global_events().any(liveness::is_timeout);
+    let mut publishes = history.results(Operation::Publish).peekable();
+    let has_expired =
+        publishes.peek().is_some() && publishes.all(|result| result.outcome != CallOutcome::Ok);
+    let rules = [
+        (has_times(history), "times are compared with a tolerance"),
+        (is_program && has_updates, "a program's update or delete is an effect"),
+        (has_timeout || has_expired, "a client that hangs fails"),
+    ];
     rules.into_iter().filter_map(|(applies, rule)| applies.then_some(rule)).collect()
 }
 

@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::course::{Course, course};
 use super::facts::{Facts, can_slice};
+use super::hang;
 use super::liveness::{State, Unfinished};
-use super::numbers::{ages, counts};
+use super::numbers::{Sums, ages, counts};
 use super::slowness::{overload, withdraw};
 use super::validity::Problem;
 use super::{Ages, Counts, FaultReport, Marks, RunRecord};
@@ -43,6 +44,8 @@ pub(super) struct Judged<'a> {
     late: Option<Problem>,
     /// Work that a running worker demonstrably did not do.
     stuck: Option<Unfinished>,
+    /// How a protocol worker's client hung.
+    pub hang: Option<String>,
     /// Prevents a pass, but not a failure.
     too_few_events: Option<Problem>,
 }
@@ -95,6 +98,7 @@ impl<'a> Judged<'a> {
             state: None,
             late: None,
             stuck: None,
+            hang: None,
             too_few_events: None,
         }
     }
@@ -135,10 +139,13 @@ impl<'a> Judged<'a> {
             state,
             late: None,
             stuck: None,
+            hang: None,
             too_few_events: super::chaos::too_few_events(unit, &sums),
         };
         let left = facts.backlog.unfinished(unit, history, names);
+        let quiet_ms = left.as_ref().map(|left| left.quiet_ms);
         judged.allow_for_slowness(history, run.host.cpus, left, &sums.marks);
+        judged.look_for_hang(history, run.host.cpus, quiet_ms, &sums);
         let mut counts = counts(history, &sums, &judged.findings);
         let (unpublished, mut marks) = (sums.unpublished(), sums.marks);
         if let Some(found) = &judged.state {
@@ -165,7 +172,7 @@ impl<'a> Judged<'a> {
         let mut late = overload(self.unit, history, cpus, &self.findings).filter(|_| !is_control);
         let was_cut_short = left.as_ref().is_some_and(|left| left.state == State::Advancing);
         match left {
-            Some(Unfinished { mut events, state, why }) if state < enough => {
+            Some(Unfinished { mut events, state, why, .. }) if state < enough => {
                 events.extend(late.into_iter().flat_map(|(events, _)| events));
                 late = Some((events, Problem::new(Cause::Deadline, why)));
             }
@@ -182,6 +189,27 @@ impl<'a> Judged<'a> {
             && !self.problems.is_empty()
         {
             self.problems.insert(0, late);
+        }
+    }
+
+    fn look_for_hang(&mut self, history: &History, cpus: u32, quiet_ms: Option<u64>, sums: &Sums) {
+        // A phase may be meant to time out.
+        let quiet_ms = quiet_ms.filter(|_| self.late.is_some());
+        let evidence =
+            hang::Evidence { unit: self.unit, history, faults: &self.faults, sums, quiet_ms, cpus };
+        // A hang explains a missed deadline, and what was never seen because of it.
+        let is_consequence =
+            |problem: &Problem| problem.is_missing_evidence || problem.cause == Cause::Deadline;
+        match evidence.hang() {
+            None => {}
+            Some(Err(problem)) => {
+                let first = self.problems.iter().position(is_consequence);
+                self.problems.insert(first.unwrap_or(self.problems.len()), problem);
+            }
+            Some(Ok(why)) => {
+                self.problems.retain(|problem| !is_consequence(problem));
+                self.hang = Some(why);
+            }
         }
     }
 
@@ -231,6 +259,9 @@ impl<'a> Judged<'a> {
             Some(stuck) if !violated.is_empty() => violated.insert(0, stuck.why.clone()),
             _ => {}
         }
+        // A known deviation covers the hang that causes it.
+        let is_known = self.violated().any(|finding| excused.contains(finding.check.as_str()));
+        violated.splice(..0, self.hang.clone().filter(|_| !is_known));
         if !violated.is_empty() {
             return Standing::Broken(violated.join("; "));
         }

@@ -36,6 +36,8 @@ pub(super) struct Unfinished {
     pub events: BTreeSet<String>,
     pub state: State,
     pub why: String,
+    /// The time without progress before the timeout.
+    pub quiet_ms: u64,
 }
 
 /// Why it was left, from the weakest evidence against the subject to the strongest.
@@ -61,7 +63,7 @@ fn ranked(event: &str) -> Ranked {
     (event.len(), event.to_owned())
 }
 
-fn is_timeout(event: &Event) -> bool {
+pub(super) fn is_timeout(event: &Event) -> bool {
     matches!(
         event,
         Event::Waited { met: false, .. }
@@ -128,6 +130,7 @@ impl Pace {
 pub(super) struct Backlog {
     events: BTreeSet<String>,
     worst: Option<Left>,
+    quiet_ms: u64,
 }
 
 /// One such event. The greatest has the strongest evidence and is at the head of the backlog.
@@ -144,7 +147,7 @@ impl Backlog {
         let accounts = shared_accounts(history, &unit.scope).ok()?;
         let cursors = final_cursors(history, &unit.scope.destinations).ok()?;
         let outbox = outbox_rows(history);
-        let mut backlog = Self::default();
+        let mut backlog = Self { quiet_ms: timeline.quiet_ms, ..Self::default() };
         for (key, account) in accounts.iter() {
             let (event, destination) = key;
             let row = outbox.get(event.as_str()).and_then(|steps| steps.last());
@@ -168,6 +171,7 @@ impl Backlog {
 
     pub(super) fn merge(&mut self, other: Self) {
         self.events.extend(other.events);
+        self.quiet_ms = self.quiet_ms.max(other.quiet_ms);
         self.worst = self.worst.take().max(other.worst);
     }
 
@@ -179,7 +183,7 @@ impl Backlog {
     ) -> Option<Unfinished> {
         // The delivery cap is a finding of its own.
         let is_capped = history.global_events().any(|own| matches!(own, Event::CapReached { .. }));
-        let Self { events, worst } = self;
+        let Self { events, worst, quiet_ms } = self;
         let Left { state, why, .. } =
             worst.filter(|left| !is_capped || left.state == State::CrashLoop)?;
         let why = match state {
@@ -194,7 +198,7 @@ impl Backlog {
             }
             State::CrashLoop => why,
         };
-        Some(Unfinished { events, state, why })
+        Some(Unfinished { events, state, why, quiet_ms })
     }
 }
 
@@ -347,6 +351,13 @@ impl<'a> Timeline<'a> {
             has_it.then_some((process, spec))
         });
         let Some((process, spec)) = running else {
+            // The runner ends stale sessions for a `state` check, so only a reconnect can be due.
+            let is_due = unit.state().is_some() && self.quiet_ms > UNKNOWN_DELAY_MS;
+            let is_consumer = |process: &&&Process| workers.keys().any(|name| process.is_of(name));
+            if let Some(process) = self.ready.iter().find(is_consumer).filter(|_| is_due) {
+                let why = format!("{process} did not fetch {event} for {quiet_s} s");
+                return (State::Stalled, why);
+            }
             let exit = self.exits.last().map(|(process, exit, output)| {
                 format!(" ({process} exited with {exit}; its output ends with: {output})")
             });

@@ -18,7 +18,7 @@ use crate::checks::unavailable::{Success, Unavailable, successes};
 use crate::checks::{AlwaysOn, Finding, FindingResult, Scope, named};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadWhy};
-use crate::names::{Grade, TopicRole};
+use crate::names::{CallOutcome, Grade, Operation, TopicRole};
 
 /// Lost, doubled, reordered: the events that were.
 fn marks(history: &History, accounts: Option<&Accounts>) -> Marks {
@@ -67,6 +67,8 @@ pub(super) struct Sums {
     pub marks: Marks,
     pub metrics: Metrics,
     pub successes: Vec<Success>,
+    /// Publish calls that ended without a response from the broker.
+    pub unanswered_publishes: u64,
     confirmed: u64,
     found: u64,
     refused: BTreeSet<String>,
@@ -83,7 +85,10 @@ impl Sums {
         let accounts = shared_accounts(history, scope).ok();
         let conflicts = history.events().filter(|own| matches!(own, Event::QuarantineRow { .. }));
         let letters = entries(history, TopicRole::DeadLetter).filter_map(|own| own.event.as_ref());
+        let publishes = history.results(Operation::Publish);
+        let unanswered = publishes.filter(|result| result.outcome == CallOutcome::Unknown);
         let mut sums = Self {
+            unanswered_publishes: unanswered.count() as u64,
             marks: marks(history, accounts.as_deref()),
             metrics: Metrics::of(history, scope),
             successes: successes(history),
@@ -115,6 +120,7 @@ impl Sums {
         self.successes.extend(other.successes);
         self.refused.extend(other.refused);
         self.unknown.extend(other.unknown);
+        self.unanswered_publishes += other.unanswered_publishes;
         self.confirmed += other.confirmed;
         self.found += other.found;
         self.duplicates += other.duplicates;

@@ -94,6 +94,17 @@ fn b30_is_red_on_the_broken_client_and_green_on_the_mended_one() {
     red_then_green("b30-chunked-comes-again", ["4.0.8", "4.1.3"], "e-0003: 1");
 }
 
+/// Java client 2.10.1 never returns from `reconsumeLater` if the retry topic rejects its producer.
+#[test]
+#[ignore = "takes minutes; ci/extended runs it"]
+fn a_client_that_hangs_fails() {
+    let cell = ["--filter", "id(client/pulsar-retry-refuses)", "--workers", "java"];
+    let ended =
+        run(&[&["run", "suites", "--pin", "pulsar-client-java=2.10.1"][..], &cell].concat());
+    let cell = ended.expect_code(1).cell("client/pulsar-retry-refuses");
+    assert!(cell["reason"].to_string().contains("the client hung"), "{cell:#}");
+}
+
 /// B14: what was acknowledged in its last attempt was published as a dead letter; mended in 4.0.13
 /// and 4.2.4.
 #[test]

@@ -1,13 +1,13 @@
 //! A missed deadline fails a cell only with evidence of a stall, a loss or a duplicate.
 
 use ackproof::evidence::event::{Event, SettleStep};
-use ackproof::names::{CallOutcome, Cause, Outcome, Point};
+use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Point};
 use ackproof::verdict::CellReport;
 use serde_json::{Value, from_value, json};
 
 use crate::story::*;
 use crate::world::outcome::{assert_outcome, doubled};
-use crate::world::{SUBJECT, World};
+use crate::world::{BASELINE, SUBJECT, World};
 
 /// Inserts a pause and more records before the subject settles.
 fn pause(world: &mut World, ms: u64, then: Vec<Event>) {
@@ -69,16 +69,79 @@ fn a_message_that_is_not_due_is_inconclusive() {
     assert_late(&timed_out(55, &options, |story| story), "`attempt_backoff_ms`");
 }
 
+fn never_ready(story: Story) -> Story {
+    story.with(|event| {
+        if matches!(event, Event::ClaimReady { .. }) {
+            *event = Event::Phase { name: "starting".into() };
+        }
+    })
+}
+
+fn under_load(story: Story, load: f64) -> Story {
+    story.with(|event| {
+        if let Event::Health { load_1m, .. } = event {
+            *load_1m = load;
+        }
+    })
+}
+
 #[test]
-fn a_consumer_that_has_not_started_is_inconclusive() {
-    let unready = |story: Story| {
-        story.with(|event| {
-            if matches!(event, Event::ClaimReady { .. }) {
-                *event = Event::Phase { name: "starting".into() };
-            }
-        })
+fn a_consumer_that_never_connects_fails_unless_something_explains_it() {
+    let hung = timed_out(55, &json!({}), never_ready);
+    assert_outcome(&hung, Outcome::Fail, None, "consumer/2 did not connect, and was idle for 55 s");
+    let backoff = json!({"reconnect.backoff.max.ms": "60000"});
+    assert_late(&timed_out(55, &backoff, never_ready), "no running consumer");
+    let overloaded = timed_out(55, &json!({}), |story| under_load(never_ready(story), 9.0));
+    assert_late(&overloaded, "load 9.0 on 2 CPUs");
+}
+
+#[test]
+fn a_worker_that_ignores_sigterm_fails_unless_the_machine_is_overloaded() {
+    let ignored = |load| {
+        let mut world = World::new();
+        let process = process("consumer/2");
+        pause(&mut world, 0, vec![Event::StopIgnored { process, waited_s: 30 }]);
+        world.tell(SUBJECT, |story| under_load(story, load));
+        world.outcome()
     };
-    assert_late(&timed_out(55, &json!({}), unready), "no running consumer");
+    assert_outcome(&ignored(0.5), Outcome::Fail, None, "still running 30 s after SIGTERM");
+    assert_late(&ignored(9.0), "load 9.0 on 2 CPUs");
+}
+
+#[test]
+fn a_configured_timer_explains_a_late_stop() {
+    let mut world = World::new();
+    let options = json!({"kafka": {"attempt_backoff_ms": "60000"}});
+    let consumer = json!({"role": "consumer", "destination": SHOP, "options": options});
+    world.unit(SUBJECT).workers.insert("consumer".into(), from_value(consumer).unwrap());
+    let process = process("consumer/2");
+    pause(&mut world, 0, vec![Event::StopIgnored { process, waited_s: 30 }]);
+    assert_late(&world.outcome(), "which `attempt_backoff_ms` can explain");
+}
+
+#[test]
+fn a_producer_whose_publishes_all_expire_fails_although_its_baseline_does_too() {
+    let mut world = World::new();
+    for unit in [SUBJECT, BASELINE] {
+        world.tell(unit, |story| {
+            let was_consumed = |event: &Event| match event {
+                Event::ClaimResult(result) => result.operation != Operation::Publish,
+                Event::ClaimAt(_) | Event::AuditRow(_) | Event::LogEntry(_) => true,
+                Event::Probe(_) | Event::Fault(_) => true,
+                _ => false,
+            };
+            story.without(was_consumed).with(|event| match event {
+                Event::ClaimResult(result) => {
+                    result.outcome = CallOutcome::Unknown;
+                    result.position = None;
+                }
+                Event::LogRead { entries, .. } => *entries = 0,
+                Event::Stands { cursor, .. } => *cursor = committed(0),
+                _ => {}
+            })
+        });
+    }
+    assert_outcome(&world.outcome(), Outcome::Fail, None, "all 2 publishes expired");
 }
 
 #[test]
@@ -98,13 +161,7 @@ fn a_late_handler_fails_only_on_a_machine_that_is_not_overloaded() {
         unit.scope.ack_timeout_ms = Some(3000);
         unit.checks.push(from_value(json!({"within_limit": {"of": "struck"}})).unwrap());
         pause(&mut world, 3084, vec![at("consumer/2", Point::AckReturned, 2)]);
-        world.tell(SUBJECT, |story| {
-            story.with(|event| {
-                if let Event::Health { load_1m, .. } = event {
-                    *load_1m = load;
-                }
-            })
-        });
+        world.tell(SUBJECT, |story| under_load(story, load));
         world.outcome()
     };
     assert_outcome(&late(0.5), Outcome::Fail, None, "within_limit");

@@ -1,0 +1,187 @@
+//! Finds a protocol worker whose client hangs. No check can see that, because a hang leaves work
+//! undone instead of doing it wrong.
+
+use std::collections::BTreeSet;
+
+use super::landing::steps;
+use super::liveness::is_timeout;
+use super::numbers::Sums;
+use super::validity::Problem;
+use super::{FaultReport, timers};
+use crate::evidence::History;
+use crate::evidence::event::{AttestedSubject, Event, Process};
+use crate::names::{Cause, Role};
+use crate::plan::Unit;
+use crate::spec::FaultSpec;
+use crate::suite::model::WorkerSpec;
+
+/// The shortest pause that counts as a hang.
+const HANG_MS: u64 = 20_000;
+/// The same after a server outage: clients back off for up to 60 s before they reconnect.
+const HANG_AFTER_OUTAGE_MS: u64 = 70_000;
+/// Above this load per CPU, a worker may just not have been scheduled.
+const OVERLOAD: f64 = 3.0;
+
+/// What a unit's history says about hangs.
+pub(super) struct Evidence<'a> {
+    pub unit: &'a Unit,
+    pub history: &'a History,
+    pub faults: &'a [FaultReport],
+    pub sums: &'a Sums,
+    /// The time without progress before a deadline that left work unfinished.
+    pub quiet_ms: Option<u64>,
+    pub cpus: u32,
+}
+
+impl Evidence<'_> {
+    /// How a worker hung, or why that cannot be held against it. The servers are known to answer,
+    /// because the final reads have to succeed.
+    pub(super) fn hang(&self) -> Option<Result<String, Problem>> {
+        let why = match self.ignored_stop() {
+            Some(Err(excuse)) => return Some(Err(Problem::new(Cause::Deadline, excuse))),
+            Some(Ok(why)) => why,
+            None => self.expired().or_else(|| self.silent())?,
+        };
+        // Beside a program, a protocol worker is ackproof's own tool and not the subject.
+        if self.unit.programs().next().is_some() {
+            return Some(Err(Problem::new(Cause::RunnerError, why)));
+        }
+        let load = self.history.global_events().find_map(|event| match event {
+            Event::Health { load_1m, .. } => Some(*load_1m),
+            _ => None,
+        });
+        let cpus = self.cpus;
+        Some(match load.filter(|load| *load > OVERLOAD * f64::from(cpus)) {
+            None => Ok(format!("the client hung: {why}")),
+            Some(load) => Err(Problem::new(
+                Cause::Deadline,
+                format!(
+                    "{why}, but the machine was overloaded (load {load:.1} on {cpus} CPUs); lower \
+                     `--jobs`"
+                ),
+            )),
+        })
+    }
+
+    /// A worker finishes its delivery before it stops, which a timer or a fault can delay.
+    fn ignored_stop(&self) -> Option<Result<String, String>> {
+        let (process, waited_s) = self.history.global_events().find_map(|event| match event {
+            Event::StopIgnored { process, waited_s } => Some((process, *waited_s)),
+            _ => None,
+        })?;
+        let why = format!("{process} was still running {waited_s} s after SIGTERM");
+        let timer = self.spec(process).map(|spec| timers::longest(self.unit, spec));
+        if let Some((timer, _)) = timer.filter(|(_, ms)| ms / 1000 > waited_s) {
+            return Some(Err(format!("{why}, which {timer} can explain")));
+        }
+        // After an administrative action, the broker rejects requests instead of ignoring them.
+        let mut faults = self.injected().filter(|fault| !matches!(fault, FaultSpec::Admin(_)));
+        Some(match faults.find(|fault| !self.is_over(fault)) {
+            Some(fault) => Err(format!("{why}, which fault {} can explain", fault.id())),
+            None => Ok(why),
+        })
+    }
+
+    fn expired(&self) -> Option<String> {
+        let (published, _) = self.sums.published_of_planned();
+        let expired = self.sums.unanswered_publishes;
+        let is_undisturbed = !self.injected().any(affects_broker);
+        (published == 0 && expired > 0 && is_undisturbed && self.accepts_writes())
+            .then(|| format!("all {expired} publishes expired although the broker was healthy"))
+    }
+
+    fn silent(&self) -> Option<String> {
+        let quiet_ms = self.quiet_ms?;
+        if !self.injected().all(|fault| self.is_over(fault)) {
+            return None;
+        }
+        let had_outage = self.injected().any(affects_broker);
+        let least_ms = if had_outage { HANG_AFTER_OUTAGE_MS } else { HANG_MS };
+        let least_ms = least_ms.max(u64::from(self.unit.limits.deadline_s) * 1000 / 3);
+        let workers = Workers::at_timeout(self.history);
+        workers.running.iter().find_map(|process| {
+            let spec = self.spec(process)?;
+            let (_, timer_ms) = timers::longest(self.unit, spec);
+            // An exclusive subscription makes a second consumer wait.
+            let has_ready_peer =
+                workers.ready.iter().filter_map(|ready| self.spec(ready)).any(|peer| {
+                    peer.role == Role::Consumer && peer.destination == spec.destination
+                });
+            let unfinished = match spec.role {
+                Role::Producer if !self.accepts_writes() => return None,
+                Role::Producer if workers.ready.contains(process) => "finish publishing",
+                Role::Consumer if has_ready_peer => return None,
+                _ if workers.ready.contains(process) => return None,
+                _ => "connect",
+            };
+            let quiet_s = quiet_ms / 1000;
+            (quiet_ms > least_ms.max(timer_ms))
+                .then(|| format!("{process} did not {unfinished}, and was idle for {quiet_s} s"))
+        })
+    }
+
+    fn spec(&self, process: &Process) -> Option<&WorkerSpec> {
+        self.unit.workers.iter().find(|(name, _)| process.is_of(name)).map(|(_, spec)| spec)
+    }
+
+    /// Broker settings, such as a backlog quota, may be meant to block a producer. Under a chaos
+    /// schedule, the runner itself holds the workload back.
+    fn accepts_writes(&self) -> bool {
+        self.unit.topology.settings_of(self.unit.broker).next().is_none()
+            && self.unit.chaos().is_none()
+    }
+
+    /// The faults that were at least triggered. The steps of a chaos schedule count as one.
+    fn injected(&self) -> impl Iterator<Item = &FaultSpec> {
+        self.unit.scope.faults.iter().filter(|fault| {
+            matches!(fault, FaultSpec::Chaos(_)) || steps(self.history, fault.id()).next().is_some()
+        })
+    }
+
+    /// Whether a fault can no longer keep a worker waiting.
+    fn is_over(&self, fault: &FaultSpec) -> bool {
+        let report = self.faults.iter().find(|report| report.id == fault.id());
+        match fault {
+            FaultSpec::Kill(_) | FaultSpec::Terminate(_) => true,
+            FaultSpec::Frame(spec) => spec.then.is_some(),
+            FaultSpec::Stall(_) | FaultSpec::Barrier(_) => report.is_some_and(|fault| fault.landed),
+            FaultSpec::Chaos(_) => self.faults.iter().all(|step| step.healed != Some(false)),
+            _ => report.is_some_and(|fault| fault.healed == Some(true)),
+        }
+    }
+}
+
+fn affects_broker(fault: &FaultSpec) -> bool {
+    !matches!(fault, FaultSpec::Kill(_) | FaultSpec::Terminate(_))
+}
+
+/// The protocol workers that had loaded their client and not exited.
+#[derive(Default)]
+struct Workers<'a> {
+    running: BTreeSet<&'a Process>,
+    ready: BTreeSet<&'a Process>,
+}
+
+impl<'a> Workers<'a> {
+    fn at_timeout(history: &'a History) -> Self {
+        let mut workers = Self::default();
+        for event in history.global_events().take_while(|event| !is_timeout(event)) {
+            match event {
+                Event::Attested(attested) => {
+                    if let AttestedSubject::Client { process, .. } = &attested.subject {
+                        workers.running.insert(process);
+                    }
+                }
+                Event::ClaimReady { process } => {
+                    workers.ready.insert(process);
+                }
+                Event::WorkerExited { process, .. } => {
+                    workers.running.remove(process);
+                    workers.ready.remove(process);
+                }
+                _ => {}
+            }
+        }
+        workers
+    }
+}
