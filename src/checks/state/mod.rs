@@ -91,18 +91,14 @@ pub(crate) fn has_times(history: &History) -> bool {
 /// Why the recorded state is not final.
 fn unfinished(history: &History, names: SettingNames) -> Option<String> {
     let late = history.events().find_map(|event| match event {
-        Event::Settle { step: SettleStep::Expected, done: false, detail } => Some(detail.clone()),
         Event::Waited { met: false, last_seen, .. } => Some(last_seen.clone()),
+        Event::Settle { step: SettleStep::Expected, done: false, detail } => {
+            Some(format!("{detail}; add tables that never stop changing to {}", names.ignore))
+        }
         _ => None,
     });
     let unread = || String::from("the final reads did not complete");
-    let late = late.map(|why| {
-        let SettingNames { deadline, ignore, .. } = names;
-        format!(
-            "the service did not finish its work: {why}; raise {deadline} if it is slow, or add \
-             tables that never stop changing to {ignore}"
-        )
-    });
+    let late = late.map(|why| format!("the service did not finish its work: {why}"));
     late.or_else(|| (!final_reads_done(history)).then(unread))
 }
 

@@ -25,14 +25,15 @@ fn table(name: &str, rows: &str) -> Table {
 }
 
 fn history(tables: &[Table]) -> History {
-    history_from(tables, None)
+    history_from(tables, None, &[])
 }
 
-fn history_from(tables: &[Table], began_ms: Option<i64>) -> History {
+fn history_from(tables: &[Table], began_ms: Option<i64>, more: &[Event]) -> History {
     let done = |step| Event::Settle { step, done: true, detail: String::new() };
     let (unit, run) = (String::new(), String::new());
     let mut events = vec![Event::Unit { version: 1, unit, run, seed: 0, began_ms }];
     events.extend(tables.iter().cloned().map(Event::Table));
+    events.extend_from_slice(more);
     events.extend([done(SettleStep::Expected), done(SettleStep::FinalReads)]);
     events.push(Event::Sealed { records: events.len() as u64 });
     let line = |(seq, event)| json!({"seq": seq, "at_us": seq, "event": event}).to_string() + "\n";
@@ -122,7 +123,7 @@ fn a_varying_column_hides_neither_another_column_nor_a_missing_value() {
 /// Three runs start at 1,800,000,000 s, and 100 and 200 s later.
 fn compare_timed(spec: &StateSpec, [first, second, run]: [&str; 3]) -> Finding {
     let started = |rows, delay_s: i64| {
-        history_from(&[table("t", rows)], Some((1_800_000_000 + delay_s) * 1000))
+        history_from(&[table("t", rows)], Some((1_800_000_000 + delay_s) * 1000), &[])
     };
     let references = [&started(first, 0), &started(second, 100)];
     spec.compare(&started(run, 200), references, true, SettingNames::KEYS).0
@@ -149,4 +150,28 @@ fn a_time_that_varies_without_faults_is_ignored() {
     let finding = compare_timed(&StateSpec::default(), random);
     assert_eq!(finding.result, Holds, "{finding:?}");
     assert!(finding.observed.ends_with("ignored: t.until"), "{finding:?}");
+}
+
+#[test]
+fn a_missing_row_is_undecided_only_while_a_polled_job_can_still_write_it() {
+    let run = |payments, jobs, more: &[Event]| {
+        let tables = [table("payments", payments), table("jobs", jobs)];
+        history_from(&tables, Some(1_800_000_000_000), more)
+    };
+    let reference =
+        run("o=e-1,o=e-2", "o=e-1 done=t at=1800000000,o=e-2 done=t at=1800000000", &[]);
+    let polling = &[Event::StillPolling { quiet_s: 80 }][..];
+    for (jobs, more, result) in [
+        ("o=e-1 done=t at=1800000000,o=e-2 done=f at=1800000000", polling, Indeterminate),
+        ("o=e-1 done=t at=1800000000,o=e-2 done=f at=1800000000", &[], Violated),
+        ("o=e-1 done=t at=1800000000,o=e-2 done=t at=1800000000", polling, Violated),
+        ("o=e-1 done=t at=1800000000,o=e-2 done=f", polling, Violated),
+        ("o=e-1 done=f at=1800000000", polling, Violated),
+    ] {
+        let found = run("o=e-1", jobs, more);
+        let (finding, _) =
+            StateSpec::default().compare(&found, [&reference; 2], true, SettingNames::FLAGS);
+        assert_eq!(finding.result, result, "{jobs}: {finding:?}");
+        assert_eq!(finding.observed.contains("raise `--settle`"), !more.is_empty(), "{finding:?}");
+    }
 }

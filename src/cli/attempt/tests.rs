@@ -87,3 +87,13 @@ fn the_rerun_command_names_the_worker_and_keeps_the_image_source() {
         assert_eq!(rerun(images), format!("{} --images {images}", rerun("auto")));
     }
 }
+
+#[test]
+fn findings_name_the_group_of_the_service() {
+    let dir = tempfile::tempdir().expect("a folder");
+    for (group, destination) in [("billing", "billing"), ("Shop.Billing", "shop-billing")] {
+        let line = format!("--broker kafka --message {{event}} --group {group} -- true");
+        let plan = planned(dir.path(), &line).expect("a plan");
+        assert!(plan.units.iter().all(|unit| unit.scope.destinations.iter().eq([destination])));
+    }
+}
