@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::program;
 use super::stage::Stage;
+use super::{nemesis, program};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
-use crate::names::{ACK, BrokerKind, goes_by};
+use crate::names::{ACK, BrokerKind, Cause, goes_by};
 use crate::wait::Seen;
 use crate::wire::{self, Frame};
 
@@ -93,6 +93,24 @@ pub(super) fn observe(stage: &Stage, process: &Process, frame: &Frame) {
 pub(super) fn inherit(stage: &Stage, references: &[History]) {
     for destination in references.iter().flat_map(History::self_managed) {
         note_self_managed(stage, destination);
+        let mut consumers = program::consumers_of(stage, destination);
+        let replicated = consumers.find(|name| stage.unit.workers[*name].count > 1);
+        if let Some(worker) = replicated.filter(|_| !has_group(references, stage.unit.broker)) {
+            let detail = format!(
+                "`{worker}` joins no group, so each of its instances would handle every event: \
+                 pass --single-instance, or set `count: 1`"
+            );
+            return nemesis::trouble(stage, Cause::NothingExamined, "program", detail);
+        }
+    }
+}
+
+/// Whether the broker divided the work between a service's instances in its fault-free runs.
+pub(crate) fn has_group(references: &[History], broker: BrokerKind) -> bool {
+    let mut events = references.iter().flat_map(History::events);
+    match broker {
+        BrokerKind::Kafka => events.any(|event| matches!(event, Event::Joined { .. })),
+        BrokerKind::Pulsar => !events.any(|event| matches!(event, Event::SelfManaged { .. })),
     }
 }
 

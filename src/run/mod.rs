@@ -5,7 +5,7 @@
 pub(crate) mod admission;
 pub mod board;
 mod chaos;
-mod consumption;
+pub(crate) mod consumption;
 pub mod execute;
 pub(crate) mod external;
 mod feed;

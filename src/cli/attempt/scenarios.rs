@@ -9,6 +9,7 @@ use crate::evidence::event::Event;
 use crate::names::event_id::event_id;
 use crate::names::{BrokerKind, ServerKind, goes_by};
 use crate::run::admission::fixed_port;
+use crate::run::consumption::has_group;
 use crate::wire::{Handling, answer_to, is_acknowledgment};
 
 /// Longer than the usual auto-commit interval of 5 s.
@@ -43,11 +44,7 @@ impl Traffic {
         // A commit that occurs in only one run is background work.
         let least = each.min_by_key(|own| own.commits).unwrap_or(Self::ASSUMED);
         let acknowledges = references.iter().flat_map(History::self_managed).next().is_none();
-        let mut events = references.iter().flat_map(History::events);
-        let has_group = match service.broker {
-            BrokerKind::Kafka => events.any(|event| matches!(event, Event::Joined { .. })),
-            BrokerKind::Pulsar => acknowledges,
-        };
+        let has_group = has_group(references, service.broker);
         Self { has_fixed_port: fixed_port(references).is_some(), acknowledges, has_group, ..least }
     }
 
