@@ -36,6 +36,10 @@ pub(crate) fn version(text: &str) -> &str {
 pub(crate) fn matches(reported: &str, pin: &str) -> bool {
     let (numbers, suffix) = pin.split_once('-').unwrap_or((pin, ""));
     let word = suffix.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+    // Apache promotes a release candidate unchanged, so it already has the final version number.
+    if word.eq_ignore_ascii_case("rc") && reported == numbers {
+        return true;
+    }
     if reported == pin || PRE_RELEASES.iter().any(|known| known.eq_ignore_ascii_case(word)) {
         return reported == pin;
     }
@@ -110,9 +114,19 @@ mod tests {
             ("17.5-bookworm", "17.5", "17.6"),
             ("7.9.0-ccs", "7.9.0-ccs", "7.9.0-ce"),
             ("5.0.0-M1", "5.0.0-M1", "5.0.0"),
-            ("4.4.0-rc1", "4.4.0-rc1", "4.4.0"),
+            ("4.4.0-SNAPSHOT", "4.4.0-SNAPSHOT", "4.4.0"),
         ] {
             assert!(matches(same, pin) && !matches(other, pin), "{pin}");
+        }
+    }
+
+    #[test]
+    fn a_release_candidate_may_report_its_final_version() {
+        for pin in ["4.4.0-rc0", "4.4.0-rc12", "4.4.0-RC1", "4.4.0-rc.1"] {
+            assert!(matches("4.4.0", pin) && matches(pin, pin), "{pin}");
+            for other in ["4.4.1", "4.4.0.1", "4.4", "4.4.0-rc2", "4.4.0-SNAPSHOT"] {
+                assert!(!matches(other, pin), "{other} for {pin}");
+            }
         }
     }
 
