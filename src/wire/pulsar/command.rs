@@ -18,7 +18,7 @@ pub const LOOKUP_RESPONSE: u64 = 24;
 pub const ACK_RESPONSE: u64 = 38;
 
 /// Behind the last type that has a name.
-pub const END: u64 = 69;
+pub const END: u64 = 82;
 
 /// The name of a command, and the field with its sequence id or request id (0: it has none).
 pub fn name(kind: u64) -> Option<(&'static str, u64)> {
@@ -70,6 +70,10 @@ pub fn name(kind: u64) -> Option<(&'static str, u64)> {
         55 => ("AddSubscriptionToTxnResponse", 1),
         56 => ("EndTxn", 1),
         57 => ("EndTxnResponse", 1),
+        58 => ("EndTxnOnPartition", 1),
+        59 => ("EndTxnOnPartitionResponse", 1),
+        60 => ("EndTxnOnSubscription", 1),
+        61 => ("EndTxnOnSubscriptionResponse", 1),
         62 => ("TcClientConnectRequest", 1),
         63 => ("TcClientConnectResponse", 1),
         64 => ("WatchTopicList", 1),
@@ -77,6 +81,47 @@ pub fn name(kind: u64) -> Option<(&'static str, u64)> {
         66 => ("WatchTopicUpdate", 0),
         67 => ("WatchTopicListClose", 1),
         68 => ("TopicMigrated", 0),
+        _ => return added_in_pulsar_5(kind),
+    })
+}
+
+/// Watches have a session id, which does not pair a request with one response.
+fn added_in_pulsar_5(kind: u64) -> Option<(&'static str, u64)> {
+    Some(match kind {
+        70 => ("ScalableTopicLookup", 0),
+        71 => ("ScalableTopicUpdate", 0),
+        72 => ("ScalableTopicClose", 0),
+        73 => ("ScalableTopicSubscribe", 1),
+        74 => ("ScalableTopicSubscribeResponse", 1),
+        75 => ("ScalableTopicAssignmentUpdate", 0),
+        76 => ("WatchScalableTopics", 0),
+        77 => ("WatchScalableTopicsUpdate", 0),
+        78 => ("WatchScalableTopicsClose", 0),
+        79 => ("WatchTcAssignments", 0),
+        80 => ("WatchTcAssignmentsUpdate", 0),
+        81 => ("WatchTcAssignmentsClose", 0),
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::name;
+    use crate::names::ServerKind;
+    use crate::wire::{is_background, kinds};
+
+    #[test]
+    fn every_command_of_pulsar_5_has_a_distinct_name() {
+        let numbers: Vec<u64> = (2..=40).chain(50..=68).chain(70..=81).collect();
+        let names: BTreeSet<String> = kinds(ServerKind::Pulsar).into_iter().collect();
+        assert_eq!(names.len(), numbers.len());
+        for number in numbers {
+            let (command, _) = name(number).expect("a name");
+            assert!(names.contains(command), "{command}");
+            // These carry no event, so a sweep must not make crash points of them.
+            assert!(number < 70 || is_background(ServerKind::Pulsar, command), "{command}");
+        }
+    }
 }
