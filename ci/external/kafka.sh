@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154
 # Sourced by `check`: three Kafka nodes with TLS, SASL and ACLs that allow only the prefix `ap-`.
 
-version=4.3.1
+version=${version:-4.3.1}
 SECRET=$(openssl rand -hex 16)
 WRONG=$(openssl rand -hex 16)
 export SECRET WRONG

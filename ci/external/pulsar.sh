@@ -1,7 +1,9 @@
 # shellcheck shell=bash disable=SC2154
 # Sourced by `check`: Pulsar with TLS and tokens. The test role administers only its own tenant.
 
-version=4.2.4
+version=${version:-4.2.4}
+# Real clusters are not named `standalone`, and the broker rejects requests that name another one.
+cluster=staging-east
 
 base64url() {
   basenc --base64url -w 0 | tr -d =
@@ -34,6 +36,7 @@ start_cluster() {
   printf %s "$key" >keys/token.key
   token guest "$key" >guest.jwt
   sed 's/^/PULSAR_PREFIX_/' >node.env <<END
+clusterName=$cluster
 advertisedAddress=127.0.0.1
 brokerServicePortTls=$port
 webServicePortTls=$admin_port
@@ -54,7 +57,7 @@ END
     -e 'PULSAR_GC=-XX:+UseSerialGC -XX:TieredStopAtLevel=1' "ackproof/pulsar:$version" bash -c \
     'bin/apply-config-from-env.py conf/standalone.conf && exec bin/pulsar standalone -nfw -nss'
   poll 180 rest GET admin/v2/namespaces/public/default || fail "Pulsar did not start"
-  rest PUT admin/v2/tenants/staging '{"adminRoles":["tester"],"allowedClusters":["standalone"]}'
+  rest PUT admin/v2/tenants/staging "{\"adminRoles\":[\"tester\"],\"allowedClusters\":[\"$cluster\"]}"
   rest PUT admin/v2/namespaces/staging/ap-earlier
   rest PUT admin/v2/persistent/staging/ap-earlier/orders
   rest PUT admin/v2/persistent/staging/ap-earlier/orders/subscription/earlier
@@ -72,6 +75,7 @@ END
 }
 
 snapshot() {
+  rest GET admin/v2/tenants/staging
   rest GET admin/v2/namespaces/public
   rest GET admin/v2/namespaces/staging
   rest GET admin/v2/persistent/staging/ap-earlier/orders/stats |
@@ -81,6 +85,7 @@ snapshot() {
 check_broker() {
   grep -q "attested version $version" output/run/conformance.yaml || fail "no attested version"
   rejected 's/token_env.*/token_file: guest.jwt/' 'admin role of the tenant'
+  rejected 's/^tenant.*/tenant: absent/' 'which must exist'
   rejected '/token_env/d' 'authentication failed'
-  rejected 's/^version.*/version: 4.0.7/' "reports version $version"
+  rejected 's/^version.*/version: 2.0.0/' "reports version $version"
 }

@@ -109,6 +109,23 @@ impl Session {
     }
 }
 
+#[cfg(test)]
+impl Session {
+    /// A session with a mock of Pulsar's admin API, which skips the login.
+    pub(super) fn with_mock_pulsar(address: &str, token: &str) -> Self {
+        let text = format!(
+            "broker: pulsar\nvendor: mock\nversion: 3.0.7\ntls: false\naddress: {address}\n\
+             admin_address: {address}"
+        );
+        let file = file::ClusterFile::parse(&text).expect("a valid cluster file");
+        let mut cluster = file.load(std::path::Path::new("")).expect("no file to read");
+        cluster.secret = Some(token.to_owned());
+        let bootstrap = cluster.bootstrap[0].clone();
+        let gateway = Gateway::new(cluster, Ports::new(None));
+        Self { gateway, prefix: String::from("ap-test-"), bootstrap }
+    }
+}
+
 impl Drop for Session {
     fn drop(&mut self) {
         self.gateway.close();

@@ -95,7 +95,9 @@ impl PulsarObserver {
             self.delete_namespace(&namespace).await
         };
         probed.await.map_err(|error| {
-            Error::other(format!("{error}; the token needs an admin role of the tenant `{tenant}`"))
+            Error::other(format!(
+                "{error}; the token needs an admin role of the tenant `{tenant}`, which must exist"
+            ))
         })
     }
 

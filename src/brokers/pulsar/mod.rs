@@ -3,6 +3,8 @@
 //! It must never store a cursor that the unit does not own, nor publish to a unit's topic.
 
 mod admin;
+#[cfg(test)]
+mod admin_tests;
 mod alter;
 mod compaction;
 mod entry;

@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use reqwest::Method;
+use serde_json::json;
 
 use super::admin::{self, trouble};
 use super::{LOOK_EVERY, PulsarObserver, SETTLE_LIMIT, made, namespace_path};
@@ -11,15 +12,23 @@ use crate::wait::{self, Seen};
 
 impl PulsarObserver {
     pub(super) async fn create_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
-        if let Some((tenant, _)) = namespace.split_once('/').filter(|own| own.0 != "public") {
-            let clusters = Some(r#"{"allowedClusters":["standalone"]}"#);
-            made(
-                "create a tenant",
-                self.admin.call(Method::PUT, &["tenants", tenant], clusters).await?,
-            )?;
+        // The tenants of an existing cluster belong to its administrator.
+        if self.admin.remote.is_none()
+            && let Some((tenant, _)) = namespace.split_once('/')
+            && tenant != "public"
+        {
+            self.create_tenant(tenant).await?;
         }
         let path = namespace_path(namespace);
         made("create a namespace", self.admin.call(Method::PUT, &path, None).await?).map(drop)
+    }
+
+    /// The broker rejects unknown cluster names, and a vendor's image can have any name.
+    async fn create_tenant(&self, tenant: &str) -> Result<(), BrokerError> {
+        let clusters: Option<Vec<String>> = self.admin.get(&["clusters"], &[]).await?;
+        let body = json!({ "allowedClusters": clusters.unwrap_or_default() }).to_string();
+        let reply = self.admin.call(Method::PUT, &["tenants", tenant], Some(&body)).await?;
+        made("create a tenant", reply).map(drop)
     }
 
     /// A policy of a namespace by its name in the admin API, for example `deduplication` with
