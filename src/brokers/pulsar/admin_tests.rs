@@ -4,9 +4,11 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::{self, Receiver};
+use std::time::{Duration, Instant};
 
 use super::PulsarObserver;
 use crate::brokers::external::Session;
+use crate::names::Properties;
 
 const TOKEN: &str = "jwt";
 
@@ -93,4 +95,29 @@ async fn a_new_tenant_allows_the_cluster_that_the_broker_names() {
     observer.create_namespace("shop/orders").await.unwrap();
     let created = ["PUT /admin/v2/tenants/shop", "PUT /admin/v2/namespaces/shop/orders"];
     assert_eq!(targets(&mock)[1..], created);
+}
+
+#[tokio::test]
+async fn a_secured_pulsar_3_0_is_read_through_a_redirect() {
+    let authorization = format!("authorization: bearer {TOKEN}");
+    let owner = Mock::start(move |request| match request.headers.contains(&authorization) {
+        true => ("200 OK\r\nX-Pulsar-PROPERTY-traceId: 7".into(), "{}"),
+        false => ("401 Unauthorized".into(), ""),
+    });
+    let path = "/admin/v2/persistent/staging/ap-1/orders/ledger/3/entry/8?authoritative=true";
+    let redirect = format!("307 Temporary Redirect\r\nLocation: http://{}{path}", owner.address);
+    let first_broker = Mock::start(move |_| (redirect.clone(), ""));
+    let session = Session::with_mock_pulsar(&first_broker.address, TOKEN);
+    let observer = PulsarObserver::external(&session).unwrap();
+
+    let topic = observer.topic("staging/ap-1/orders");
+    let deadline = Instant::now() + Duration::from_secs(10);
+    let (head, _) = topic.entry(topic.name, (3, 8), deadline).await.unwrap();
+    assert_eq!(head.properties, Properties::from([("traceId".into(), "7".into())]));
+    let requests = owner.received();
+    assert_eq!(requests.len(), 2, "the HTTP client's request and the raw one");
+    for request in requests {
+        assert_eq!(request.target, format!("GET {path}"));
+        assert!(request.headers.contains(&format!("host: {}", owner.address)));
+    }
 }

@@ -7,6 +7,7 @@ use reqwest::header::{HOST, HeaderValue, LOCATION};
 use reqwest::{Client, Method, Request, RequestBuilder, Response, StatusCode, Url};
 
 use super::admin::{Admin, reply, trouble, with_causes};
+use super::legacy_properties::SentHeaders;
 use super::{PulsarObserver, version_of};
 use crate::brokers::BrokerError;
 use crate::brokers::external::Session;
@@ -64,7 +65,11 @@ impl Remote {
         request.headers_mut().insert(HOST, host);
         let port = self.gateway.port(Route::new(Traffic::Http, address))?;
         request.url_mut().set_port(Some(port)).map_err(|()| Error::other("invalid admin URL"))?;
-        http.execute(request).await.map_err(|error| Error::other(with_causes(&error)))
+        let sent = SentHeaders(request.headers().clone());
+        let mut response =
+            http.execute(request).await.map_err(|error| Error::other(with_causes(&error)))?;
+        response.extensions_mut().insert(sent);
+        Ok(response)
     }
 }
 

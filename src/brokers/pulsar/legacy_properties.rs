@@ -3,8 +3,8 @@
 
 use std::io;
 
-use reqwest::Url;
-use reqwest::header::HeaderMap;
+use reqwest::header::{HOST, HeaderMap};
+use reqwest::{Response, Url};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -24,13 +24,44 @@ pub(super) fn are_in(headers: &HeaderMap) -> bool {
         && headers.keys().any(|name| name.as_str().starts_with(PREFIX))
 }
 
-/// Requests the entry at `url` again and returns its properties.
-pub(super) async fn fetch(url: &Url) -> Result<Properties, String> {
-    let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(80));
-    let request = format!("GET {} HTTP/1.0\r\nHost: {host}:{port}\r\n\r\n", url.path());
+/// The headers that a request to an existing cluster was sent with: its token and its host.
+#[derive(Clone)]
+pub(super) struct SentHeaders(pub(super) HeaderMap);
+
+/// The request that produced a response, after any redirects.
+pub(super) struct Request {
+    url: Url,
+    headers: HeaderMap,
+}
+
+impl Request {
+    pub(super) fn of(response: &Response) -> Self {
+        let sent = response.extensions().get::<SentHeaders>();
+        let headers = sent.map(|sent| sent.0.clone()).unwrap_or_default();
+        Self { url: response.url().clone(), headers }
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let query = self.url.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let mut text = format!("GET {}{query} HTTP/1.1\r\n", self.url.path());
+        if !self.headers.contains_key(HOST) {
+            text.push_str(&format!("host: {}\r\n", self.url.authority()));
+        }
+        for (name, value) in &self.headers {
+            text.push_str(&format!("{name}: {}\r\n", String::from_utf8_lossy(value.as_bytes())));
+        }
+        text.push_str("connection: close\r\n\r\n");
+        text.into_bytes()
+    }
+}
+
+/// Repeats the request for an entry and returns the entry's properties.
+pub(super) async fn fetch(request: &Request) -> Result<Properties, String> {
+    let host = request.url.host_str().unwrap_or_default();
+    let port = request.url.port().unwrap_or(80);
     let exchange = async {
         let mut stream = TcpStream::connect((host, port)).await?;
-        stream.write_all(request.as_bytes()).await?;
+        stream.write_all(&request.encode()).await?;
         let mut response = Vec::new();
         stream.read_to_end(&mut response).await?;
         Ok::<_, io::Error>(response)

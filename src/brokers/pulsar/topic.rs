@@ -142,10 +142,11 @@ impl<'a> Topic<'a> {
             let why = "the entry's transaction, or an earlier one, is still open";
             return Err(Failure::Passing(wrong(why.to_owned())));
         }
-        let legacy = legacy_properties::are_in(response.headers()).then(|| response.url().clone());
+        let is_legacy = legacy_properties::are_in(response.headers());
+        let legacy_request = is_legacy.then(|| legacy_properties::Request::of(&response));
         let body = response.bytes().await.map_err(|e| Failure::Passing(wrong(with_causes(&e))))?;
-        if let Some(url) = legacy {
-            let properties = legacy_properties::fetch(&url).await;
+        if let Some(request) = legacy_request {
+            let properties = legacy_properties::fetch(&request).await;
             head.properties = properties.map_err(|why| Failure::Passing(wrong(why)))?;
         }
         Ok((head, body.into()))
