@@ -1,11 +1,14 @@
 //! Asks one broker for the leader of a topic.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{MetadataRequest, TopicName};
 
 use super::wire::call;
+use crate::wait::{self, Seen};
+
+const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Leader {
@@ -27,4 +30,37 @@ pub(crate) async fn of(address: &str, topic: &str) -> Result<Leader, String> {
         node: first.ok_or_else(|| format!("no metadata for {topic}"))?.leader_id.0,
         is_replicated: partitions().all(|own| own.isr_nodes.len() == own.replica_nodes.len()),
     })
+}
+
+/// Waits until the broker responds, whichever leader it names. A TCP connection would prove
+/// nothing, because the proxy accepts it even if the broker is unreachable.
+pub(crate) async fn await_response(
+    address: &str,
+    topic: &str,
+    limit: Duration,
+) -> Result<(), String> {
+    let responded =
+        wait::until("a metadata response", Instant::now() + limit, LOOK_EVERY, || async {
+            match of(address, topic).await {
+                Ok(_) => Seen::Done(()),
+                Err(why) => Seen::NotYet(why),
+            }
+        });
+    responded.await.map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_port_that_only_accepts_connections_has_not_responded() {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let address = listener.local_addr().expect("an address").to_string();
+        std::thread::spawn(move || listener.incoming().for_each(drop));
+        let outcome = await_response(&address, "orders", Duration::from_millis(50)).await;
+        assert!(outcome.expect_err("no broker").contains("a metadata response"));
+    }
 }

@@ -1,5 +1,5 @@
 //! Partitions one broker from its cluster by moving its container to another Docker network.
-//! Its published ports move with it, so clients still reach it.
+//! Docker publishes its ports again on the network that remains, so clients still reach it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

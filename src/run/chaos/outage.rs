@@ -15,6 +15,7 @@ use crate::spec::chaos::Kind;
 use crate::wait::{self, Seen};
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
+const CLIENT_ACCESS_LIMIT: Duration = Duration::from_secs(15);
 
 impl Injection {
     pub async fn restart_database(&self) -> Healing {
@@ -108,16 +109,30 @@ impl Injection {
         let index = self.leader(0, |own| own.is_replicated).await?;
         let mut peers: Vec<_> = nodes.iter().map(Node::container).collect();
         let isolated = peers.remove(index);
-        match isolated.isolate(&peers).await {
-            Ok(proof) => self.record_action(&format!("isolate node {}", index + 1), Ok(proof)),
+        let isolation = match isolated.isolate(&peers).await {
+            Ok(proof) => self.check_client_access(&nodes[index]).await.map(|()| proof),
             Err(error) => return self.missed(&error.to_string()),
-        }
+        };
+        self.record_action(&format!("isolate node {}", index + 1), isolation);
         self.release();
         self.last().await;
         let proof = isolated.rejoin(&peers).await?;
         self.leader(index + 1, |own| own.is_replicated).await?;
         nodes[index].ready(READY).await?;
         self.reconnect().await.map(|()| proof)
+    }
+
+    /// Docker only logs a failure to move published ports to another network. A broker that clients
+    /// cannot reach is down for them, which is a different fault.
+    async fn check_client_access(&self, node: &Node) -> Result<(), String> {
+        let address = format!("127.0.0.1:{}", node.link.port());
+        let topic = &self.stage.names.source;
+        leader::await_response(&address, topic, CLIENT_ACCESS_LIMIT).await.map_err(|why| {
+            format!(
+                "clients cannot reach the isolated broker, so the container engine may not move \
+                 published ports between networks: {why}"
+            )
+        })
     }
 
     pub async fn unload(&self) -> Healing {
