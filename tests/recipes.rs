@@ -1,0 +1,73 @@
+//! Tests the scripts that build and start the server images. Shell functions stand in for `java`,
+//! `mvn` and `uname`, so the tests see what a script would run and need no engine.
+#![allow(clippy::unwrap_used)]
+
+use std::fs;
+use std::process::{Command, Output};
+
+/// Sources `script` in bash after `prelude`, with the arguments and only the variable `PATH`.
+fn source(prelude: &str, script: &str, arguments: &[&str]) -> Output {
+    let mut bash = Command::new("bash");
+    bash.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+    bash.arg("-c").arg(format!("{prelude}\n. \"$0\"")).arg(script).args(arguments);
+    bash.output().unwrap()
+}
+
+fn words(output: &Output) -> Vec<String> {
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stdout).split_whitespace().map(str::to_owned).collect()
+}
+
+/// The command with which the local image of this version starts its broker.
+fn pulsar_command(version: &str, prelude: &str) -> Vec<String> {
+    let home = tempfile::tempdir().unwrap();
+    for folder in ["bin", "lib"] {
+        fs::create_dir(home.path().join(folder)).unwrap();
+    }
+    fs::write(home.path().join(format!("lib/pulsar-broker-{version}.jar")), "").unwrap();
+    let script = home.path().join("bin/pulsar");
+    fs::copy("ci/images/pulsar/bin/pulsar", &script).unwrap();
+    let prelude = format!("exec() {{ echo \"$@\"; }}; {prelude}");
+    words(&source(&prelude, script.to_str().unwrap(), &["standalone"]))
+}
+
+fn has(command: &[String], flag: &str) -> bool {
+    command.iter().any(|word| word == flag)
+}
+
+/// The expected flags are those of upstream's `bin/pulsar` and `conf/pulsar_env.sh`.
+#[test]
+fn pulsar_has_the_jvm_flags_of_its_upstream_version() {
+    let always = [
+        "-Dpulsar.allocator.exit_on_oom=true",
+        "-Dio.netty.recycler.maxCapacityPerThread=4096",
+        "-Djute.maxbuffer=10485760",
+        "-Dlog4j.shutdownHookEnabled=false",
+    ];
+    let since_4_2 = ["-XX:+ExitOnOutOfMemoryError", "-Dio.netty.allocator.maxOrder=10"];
+    for (version, is_since_4_2) in [
+        ("3.0.7", false),
+        ("4.0.7", false),
+        ("4.1.3", false),
+        ("4.2.4", true),
+        ("4.10.0", true),
+        ("5.0.0-M1", true),
+    ] {
+        let command = pulsar_command(version, "");
+        for flag in always {
+            assert!(has(&command, flag), "{version}: {flag}");
+        }
+        for flag in since_4_2 {
+            assert_eq!(has(&command, flag), is_since_4_2, "{version}: {flag}");
+        }
+    }
+}
+
+#[test]
+fn extra_options_replace_the_allocator_flags_only_before_pulsar_4_2() {
+    for (version, is_kept) in [("4.0.7", false), ("4.2.4", true)] {
+        let command = pulsar_command(version, "PULSAR_EXTRA_OPTS=-Dextra");
+        assert!(has(&command, "-Dextra"), "{version}");
+        assert_eq!(has(&command, "-Dpulsar.allocator.exit_on_oom=true"), is_kept, "{version}");
+    }
+}
