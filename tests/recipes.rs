@@ -1,5 +1,5 @@
-//! Tests the scripts that build and start the server images. Shell functions stand in for `java`,
-//! `mvn` and `uname`, so the tests see what a script would run and need no engine.
+//! Tests the scripts that build and start the server images. Stand-ins for their tools show what
+//! a script would run, so no engine is needed.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
@@ -70,4 +70,29 @@ fn extra_options_replace_the_allocator_flags_only_before_pulsar_4_2() {
         assert!(has(&command, "-Dextra"), "{version}");
         assert_eq!(has(&command, "-Dpulsar.allocator.exit_on_oom=true"), is_kept, "{version}");
     }
+}
+
+fn fetch_postgres(machine: &str) -> Output {
+    let tools = tempfile::tempdir().unwrap();
+    // The shell writes them: a file that this process has open for writing cannot be executed.
+    let prelude = format!(
+        r#"tools='{}'; PATH=$tools:$PATH
+        printf '#!/bin/sh\necho {machine}\n' >"$tools/uname"
+        printf '#!/bin/sh\necho "$@"\n' >"$tools/mvn"
+        chmod +x "$tools"/*"#,
+        tools.path().display()
+    );
+    source(&prelude, "ci/images/postgres/fetch", &["17", "payload"])
+}
+
+#[test]
+fn postgres_is_fetched_for_the_architecture_of_the_machine() {
+    for (machine, architecture) in [("x86_64", "amd64"), ("aarch64", "arm64v8")] {
+        let artifact = format!("embedded-postgres-binaries-linux-{architecture}:17.5.0");
+        let command = words(&fetch_postgres(machine));
+        assert!(command.iter().any(|word| word.ends_with(&artifact)), "{command:?}");
+    }
+    let unknown = fetch_postgres("riscv64");
+    assert!(!unknown.status.success() && unknown.stdout.is_empty(), "{unknown:?}");
+    assert!(String::from_utf8_lossy(&unknown.stderr).contains("riscv64"), "{unknown:?}");
 }
