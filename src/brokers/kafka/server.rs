@@ -134,7 +134,8 @@ fn environment(
 
     let mut env = vec![
         ("CLUSTER_ID".to_owned(), CLUSTER_ID.to_owned()),
-        ("KAFKA_HEAP_OPTS".to_owned(), "-Xmx96m -Xss256k".to_owned()),
+        // No `-Xss`: the smallest stack that a JVM accepts depends on the kernel's page size.
+        ("KAFKA_HEAP_OPTS".to_owned(), "-Xmx96m".to_owned()),
         (
             "KAFKA_JVM_PERFORMANCE_OPTS".to_owned(),
             "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData".to_owned(),
@@ -300,6 +301,13 @@ mod tests {
         let spec = server_spec("4.3.1", &settings, PORTS).unwrap();
         assert_eq!(value(&spec, "KAFKA_BROKER_SESSION_TIMEOUT_MS"), ["9000"]);
         assert_eq!(value(&spec, "KAFKA_LOG_RETENTION_MS"), ["1000"]);
+    }
+
+    #[test]
+    fn the_jvm_chooses_its_stack_size() {
+        let spec = server_spec("4.3.1", &BTreeMap::new(), PORTS).unwrap();
+        assert!(spec.env.iter().all(|(_, value)| !value.contains("-Xss")), "{:?}", spec.env);
+        assert!(!include_str!("../../../ci/images/kafka/warm-up").contains("-Xss"));
     }
 
     #[test]
