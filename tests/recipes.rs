@@ -96,3 +96,12 @@ fn postgres_is_fetched_for_the_architecture_of_the_machine() {
     assert!(!unknown.status.success() && unknown.stdout.is_empty(), "{unknown:?}");
     assert!(String::from_utf8_lossy(&unknown.stderr).contains("riscv64"), "{unknown:?}");
 }
+
+/// The cache holds images and binaries, which another architecture cannot run.
+#[test]
+fn every_cache_key_of_the_github_action_names_the_architecture() {
+    let action = fs::read_to_string("ci/pipelines/github/action.yml").unwrap();
+    let keys: Vec<&str> = action.lines().filter(|line| line.contains("ackproof-${{")).collect();
+    assert_eq!(keys.len(), 3, "the key and two fallbacks");
+    assert!(keys.iter().all(|key| key.contains("-${{ runner.arch }}-")), "{keys:?}");
+}

@@ -50,7 +50,8 @@ def expand(values: dict[str, str], context: dict[str, str]) -> dict[str, str]:
 def action(folder: Path, inputs: dict[str, str], workspace: Path) -> Path:
     """Run a composite action and return the artifact that it uploads."""
     definition = load(folder / "action.yml")
-    context = {"github.action_path": str(folder), "runner.os": "Linux", "always()": "true"}
+    context = {"github.action_path": str(folder), "always()": "true"}
+    context |= {"runner.os": "Linux", "runner.arch": "X64"}
     for name, declared in definition["inputs"].items():
         context[f"inputs.{name}"] = inputs.get(name, declared["default"])
     outputs, summary = workspace.with_suffix(".outputs"), workspace.with_suffix(".summary")

@@ -41,10 +41,10 @@ runs:
           ~/.cache/ackproof
           ~/.cargo/registry
           ${{ steps.place.outputs.target }}
-        key: ackproof-${{ runner.os }}-${{ inputs.name }}-${{ steps.place.outputs.day }}
+        key: ackproof-${{ runner.os }}-${{ runner.arch }}-${{ inputs.name }}-${{ steps.place.outputs.day }}
         restore-keys: |
-          ackproof-${{ runner.os }}-${{ inputs.name }}-
-          ackproof-${{ runner.os }}-
+          ackproof-${{ runner.os }}-${{ runner.arch }}-${{ inputs.name }}-
+          ackproof-${{ runner.os }}-${{ runner.arch }}-
 
     - if: inputs.merge
       uses: actions/download-artifact@v8
