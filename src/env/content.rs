@@ -41,28 +41,37 @@ pub async fn content(
         return Ok(image.digest.rsplit(':').next().unwrap_or_default().to_owned());
     }
     let what = format!("cannot hash the contents of {}", image.name);
-    let error = |e: bollard::errors::Error| EnvError::new(&what, e);
-    let body = ContainerCreateBody {
-        image: Some(image.name.clone()),
-        entrypoint: Some(vec![String::from("sh"), String::from("-c")]),
-        cmd: Some(vec![script(spec.contents)]),
-        labels: Some(labels.clone().into_iter().collect()),
-        network_disabled: Some(true),
-        ..ContainerCreateBody::default()
-    };
-    let docker = engine.docker();
-    let made =
-        docker.create_container(None::<CreateContainerOptions>, body).await.map_err(error)?;
-    let read = read(engine, &made.id).await;
-    let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
-    // What it has said is known by now; a sweep takes what cannot be removed.
-    let _ = docker.remove_container(&made.id, Some(options)).await;
-    let printed = read.map_err(error)?;
+    let printed = run_script(engine, &image.name, script(spec.contents), labels).await;
+    let printed = printed.map_err(|e| EnvError::new(&what, e))?;
     let hash = printed.trim();
     match hash.len() == 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         true => Ok(hash.to_owned()),
         false => Err(EnvError::new(&what, format!("expected a hash, got: {hash}"))),
     }
+}
+
+/// Runs a shell script in a temporary container without a network, and returns all of its output.
+pub(super) async fn run_script(
+    engine: &Engine,
+    image: &str,
+    script: String,
+    labels: &BTreeMap<String, String>,
+) -> Result<String, bollard::errors::Error> {
+    let body = ContainerCreateBody {
+        image: Some(image.to_owned()),
+        entrypoint: Some(vec![String::from("sh"), String::from("-c")]),
+        cmd: Some(vec![script]),
+        labels: Some(labels.clone().into_iter().collect()),
+        network_disabled: Some(true),
+        ..ContainerCreateBody::default()
+    };
+    let docker = engine.docker();
+    let container = docker.create_container(None::<CreateContainerOptions>, body).await?;
+    let printed = read(engine, &container.id).await;
+    let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
+    // The output is already read, and `ackproof clean` removes a container that remains.
+    let _ = docker.remove_container(&container.id, Some(options)).await;
+    printed
 }
 
 async fn read(engine: &Engine, id: &str) -> Result<String, bollard::errors::Error> {

@@ -2,6 +2,7 @@
 //! A `ServerSpec` and the user's choice come in; an image that the engine has comes out.
 //! It must never run an image without saying which one and from where.
 
+mod platform;
 mod registry;
 mod releases;
 
@@ -69,17 +70,17 @@ pub async fn resolve(
     let upstream = upstream_name(spec);
     let mut tried = Vec::new();
     if choice != ImageChoice::Upstream
-        && let Some(found) = present(engine, &spec.local_image, "local").await
+        && let Some(found) = usable(engine, &spec.local_image, "local", &mut tried).await
     {
         return Ok(found);
     }
     if choice != ImageChoice::Local {
-        if let Some(found) = present(engine, &upstream, "upstream").await {
+        if let Some(found) = usable(engine, &upstream, "upstream", &mut tried).await {
             return Ok(found);
         }
         match pull_upstream(engine, spec, &upstream).await {
             Ok(name) => {
-                if let Some(found) = present(engine, &name, "upstream").await {
+                if let Some(found) = usable(engine, &name, "upstream", &mut tried).await {
                     return Ok(found);
                 }
             }
@@ -88,12 +89,12 @@ pub async fn resolve(
     }
     if choice != ImageChoice::Upstream {
         // A build takes minutes, and its success would hide a rate limit or an expired login.
-        if let Some(failure) = tried.first() {
-            tracing::warn!("{failure}; building {} instead", spec.local_image);
+        if !tried.is_empty() {
+            tracing::warn!("{}; building {} instead", tried.join("; "), spec.local_image);
         }
         match build(spec, recipes).await {
             Ok(()) => {
-                if let Some(found) = present(engine, &spec.local_image, "local").await {
+                if let Some(found) = usable(engine, &spec.local_image, "local", &mut tried).await {
                     return Ok(found);
                 }
                 tried.push(format!("the build did not produce image {}", spec.local_image));
@@ -146,12 +147,12 @@ async fn named(
     name: &str,
     source: &'static str,
 ) -> Result<ResolvedImage, EnvError> {
-    if let Some(found) = present(engine, name, source).await {
+    let error = |why: String| EnvError::new(format!("image {name} is not available"), why);
+    if let Some(found) = present(engine, name, source).await.map_err(error)? {
         return Ok(found);
     }
-    let error = |why: String| EnvError::new(format!("image {name} is not available"), why);
     pull(engine, name).await.map_err(|e| error(format!("pull failed: {e}")))?;
-    let found = present(engine, name, source).await;
+    let found = present(engine, name, source).await.map_err(error)?;
     found.ok_or_else(|| error("the image is missing after a successful pull".to_owned()))
 }
 
@@ -160,15 +161,36 @@ fn upstream_name(spec: &ServerSpec) -> String {
     settings::prefixed(&registry, &spec.upstream_image)
 }
 
-async fn present(engine: &Engine, name: &str, source: &'static str) -> Option<ResolvedImage> {
-    let image = engine.docker().inspect_image(name).await.ok()?;
+/// Like [`present`], for an image that has alternatives. The reason to reject it goes to `tried`.
+async fn usable(
+    engine: &Engine,
+    name: &str,
+    source: &'static str,
+    tried: &mut Vec<String>,
+) -> Option<ResolvedImage> {
+    present(engine, name, source).await.unwrap_or_else(|reason| {
+        if !tried.contains(&reason) {
+            tried.push(reason);
+        }
+        None
+    })
+}
+
+/// The engine's image of this name, if it has one. An image that it cannot execute is an error.
+async fn present(
+    engine: &Engine,
+    name: &str,
+    source: &'static str,
+) -> Result<Option<ResolvedImage>, String> {
+    let Ok(image) = engine.docker().inspect_image(name).await else { return Ok(None) };
+    platform::check(engine, name, image.architecture.as_deref().unwrap_or_default()).await?;
     let wanted = name.split_once('@').map_or("", |(_, digest)| digest);
     let digest = image
         .repo_digests
         .and_then(|digests| digests.into_iter().find(|digest| digest.ends_with(wanted)))
         .or(image.id)
         .unwrap_or_default();
-    Some(ResolvedImage { name: name.to_owned(), digest, source })
+    Ok(Some(ResolvedImage { name: name.to_owned(), digest, source }))
 }
 
 /// Unique for each call: several servers can need one image at once, and the first tool to finish
