@@ -6,6 +6,7 @@ mod connection;
 mod endpoint;
 mod holder;
 mod loopback;
+mod network;
 mod outage;
 mod partition;
 mod queries;
@@ -20,7 +21,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use bollard::Docker;
 use bollard::container::LogOutput;
 use bollard::exec::{StartExecOptions, StartExecResults};
-use bollard::models::{ExecConfig, HostConfig, NetworkCreateRequest, VolumeCreateRequest};
+use bollard::models::{ExecConfig, HostConfig, VolumeCreateRequest};
 use bollard::query_parameters::{LogsOptionsBuilder, RemoveVolumeOptionsBuilder};
 use futures_util::StreamExt;
 use testcontainers::core::{IntoContainerPort, Mount};
@@ -112,25 +113,6 @@ impl Engine {
     /// The connection itself, for its neighbours in this folder.
     pub(super) fn docker(&self) -> &Docker {
         &self.docker
-    }
-
-    /// Makes a labelled network for the containers of one cluster; the last of them to be removed
-    /// takes it along.
-    ///
-    /// # Errors
-    /// When the engine refuses.
-    pub async fn join_up(
-        &self,
-        network: &str,
-        labels: &BTreeMap<String, String>,
-    ) -> Result<(), EnvError> {
-        let request = NetworkCreateRequest {
-            name: network.to_owned(),
-            labels: Some(labels.clone().into_iter().collect()),
-            ..NetworkCreateRequest::default()
-        };
-        let made = self.docker.create_network(request).await;
-        made.map(drop).map_err(|e| EnvError::new("cannot create the cluster network", e))
     }
 
     /// Starts a server's container on a new labelled volume.
@@ -427,8 +409,7 @@ impl ServerContainer {
             self.engine.remove_volume(volume).await;
         }
         if let Some(seat) = &self.spec.seat {
-            // Refused as long as another container is on it.
-            let _ = self.engine.docker.remove_network(&seat.network).await;
+            self.engine.remove_unused_network(&seat.network).await;
         }
     }
 }

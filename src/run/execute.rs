@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use self::checkpoint::{Checkpoint, describe, waits};
 use super::admission::Admission;
 use super::links::Lanes;
-use super::servers::{BootFailure, BootSetup, Lease, Servers};
+use super::servers::{BootFailure, BootSetup, Lease, Server, Servers};
 use super::stage::Stage;
 use super::{Notices, chaos, nemesis, provision, scenario, settle, state, workload};
 use crate::env::EnvError;
@@ -304,26 +304,36 @@ async fn guarded(
             let _ = cancel.changed().await;
         }
     };
-    tokio::select! {
+    let mut dedicated = Vec::new();
+    let outcome = tokio::select! {
         () = stop => {
             Err((Cause::Cancelled, EnvError::new("interrupted", "the run was stopped by a signal")))
         }
-        outcome = run_on_servers(shared, unit, turn, recorder, on_stage) => outcome,
+        outcome = run_on_servers(shared, unit, turn, recorder, on_stage, &mut dedicated) => outcome,
+    };
+    // Also after an error: later units need the memory and the networks.
+    for server in dedicated {
+        server.end().await;
     }
+    outcome
 }
 
+/// Adds the servers that are started for this unit alone to `dedicated`.
 async fn run_on_servers(
     shared: &Shared,
     unit: Unit,
     turn: Turn,
     recorder: &Recorder,
     on_stage: &OnceLock<Instant>,
+    dedicated: &mut Vec<Arc<Server>>,
 ) -> Result<(), (Cause, EnvError)> {
     let environment = |error| (Cause::Environment, error);
     let boot_failed = |failure: BootFailure| (failure.cause, failure.error);
     let [broker, database] = unit.leases();
     let server = shared.servers.acquire(&broker).await.map_err(boot_failed)?;
+    dedicated.extend((unit.lease == LeaseKind::Own).then(|| Arc::clone(&server)));
     let database = shared.servers.acquire(&database).await.map_err(boot_failed)?;
+    dedicated.extend((unit.database_lease == LeaseKind::Own).then(|| Arc::clone(&database)));
     shared.done().add_servers([&*server, &*database]);
     let hired = hire::workers(&shared.setup, &unit)?;
     let _ = on_stage.set(Instant::now());
@@ -379,17 +389,17 @@ async fn run_on_servers(
     Ok(())
 }
 
-/// Removes what the unit had on servers that others go on with, and ends those that it had alone.
+/// Removes the unit's topics and schema from the servers that other units still use.
 async fn clear_up(stage: &Stage) {
     let unit = &stage.unit;
-    if unit.lease == LeaseKind::Own {
-        stage.server.end().await;
-    } else if let Err(error) = stage.broker.remove(&stage.names).await {
+    if unit.lease != LeaseKind::Own
+        && let Err(error) = stage.broker.remove(&stage.names).await
+    {
         tracing::warn!(%error, unit = unit.id, "topic cleanup failed; deferred to server removal");
     }
-    if unit.database_lease == LeaseKind::Own {
-        stage.database.end().await;
-    } else if let Err(error) = stage.ledger.remove().await {
+    if unit.database_lease != LeaseKind::Own
+        && let Err(error) = stage.ledger.remove().await
+    {
         tracing::warn!(%error, unit = unit.id, "schema cleanup failed; deferred to server removal");
     }
 }

@@ -267,6 +267,7 @@ impl Server {
             }
             for container in node.containers() {
                 container.release_data().await;
+                container.release_network().await;
             }
         }
     }
@@ -369,6 +370,10 @@ async fn boot(
                 logs.save(&node.containers()).await;
             }
             remove(&nodes).await;
+            if key.nodes > 1 {
+                // If no container started, none took the network with it.
+                engine.remove_unused_network(&name).await;
+            }
             Err(BootFailure { cause, error })
         }
     }
