@@ -13,7 +13,7 @@ use crate::env::EnvError;
 use crate::env::checkout::embedded;
 use crate::env::content::content;
 use crate::env::engine::Engine;
-use crate::env::image::{self, ImageChoice};
+use crate::env::image::{self, ImageChoice, ResolvedImage};
 use crate::plan::{Plan, ServerKey};
 use crate::run::servers::{NO_ADDRESSES, server_spec};
 use crate::suite::parse::document;
@@ -25,6 +25,8 @@ use crate::workers::resolve::resolve;
 const VERSION: u32 = 1;
 /// Name of the file, beside the `pins.yaml` that it is about.
 pub const NAME: &str = "pins.lock";
+const BUILT_IN: &str = include_str!("../../suites/pins.lock");
+
 /// What to do when the file is missing or old.
 pub(super) fn next(path: &Path) -> String {
     let command = match path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
@@ -143,13 +145,26 @@ pub async fn found(
     choice: ImageChoice,
     labels: &BTreeMap<String, String>,
 ) -> Result<Lock, EnvError> {
+    found_with_images(engine, selected, choice, labels).await.map(|(lock, _)| lock)
+}
+
+/// Like [`found`], with the image behind each entry of `Lock::servers`.
+async fn found_with_images(
+    engine: &Engine,
+    selected: &Selected,
+    choice: ImageChoice,
+    labels: &BTreeMap<String, String>,
+) -> Result<(Lock, BTreeMap<String, ResolvedImage>), EnvError> {
     let mut lock = Lock { version: VERSION, ..Lock::default() };
+    let mut images = BTreeMap::new();
     let recipes = image::recipes_folder();
     for key in servers(&selected.plan) {
         let spec = server_spec(&key, NO_ADDRESSES)?;
         let image = image::resolve(engine, &spec, choice, recipes.as_deref()).await?;
         let hash = content(engine, &image, &spec, labels).await?;
-        lock.servers.insert(format!("{}-{}", key.kind, key.pin), hash);
+        let pin = format!("{}-{}", key.kind, key.pin);
+        lock.servers.insert(pin.clone(), hash);
+        images.insert(pin, image);
     }
     let is_needed =
         |name: &String| selected.plan.units.iter().any(|u| u.manifests().any(|own| own == name));
@@ -164,7 +179,7 @@ pub async fn found(
         let worker = WorkerLock { clients: clients.collect(), lock_files };
         lock.workers.insert(manifest.name.clone(), worker);
     }
-    Ok(lock)
+    Ok((lock, images))
 }
 
 /// The servers of a plan, each once, whatever their settings.
@@ -190,17 +205,43 @@ pub async fn refuse_others(
     path: &Path,
 ) -> Result<(), String> {
     let lock = Lock::read(path)?;
-    let here = found(engine, selected, choice, labels).await.map_err(|e| e.to_string())?;
-    let differences = lock.differs_from(&here);
+    let inspected = found_with_images(engine, selected, choice, labels).await;
+    let (here, images) = inspected.map_err(|e| e.to_string())?;
+    let mut differences = lock.differs_from(&here);
     if differences.is_empty() {
         return Ok(());
     }
+    differences.extend(published_image_notes(&lock, &here, &images));
     let list = differences.join("\n  ");
     Err(format!(
         "--locked: images or workers do not match {}:\n  {list}\n{}",
         path.display(),
         next(path)
     ))
+}
+
+/// Explains the mismatches that need no changed image: the built-in lock file, and any copy of it,
+/// has the hashes of local images, and the published ones have other files.
+fn published_image_notes(
+    locked: &Lock,
+    here: &Lock,
+    images: &BTreeMap<String, ResolvedImage>,
+) -> Vec<String> {
+    let built_in: Lock = document(BUILT_IN).unwrap_or_default();
+    let mut notes = Vec::new();
+    for (pin, image) in images {
+        let Some(expected) = locked.servers.get(pin) else { continue };
+        let expects_local_image = built_in.servers.get(pin) == Some(expected);
+        let is_different = here.servers.get(pin) != Some(expected);
+        if expects_local_image && is_different && image.source == "upstream" {
+            notes.push(format!(
+                "{pin}: the lock file describes the locally built image, not the published {}; \
+                 use `--images local`, or lock the published image",
+                image.name
+            ));
+        }
+    }
+    notes
 }
 
 #[cfg(test)]
@@ -244,6 +285,24 @@ mod tests {
         assert!(missing.contains("worker rust: missing from the lock file"));
         // What this plan does not need may be locked all the same.
         assert_eq!(locked.differs_from(&nothing), [""; 0]);
+    }
+
+    #[test]
+    fn the_built_in_lock_says_why_a_published_image_differs() {
+        let built_in: Lock = document(BUILT_IN).unwrap();
+        let notes = |locked: &Lock, here: &Lock, source: &'static str| {
+            let name = String::from("apache/kafka:4.3.1");
+            let image = ResolvedImage { name, digest: String::new(), source };
+            let images = BTreeMap::from([(String::from("kafka-4.3.1"), image)]);
+            published_image_notes(locked, here, &images).concat()
+        };
+        let published = lock("bb", "0.39.0", "ff");
+        let note = notes(&built_in, &published, "upstream");
+        assert!(note.contains("published apache/kafka:4.3.1; use `--images local`"), "{note}");
+        assert_eq!(notes(&built_in, &built_in, "upstream"), "", "the contents are the same");
+        assert_eq!(notes(&built_in, &published, "local"), "", "a local image changed");
+        let written_by_user = lock("aa", "0.39.0", "ff");
+        assert_eq!(notes(&written_by_user, &published, "upstream"), "", "the image changed");
     }
 
     #[test]
