@@ -15,10 +15,12 @@ use crate::names::{Place, Position, Properties, TopicRole};
 use crate::wire::EVENT_ID;
 use crate::wire::batch::{self, InBatch};
 use crate::wire::protobuf::{self, Value};
+use crate::wire::pulsar::key_of;
 
 /// All properties as one JSON object; `{}` for a batch, whose messages carry their own.
 pub(super) const PROPERTIES: &str = "x-pulsar-property";
 const PARTITION_KEY: &str = "x-pulsar-partition-key";
+const KEY_IS_BASE64: &str = "x-pulsar-partition-key-b64-encoded";
 /// RFC 3339 with milliseconds, in the server's time zone.
 const EVENT_TIME: &str = "x-pulsar-event-time";
 /// Present exactly if the payload is a batch, also of one message.
@@ -136,7 +138,8 @@ impl EntryHead {
             true if is_true(UNCOMMITTED) => End::Undecided,
             _ => End::Committed,
         };
-        let (key, marker) = (text(PARTITION_KEY), text(MARKER).is_some());
+        let key = text(PARTITION_KEY).map(|key| batch::plain_key(key, is_true(KEY_IS_BASE64)));
+        let marker = text(MARKER).is_some();
         let chunk = Chunk::of(text)?;
         Ok(Self { properties, key, event_time_ms, batch, marker, end, chunk })
     }
@@ -148,11 +151,10 @@ impl EntryHead {
             return None;
         }
         let properties = protobuf::pieces(metadata, 4).map(protobuf::key_value);
-        let key = protobuf::pieces(metadata, 6).last();
         let event_time = protobuf::number(metadata, 12).map(u64::cast_signed);
         Some(Self {
             properties: properties.collect::<Option<_>>()?,
-            key: key.map(|key| String::from_utf8_lossy(key).into_owned()),
+            key: key_of(metadata),
             event_time_ms: event_time.filter(|time| *time > 0),
             batch: protobuf::number(metadata, 11).map(|count| count as usize),
             ..Self::default()
@@ -257,6 +259,14 @@ mod tests {
         assert_eq!(entry.position.to_string(), "public/u/orders/3:7");
         assert_eq!(entry.payload_bytes, 2);
         assert_eq!(entry.event_time_ms, Some(1_797_487_125_123));
+    }
+
+    #[test]
+    fn a_key_of_bytes_names_its_event() {
+        let head = head(&[(PARTITION_KEY, b"ZS0wMDA3LXUwYWJjZGVm"), (KEY_IS_BASE64, b"true")]);
+        let [entry] = read(head.unwrap(), b"{}").unwrap().try_into().unwrap();
+        assert_eq!(entry.key.as_deref(), Some("e-0007-u0abcdef"));
+        assert_eq!(entry.event.as_deref(), Some("e-0007"));
     }
 
     #[test]

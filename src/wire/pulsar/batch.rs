@@ -2,6 +2,9 @@
 //! The uncompressed payload of an entry comes in; its messages come out, or nothing.
 //! It must never read past a length, nor accept a batch that its messages do not fill.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
 use super::super::fields::{size, take, text};
 use super::protobuf::{fields, key_value, number, pieces};
 use crate::names::Properties;
@@ -20,6 +23,7 @@ const PROPERTY: u64 = 1;
 const PARTITION_KEY: u64 = 2;
 const PAYLOAD_SIZE: u64 = 3;
 const EVENT_TIME: u64 = 5;
+const KEY_IS_BASE64: u64 = 6;
 
 /// Takes `count` messages out of a batch; `None` if it is anything else than exactly these.
 pub fn batch(bytes: &[u8], count: usize) -> Option<Vec<InBatch<'_>>> {
@@ -38,12 +42,23 @@ pub fn batch(bytes: &[u8], count: usize) -> Option<Vec<InBatch<'_>>> {
 fn single(bytes: &[u8]) -> Option<(InBatch<'static>, usize)> {
     let fields = fields(bytes)?;
     let properties = pieces(&fields, PROPERTY).map(key_value).collect::<Option<_>>()?;
-    let key = pieces(&fields, PARTITION_KEY).last().map(text);
+    let is_base64 = number(&fields, KEY_IS_BASE64) == Some(1);
+    let key = pieces(&fields, PARTITION_KEY).last().map(|key| plain_key(text(key), is_base64));
     let payload_size = usize::try_from(number(&fields, PAYLOAD_SIZE)?).ok()?;
     // Its default, 0, stands for none.
     let event_time = number(&fields, EVENT_TIME).filter(|time| *time > 0);
     let event_time_ms = event_time.and_then(|time| i64::try_from(time).ok());
     Some((InBatch { properties, key, event_time_ms, payload: &[] }, payload_size))
+}
+
+/// Clients send a key of bytes as base64. It stays encoded unless the bytes are text, so that
+/// different binary keys remain different.
+pub(crate) fn plain_key(key: String, is_base64: bool) -> String {
+    if !is_base64 {
+        return key;
+    }
+    let decoded = STANDARD.decode(&key).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    decoded.unwrap_or(key)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ pub(crate) mod protobuf;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use self::batch::batch;
+use self::batch::{batch, plain_key};
 use self::command::{
     ACK, ACK_RESPONSE, ERROR, LOOKUP, LOOKUP_RESPONSE, MESSAGE, PRODUCER, REDELIVER, SEND,
     SEND_ERROR, SEND_RECEIPT, SUBSCRIBE, TOPIC_METADATA, TOPIC_METADATA_RESPONSE,
@@ -282,31 +282,81 @@ pub(crate) fn uncompressed<'a>(
     Some(plain)
 }
 
-/// Events of what stands behind a command, in the order of the batch; encrypted ones have none.
+/// The key in a `MessageMetadata`.
+pub(crate) fn key_of(metadata: &[(u64, Value<'_>)]) -> Option<String> {
+    const PARTITION_KEY: u64 = 6;
+    const KEY_IS_BASE64: u64 = 17;
+    let key = text(pieces(metadata, PARTITION_KEY).last()?);
+    Some(plain_key(key, number(metadata, KEY_IS_BASE64) == Some(1)))
+}
+
+/// The event of each message that follows a command, in the order of the batch.
 fn message(rest: &[u8]) -> Option<Vec<String>> {
     const PROPERTY: u64 = 4;
     const IN_BATCH: u64 = 11;
     const ENCRYPTION_KEY: u64 = 13;
     let (metadata, rest) = metadata(rest)?;
+    let is_encrypted = pieces(&metadata, ENCRYPTION_KEY).next().is_some();
+    let payload = if is_encrypted { None } else { uncompressed(&metadata, rest) };
     let Some(count) = number(&metadata, IN_BATCH) else {
-        let properties = pieces(&metadata, PROPERTY).filter_map(key_value);
-        let mut ids = properties.filter(|(name, _)| name == EVENT_ID).map(|(_, id)| id);
-        return Some(vec![event_of(ids.next().as_ref(), &[], rest).unwrap_or_default()]);
+        let mut properties = pieces(&metadata, PROPERTY).filter_map(key_value);
+        let id = properties.find(|(name, _)| name == EVENT_ID).map(|(_, id)| id);
+        // An encrypted message, or a chunk of a compressed one, still has its id and its key.
+        let payload = payload.as_deref().unwrap_or_default();
+        return Some(vec![event(id.as_ref(), key_of(&metadata).as_deref(), payload)]);
     };
-    if pieces(&metadata, ENCRYPTION_KEY).next().is_some() {
-        return None;
-    }
-    let plain = uncompressed(&metadata, rest)?;
-    let messages = batch(&plain, usize::try_from(count).ok()?)?;
-    let id = |message: &batch::InBatch<'_>| {
-        event_of(message.properties.get(EVENT_ID), &[], message.payload)
-    };
-    Some(messages.iter().map(|message| id(message).unwrap_or_default()).collect())
+    let messages = batch(payload.as_deref()?, usize::try_from(count).ok()?)?;
+    let events = messages.iter().map(|message| {
+        event(message.properties.get(EVENT_ID), message.key.as_deref(), message.payload)
+    });
+    Some(events.collect())
+}
+
+/// Empty if the message names no event.
+fn event(id: Option<&String>, key: Option<&str>, payload: &[u8]) -> String {
+    event_of(id, key.unwrap_or_default().as_bytes(), payload).unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const SCOPED_ID: &[u8] = b"e-0007-u0abcdef";
+    const SCOPED_ID_IN_BASE64: &[u8] = b"ZS0wMDA3LXUwYWJjZGVm";
+
+    /// Metadata with its length, and the payload: the form of an entry and of a batched message.
+    fn with_metadata(metadata: &[(u64, Value<'_>)], payload: &[u8]) -> Vec<u8> {
+        let metadata = protobuf::message(metadata);
+        [&(metadata.len() as u32).to_be_bytes()[..], &metadata, payload].concat()
+    }
+
+    #[test]
+    fn a_key_names_the_event_of_a_single_or_batched_message() {
+        for (key, is_base64) in [(SCOPED_ID, 0), (SCOPED_ID_IN_BASE64, 1)] {
+            let key = Value::Bytes(key);
+            let is_base64 = Value::Number(is_base64);
+            let single = with_metadata(&[(6, key), (17, is_base64)], b"{}");
+            let batched = with_metadata(&[(2, key), (3, Value::Number(2)), (6, is_base64)], b"{}");
+            for entry in [single, with_metadata(&[(11, Value::Number(1))], &batched)] {
+                assert_eq!(message(&entry), Some(vec![String::from("e-0007")]), "{key:?}");
+            }
+        }
+        assert_eq!(plain_key(String::from("/w=="), true), "/w==", "not text");
+    }
+
+    #[test]
+    fn a_message_with_an_unreadable_payload_is_known_by_its_id_or_key() {
+        let id = [(1, Value::Bytes(EVENT_ID.as_bytes())), (2, Value::Bytes(SCOPED_ID))];
+        let id = protobuf::message(&id);
+        let encrypted = (13, Value::Bytes(b""));
+        let compressed = (8, Value::Number(3));
+        for unreadable in [encrypted, compressed] {
+            for name in [(4, Value::Bytes(&id)), (6, Value::Bytes(SCOPED_ID))] {
+                let entry = with_metadata(&[name, unreadable], b"e-0009-u0abcdef");
+                assert_eq!(message(&entry), Some(vec![String::from("e-0007")]), "{name:?}");
+            }
+        }
+    }
 
     #[test]
     fn a_cumulative_ack_spans_ledgers_and_stops_inside_a_batch() {
