@@ -84,6 +84,17 @@ snapshot() {
   tool $tools.consumer.group.ConsumerGroupCommand --describe --group ap-earlier
 }
 
+# Adding a partition is the only action that needs Alter.
+check_alter_permission() {
+  local suite=$here/added-partition.yaml status=0
+  run '' "$suite" --out output/denied || status=$?
+  [ "$status" = 3 ] || fail "expected exit code 3 without Alter, got $status"
+  grep -q 'needs Alter' output/denied/report.json || fail "the report does not name the permission"
+  tool org.apache.kafka.tools.AclCommand --add --resource-pattern-type prefixed \
+    --allow-principal User:tester --topic ap- --operation Alter
+  run '' "$suite" --out output/permitted
+}
+
 check_broker() {
   local mechanism
   grep -q "declared version $version" output/run/conformance.yaml || fail "no declared version"
@@ -91,6 +102,7 @@ check_broker() {
   rejected 's/SCRAM-SHA-512/PLAIN/; s/tester/guest/' 'Read permission'
   rejected 's/SCRAM-SHA-512/PLAIN/; s/tester/reader/' 'Topic authorization failed'
   rejected '/sasl/d' 'check the address'
+  check_alter_permission
   for mechanism in PLAIN SCRAM-SHA-256; do
     run "s/SCRAM-SHA-512/$mechanism/" --filter 'id(at-least-once/ack-lost@*)' --out "output/$mechanism"
   done

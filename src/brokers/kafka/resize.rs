@@ -1,6 +1,7 @@
 //! Adds a partition or deletes records, and confirms the change by reading it back.
 
 use rdkafka::admin::NewPartitions;
+use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
 use super::client::Shape;
@@ -16,7 +17,14 @@ impl KafkaObserver {
         let wanted = NewPartitions::new(topic, after.unsigned_abs() as usize);
         let results = self.clients.admin()?.create_partitions([&wanted], &options()).await;
         if let Some(Err((_, code))) = results.map_err(|e| trouble("add a partition", &e))?.pop() {
-            return Ok(Answer { text: format!("{topic}: {code}"), holds: false });
+            let advice = match code {
+                RDKafkaErrorCode::TopicAuthorizationFailed => {
+                    "; the user needs Alter on this topic"
+                }
+                _ => "",
+            };
+            // This ends the unit. Publishes to the missing partition would count as lost events.
+            return Err(trouble("add a partition", &format!("{topic}: {code}{advice}")));
         }
         self.until(topic, "leaders", |shape| *shape == Shape::Partitions(after)).await?;
         Ok(Answer {
