@@ -6,6 +6,7 @@ mod runs {
     pub mod engine;
     pub mod program;
 
+    mod bisect;
     mod boxed;
     mod broken;
     mod chaos;
@@ -14,6 +15,7 @@ mod runs {
     mod consumers;
     mod coverage;
     mod full_disk;
+    mod generated;
     mod hostile;
     mod interrupted;
     mod locked;

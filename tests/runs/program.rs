@@ -87,6 +87,13 @@ impl Ended {
         self.report()["cells"].as_array().expect("cells").clone()
     }
 
+    /// All cells of the report in a subdirectory, such as `out` after `try` or `chaos`.
+    pub fn cells_in(&self, directory: &str) -> Vec<Value> {
+        let text = self.text(&format!("{directory}/report.json"));
+        let report: Value = serde_json::from_str(&text).expect("report.json is JSON");
+        report["cells"].as_array().expect("cells").clone()
+    }
+
     /// The only cell whose id begins so.
     pub fn cell(&self, start: &str) -> Value {
         let mut found = self
