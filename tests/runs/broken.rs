@@ -164,15 +164,16 @@ fn variables_that_cannot_be_read_are_all_named_and_nothing_is_run() {
     }
 }
 
-/// A range that holds the ports of the database and not those of the broker as well.
+/// A range that holds the ports of the database and not those of the broker as well. It differs
+/// from the range in `options.rs`, whose tests can run at the same time.
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn a_port_range_that_is_too_narrow_is_reported() {
     let narrow =
-        run_with(&["run", "suites", "--filter", KAFKA_STORY], &[("ACKPROOF_PORTS", "19200-19202")]);
+        run_with(&["run", "suites", "--filter", KAFKA_STORY], &[("ACKPROOF_PORTS", "19210-19212")]);
     narrow.expect_code(3).expect_strict_xml();
     expect_cause(&narrow, "at-least-once/sigkill-before-ack@kafka", "environment");
-    for words in ["ACKPROOF_PORTS=19200-19202", "wider range"] {
+    for words in ["ACKPROOF_PORTS=19210-19212", "wider range"] {
         assert!(narrow.stdout.contains(words), "{}", narrow.stdout);
     }
 }

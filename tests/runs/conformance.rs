@@ -40,6 +40,8 @@ fn a_worker_that_only_says_that_it_is_held_is_caught() {
         let text = std::fs::read_to_string(Path::new("fixtures/example-worker").join(name));
         let text =
             text.expect("the example").replace("    while held and ", "    while False and ");
+        // Workers of one name share a folder, and the test above can run at the same time.
+        let text = text.replace("\nname: example\n", "\nname: liar\n");
         std::fs::write(liar.path().join(name), text).expect("written");
     }
     let ended = conform(liar.path());

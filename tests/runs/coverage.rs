@@ -12,9 +12,13 @@ use super::stories::expect_quick_evidence;
 /// Fault kinds that parse, but are planned as unsupported.
 const NOT_IMPLEMENTED: [&str; 1] = ["skew"];
 
-/// Scenarios for the fault kinds that `core` lacks: `restart`, `swap`, `terminate` and `chaos`.
-const BEYOND_CORE: &str = "broker(kafka) and (id(at-least-once/database-killed) \
-     or id(upgrade/database) or id(example/terminate) or id(chaos/last-commit))";
+/// The fault kinds that `core` lacks, each with a scenario that injects it.
+const BEYOND_CORE: [(&str, &str); 4] = [
+    ("restart", "at-least-once/database-killed"),
+    ("swap", "upgrade/database"),
+    ("terminate", "example/terminate"),
+    ("chaos", "chaos/last-commit"),
+];
 
 static CORE: LazyLock<Vec<Value>> = LazyLock::new(|| run_cells(&["suites", "--profile", "core"]));
 
@@ -49,6 +53,17 @@ fn core_result(planned: &Value) -> Value {
 fn kind_of(fault: &Value) -> &str {
     let is_step = fault["id"].as_str().expect("a fault id").contains('/');
     if is_step { "chaos" } else { fault["kind"].as_str().expect("a fault kind") }
+}
+
+/// The kinds of the faults whose injection was confirmed in a passing cell.
+fn confirmed_kinds(cells: &[Value]) -> BTreeSet<String> {
+    cells
+        .iter()
+        .filter(|cell| cell["outcome"] == "pass")
+        .flat_map(|cell| list(&cell["faults"]))
+        .filter(|fault| fault["landed"] == true)
+        .map(|fault| kind_of(fault).to_owned())
+        .collect()
 }
 
 fn implemented_fault_kinds() -> BTreeSet<String> {
@@ -87,16 +102,21 @@ fn the_cells_of_the_quick_profile_pass_on_both_brokers() {
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn every_implemented_fault_kind_is_confirmed_in_a_passing_cell() {
-    let (terminate, chaos) = ("fixtures/suites/valid/terminate.yaml", "fixtures/suites/chaos.yaml");
-    let more = run_cells(&["suites", terminate, chaos, "--filter", BEYOND_CORE]);
-    let confirmed: BTreeSet<String> = CORE
-        .iter()
-        .chain(&more)
-        .filter(|cell| cell["outcome"] == "pass")
-        .flat_map(|cell| list(&cell["faults"]))
-        .filter(|fault| fault["landed"] == true)
-        .map(|fault| kind_of(fault).to_owned())
-        .collect();
-    assert_eq!(confirmed, implemented_fault_kinds(), "add a scenario to BEYOND_CORE");
+fn the_fault_kinds_beyond_core_are_confirmed_in_passing_cells() {
+    let ids = BEYOND_CORE.map(|(_, scenario)| format!("id({scenario})"));
+    let filter = format!("broker(kafka) and ({})", ids.join(" or "));
+    let suites = ["suites", "fixtures/suites/valid/terminate.yaml", "fixtures/suites/chaos.yaml"];
+    let cells = run_cells(&[&suites[..], &["--filter", filter.as_str()][..]].concat());
+    let confirmed = confirmed_kinds(&cells);
+    for (kind, scenario) in BEYOND_CORE {
+        assert!(confirmed.contains(kind), "{scenario} did not confirm {kind}: {confirmed:?}");
+    }
+}
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn every_other_implemented_fault_kind_is_confirmed_in_a_passing_core_cell() {
+    let mut covered = confirmed_kinds(&CORE);
+    covered.extend(BEYOND_CORE.map(|(kind, _)| kind.to_owned()));
+    assert_eq!(covered, implemented_fault_kinds(), "add a scenario to BEYOND_CORE");
 }
