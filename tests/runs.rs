@@ -23,6 +23,7 @@ mod runs {
     mod options;
     mod programs;
     mod secrets;
+    mod service_verdicts;
     mod services;
     mod shrinking;
     mod stories;

@@ -6,7 +6,7 @@ use super::consumers::run_python;
 use super::program::{Ended, run};
 
 /// Runs a command line in a fresh directory, verifies its evidence and returns its cells.
-fn cells_of(line: &str, exit_code: i32) -> Vec<Value> {
+pub(super) fn cells_of(line: &str, exit_code: i32) -> Vec<Value> {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let mut arguments: Vec<&str> = line.split(' ').collect();
     arguments.insert(1, "--dir");
@@ -32,7 +32,12 @@ fn list(value: &Value) -> &[Value] {
 
 /// Returns the cell of a scenario, which must have this outcome, these kinds of fault with their
 /// receipts, and a caught negative control.
-fn expect_cell<'a>(cells: &'a [Value], scenario: &str, outcome: &str, kinds: &[&str]) -> &'a Value {
+pub(super) fn expect_cell<'a>(
+    cells: &'a [Value],
+    scenario: &str,
+    outcome: &str,
+    kinds: &[&str],
+) -> &'a Value {
     let cell = cells.iter().find(|cell| cell["scenario"] == scenario).expect(scenario);
     assert_eq!(cell["outcome"], outcome, "{cell:#}");
     assert!(cell["cause"].is_null(), "{cell:#}");

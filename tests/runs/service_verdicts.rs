@@ -1,0 +1,69 @@
+//! Verdicts on the services in `fixtures/services/designs`, whose right answers are known.
+
+use serde_json::{Value, json};
+
+use super::consumers::run_python;
+use super::generated::{cells_of, expect_cell};
+use super::program::run;
+
+const DIRECTORY: &str = "fixtures/services/designs";
+
+/// Scenario, outcome or inconclusive cause, and a part of the reason.
+const VERDICTS: &[(&str, &str, &str)] = &[
+    ("stored-offsets", "pass", ""),
+    ("stale-offsets", "fail", "payments has 2 rows"),
+    ("no-group", "pass", ""),
+    ("reader", "pass", ""),
+    ("extend-always", "fail", "subscriptions.paid_until for k-2"),
+    ("upsert", "pass", ""),
+    ("leased-job", "pass", ""),
+    ("ddl", "pass", ""),
+    ("ddl-race", "fail", "payments has 2 rows"),
+    ("never-connects", "nothing_examined", "`consumer` never subscribed"),
+];
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn each_design_gets_its_known_verdict() {
+    let ended = run_python(&["run", DIRECTORY, "suites/pins.yaml"], &[]);
+    let cells = ended.expect_code(1).cells();
+    for (scenario, verdict, reason) in VERDICTS {
+        let is_of_scenario = |cell: &&Value| cell["scenario"] == format!("designs/{scenario}");
+        let matching: Vec<&Value> = cells.iter().filter(is_of_scenario).collect();
+        assert!(!matching.is_empty(), "{scenario} did not run");
+        for cell in matching {
+            let found = cell["cause"].as_str().or(cell["outcome"].as_str());
+            assert_eq!(found, Some(*verdict), "{cell:#}");
+            assert!(cell["reason"].to_string().contains(reason), "{cell:#}");
+        }
+    }
+    run(&["verify", ended.out.path().to_str().expect("UTF-8")]).expect_code(0);
+}
+
+fn try_design(options: &str, design: &str, exit_code: i32) -> Vec<Value> {
+    let message = r#"{"id":"{event}","customer":"{key}","cents":{amount}}"#;
+    let service = format!("--schema {DIRECTORY}/schema.sql --message {message} --settle 1");
+    let command = format!("python3 {DIRECTORY}/consumer.py {design}");
+    cells_of(&format!("try {options} {service} -- {command}"), exit_code)
+}
+
+/// The service listens on `{port}`, has a race, and starts a new group at the end of the topic.
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn try_blames_each_bug_only_in_its_own_scenario() {
+    let only = "killed-before-ack,ack-timeout,new-group";
+    let options = format!("--broker kafka --env PORT={{port}} --only {only}");
+    let cells = try_design(&options, "latest check-then-insert", 1);
+    expect_cell(&cells, "try/killed-before-ack", "pass", &["frame"]);
+    let race = expect_cell(&cells, "try/ack-timeout", "fail", &["frame"]);
+    assert_eq!(race["marks"]["doubled"], json!(["e-0007"]));
+    let new_group = expect_cell(&cells, "try/new-group", "fail", &["withhold", "frame"]);
+    assert_eq!(new_group["marks"]["lost"][0], "e-0002");
+}
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn a_cumulative_ack_that_the_broker_lost_is_no_failure() {
+    let cells = try_design("--broker pulsar --only broker-restart", "group extend-once", 0);
+    expect_cell(&cells, "try/broker-restart", "pass", &["restart"]);
+}
