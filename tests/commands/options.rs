@@ -345,6 +345,11 @@ impl Ground {
             .map(|word| word.replace("{passed}", &place(&self.passed)))
             .map(|word| word.replace("{new}", &place(&out)))
             .collect();
+        // Loading every suite would take most of this test's time.
+        let has_paths = words.first().is_some_and(|word| !word.starts_with("--"));
+        if matches!(verb, "run" | "plan" | "images") && !has_paths {
+            words.splice(..0, ["suites/redrive", "suites/pins.yaml"].map(str::to_owned));
+        }
         if matches!(verb, "run" | "rerun" | "sweep") && !words.contains(&"--out".to_owned()) {
             words.extend(["--out".to_owned(), place(&out)]);
         }
