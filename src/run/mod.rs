@@ -22,6 +22,7 @@ mod phase_reads;
 mod program;
 mod programs;
 mod provision;
+mod quiescence;
 pub mod scenario;
 pub mod servers;
 pub mod settle;

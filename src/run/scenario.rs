@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use super::phase_reads::{record_audit, record_lookups, record_reads};
 use super::stage::Stage;
 use super::{
-    Notices, consumption, feed, handover, nemesis, outbox, program, provision, settle, staff,
-    state, supervisor, workload,
+    Notices, consumption, feed, handover, nemesis, outbox, program, provision, quiescence, settle,
+    staff, state, supervisor, workload,
 };
 use crate::env::EnvError;
 use crate::evidence::event::{Attested, AttestedSubject, Event};
@@ -255,7 +255,8 @@ fn all_of(first: Seen<()>, second: Seen<()>) -> Seen<()> {
 fn faults_done(stage: &Stage) -> Seen<()> {
     // An idle service sends no more frames; a fault that was not triggered is then unconfirmed.
     let is_idle = stage.unit.state().is_some_and(|spec| {
-        stage.board.programs.idle_for() > state::pause(spec) && program::starting(stage).is_none()
+        stage.board.programs.idle_for() > quiescence::pause(spec)
+            && program::starting(stage).is_none()
     });
     let open: Vec<&str> = stage
         .unit
@@ -375,7 +376,7 @@ async fn consumed(stage: &Stage, destination: &str, group: &str) -> Seen<()> {
     consumption::detect_self_managed(stage, destination);
     match stage.unit.state() {
         Some(spec) if stage.board.programs.consumption.is_self_managed(destination) => {
-            consumption::caught_up(stage, state::pause(spec))
+            consumption::caught_up(stage, quiescence::pause(spec))
         }
         // The user of a service knows its group, but not the suite's name for it.
         Some(_) => empty(stage, TopicRole::Source, group, group).await,

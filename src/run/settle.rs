@@ -59,7 +59,7 @@ fn step(stage: &Stage, step: SettleStep, outcome: Result<String, EnvError>) {
 
 async fn quiet(stage: &Arc<Stage>) -> Result<String, EnvError> {
     let detail = expected(stage).await?;
-    super::state::until_finished(stage).await.map(|()| detail)
+    super::quiescence::until_finished(stage).await.map(|()| detail)
 }
 
 /// Waits for the end that the scenario promises, unless its story was stopped early.

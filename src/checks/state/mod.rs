@@ -102,13 +102,6 @@ fn unfinished(history: &History, names: SettingNames) -> Option<String> {
     late.or_else(|| (!final_reads_done(history)).then(unread))
 }
 
-fn still_polling(history: &History) -> Option<u64> {
-    history.events().find_map(|event| match event {
-        Event::StillPolling { quiet_s } => Some(*quiet_s),
-        _ => None,
-    })
-}
-
 fn dead_letters(history: &History) -> BTreeSet<&String> {
     let dlq = tables(history).filter(|table| table.kind == TableKind::Dlq);
     dlq.flat_map(|table| table.rows.iter().flatten()).flat_map(|row| &row.events).collect()
@@ -210,22 +203,9 @@ impl StateSpec {
             notes.push(format!("; warning: also in the DLQ: {}", named(diverted.iter().copied())));
         }
         let summary = counted(differences.len() as u64, "difference");
-        if let Some(quiet_s) = still_polling(history).filter(|_| !differences.is_empty()) {
-            let advice = format!(
-                "the service still polled its database after {quiet_s} s without a write; if its \
-                 leases last longer, raise {}",
-                names.settle
-            );
-            let found: Vec<Table> = tables(history).cloned().collect();
-            let is_duplicated = differences.iter().any(|found| !found.events.doubled.is_empty());
-            match self.shortfall(&found, references).and_then(|short| short.leasing_table) {
-                Some(table) if !is_duplicated => {
-                    let why =
-                        format!("{}, but a job may be pending in {table}", differences[0].text);
-                    return (tally.unknown(format!("{why}: {advice}")), Attribution::default());
-                }
-                _ => notes.push(format!("; {advice}")),
-            }
+        match self.lease_advice(history, references, &differences, names) {
+            Ok(advice) => notes.extend(advice),
+            Err(why) => return (tally.unknown(why), Attribution::default()),
         }
         let attribution = account(&mut tally, differences, &diverted);
         let mut finding = tally.decide(summary);

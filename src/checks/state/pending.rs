@@ -3,11 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use super::diff::Mask;
+use super::diff::{Difference, Mask};
 use super::times::{Period, TimedValue};
 use super::{StateSpec, tables};
 use crate::evidence::History;
+use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table};
+use crate::names::settings::SettingNames;
 
 /// What a run's tables show of the work that is missing from them.
 #[derive(Debug, Default)]
@@ -76,5 +78,34 @@ impl StateSpec {
         // An event that is in no table is lost, whatever becomes of the others.
         shortfall.leasing_table.take_if(|_| !shortfall.holds_events);
         differs.then_some(shortfall)
+    }
+
+    /// A note for a run that differs although its service was still polling. An error if a pending
+    /// job could explain the differences.
+    pub(super) fn lease_advice(
+        &self,
+        history: &History,
+        references: [&History; 2],
+        differences: &[Difference],
+        names: SettingNames,
+    ) -> Result<Option<String>, String> {
+        let quiet_s = history.events().find_map(|event| match event {
+            Event::StillPolling { quiet_s } => Some(*quiet_s),
+            _ => None,
+        });
+        let (Some(quiet_s), Some(first)) = (quiet_s, differences.first()) else { return Ok(None) };
+        let advice = format!(
+            "the service still polled its database after {quiet_s} s without a write; if its \
+             leases last longer, raise {}",
+            names.settle
+        );
+        let found: Vec<Table> = tables(history).cloned().collect();
+        let has_duplicate = differences.iter().any(|found| !found.events.doubled.is_empty());
+        match self.shortfall(&found, references).and_then(|shortfall| shortfall.leasing_table) {
+            Some(table) if !has_duplicate => {
+                Err(format!("{}, but a job may be pending in {table}: {advice}", first.text))
+            }
+            _ => Ok(Some(format!("; {advice}"))),
+        }
     }
 }

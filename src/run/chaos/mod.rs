@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use self::agenda::{Agenda, Entry};
 use super::stage::{Hired, LOOK_EVERY, Stage};
-use super::{feed, monitor, nemesis, program, staff};
+use super::{feed, monitor, nemesis, program, quiescence, staff};
 use crate::checks::CheckSpec;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::faults::ground::Ground;
@@ -327,7 +327,7 @@ fn effects_owed(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
 /// A consumer may leave a lost offset commit or cumulative ACK to its next one. After the last
 /// event there is none, so the backlog of a correct consumer would never drain.
 async fn may_have_lost_last_ack(stage: &Stage) -> bool {
-    stage.unit.broker.semantics().assigns_partitions || super::state::has_written_all(stage).await
+    stage.unit.broker.semantics().assigns_partitions || quiescence::has_written_all(stage).await
 }
 
 fn restart_idle(stage: &Arc<Stage>, spec: &ChaosSpec, ready: Vec<Process>) {
