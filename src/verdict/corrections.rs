@@ -44,7 +44,9 @@ fn in_revision_3(unit: &Unit, source: Source<'_>) -> Vec<&'static str> {
     let mut publishes = history.results(Operation::Publish).peekable();
     let has_expired =
         publishes.peek().is_some() && publishes.all(|result| result.outcome != CallOutcome::Ok);
+    let is_candidate = unit.server.pin.to_lowercase().contains("-rc");
     let rules = [
+        (is_candidate, "a release candidate may report its final version"),
         (has_times(history), "times are compared with a tolerance"),
         (is_program && has_updates, "a program's update or delete is an effect"),
         (has_timeout || has_expired, "a client that hangs fails"),
