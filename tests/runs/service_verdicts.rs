@@ -58,7 +58,7 @@ fn try_blames_each_bug_only_in_its_own_scenario() {
     let race = expect_cell(&cells, "try/ack-timeout", "fail", &["frame"]);
     assert_eq!(race["marks"]["doubled"], json!(["e-0007"]));
     let new_group = expect_cell(&cells, "try/new-group", "fail", &["withhold", "frame"]);
-    assert_eq!(new_group["marks"]["lost"][0], "e-0002");
+    assert_eq!(new_group["marks"]["lost"][0], "e-0001");
 }
 
 #[test]

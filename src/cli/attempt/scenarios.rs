@@ -48,6 +48,16 @@ impl Traffic {
         Self { has_fixed_port: fixed_port(references).is_some(), acknowledges, has_group, ..least }
     }
 
+    /// Triggers on the `nth` such frame of an event, or of the workload if the SQL has no ids.
+    fn at_database(&self, frame: &str, event: u32, nth: u32) -> Value {
+        let which = match (self.is_identified, frame) {
+            (true, "Statement") => json!({"event": event}),
+            (true, _) => json!({"during": {"event": event, "nth": nth}}),
+            (false, _) => json!({"since": {"event": 1, "nth": nth}}),
+        };
+        json!({"worker": "consumer", "frame": {"postgres": frame}, "which": which})
+    }
+
     fn of_run(service: &Service, history: &History) -> Self {
         let (event, mut handling) = (event_id(service.target()), Handling::default());
         let (mut own, mut all) =
@@ -141,7 +151,7 @@ impl Service {
             scenario("killed-after-ack", &format!("Killed after the {ack}"), after),
             self.broker_restart("Ack"),
         ];
-        all.extend(is_kafka.then(|| self.new_group()));
+        all.extend(is_kafka.then(|| self.new_group(traffic)));
         all
     }
 
@@ -155,11 +165,15 @@ impl Service {
         scenario("broker-restart", title, self.with_later_event(restart))
     }
 
-    fn new_group(&self) -> Scenario {
-        let mut first_ack = self.at_broker("consumer", "Ack", json!({"event": 1}));
+    /// The kill comes before any write: a batch may be complete by the time of its offset commit.
+    fn new_group(&self, traffic: &Traffic) -> Scenario {
+        let mut first_work = match traffic.commits {
+            0 => self.at_broker("consumer", "Ack", json!({"event": 1})),
+            _ => traffic.at_database("Statement", 1, 1),
+        };
         // The backlog is complete before the service starts again.
-        first_ack["held_for"] = json!("2 s");
-        let kill = fault(first_ack, "swallow");
+        first_work["held_for"] = json!("2 s");
+        let kill = fault(first_work, "swallow");
         let no_offsets = json!({"withhold": {"id": "no-offsets", "piece": "subscription"}});
         let keys = json!({"faults": [no_offsets, kill["faults"][0]]});
         let title = "Killed before a new group's first offset commit";
@@ -196,14 +210,7 @@ impl Service {
     }
 
     fn at_database(&self, traffic: &Traffic) -> Vec<Scenario> {
-        let at = |frame: &str, nth: u32| {
-            let which = match (traffic.is_identified, frame) {
-                (true, "Statement") => json!({"event": self.target()}),
-                (true, _) => json!({"during": {"event": self.target(), "nth": nth}}),
-                (false, _) => json!({"since": {"event": 1, "nth": nth}}),
-            };
-            json!({"worker": "consumer", "frame": {"postgres": frame}, "which": which})
-        };
+        let at = |frame, nth| traffic.at_database(frame, self.target(), nth);
         let mut all = vec![scenario(
             "killed-at-work",
             "Killed while a statement hangs",
@@ -312,8 +319,8 @@ impl Service {
                 !traffic.is_identified && traffic.commits > 0,
                 "a specific event's commits: the SQL has no event id, so the first ones were used",
             ),
-            (!traffic.acknowledges, "faults at the ACK: the service commits no offsets"),
-            (!traffic.has_group, "a second instance: the service joins no group"),
+            (!traffic.acknowledges, "faults at the ACK: the service acknowledges nothing"),
+            (!traffic.has_group, "a second instance: the service has no group or subscription"),
             (self.consumer.poison.is_none(), "a missing DLQ (add --poison and --dlq)"),
             (self.redriver.is_none(), "an interrupted redrive (add --redrive and --dlq)"),
             (
