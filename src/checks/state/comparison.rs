@@ -25,13 +25,24 @@ impl Comparison {
             Period::of(histories[nth]).map(|period| Snapshot { table: &tables[nth], period })
         };
         let mut timed = Vec::new();
-        if let Ok(differences) = &mut differences
+        let mut moved = Vec::new();
+        if differences.is_ok()
             && let [Some(run), Some(first), Some(second)] = [0, 1, 2].map(snapshot)
         {
             timed = timed_columns::comparable(&mask, [first, second]);
             for column in &timed {
-                differences.extend(timed_columns::differences(&mask, column, [run, first]));
+                moved.extend(timed_columns::differences(&mask, column, [run, first]));
             }
+        }
+        // Two fault-free runs can agree on a random time by chance. A fault moves a time through
+        // an extra or missing write.
+        match (&mut differences, moved.first()) {
+            (Ok(others), Some(time)) if others.is_empty() && found.writes == first.writes => {
+                let why = "but the table had no extra write, so the time may be random";
+                differences = Err(format!("{}, {why}", time.text));
+            }
+            (Ok(others), _) => others.extend(moved),
+            (Err(_), _) => {}
         }
         let ignored = mask.columns().map(String::as_str).filter(|column| !timed.contains(column));
         let qualified = |column: &str| format!("{}.{column}", first.label());

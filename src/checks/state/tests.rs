@@ -120,34 +120,37 @@ fn a_varying_column_hides_neither_another_column_nor_a_missing_value() {
     }
 }
 
-/// Three runs start at 1,800,000,000 s, and 100 and 200 s later.
-fn compare_timed(spec: &StateSpec, [first, second, run]: [&str; 3]) -> Finding {
-    let started = |rows, delay_s: i64| {
-        history_from(&[table("t", rows)], Some((1_800_000_000 + delay_s) * 1000), &[])
+/// Three runs start at 1,800,000,000 s, and 100 and 200 s later. The first two write once.
+fn compare_timed(spec: &StateSpec, [first, second, run]: [&str; 3], writes: u64) -> Finding {
+    let started = |rows, delay_s: i64, writes| {
+        let table = Table { writes, ..table("t", rows) };
+        history_from(&[table], Some((1_800_000_000 + delay_s) * 1000), &[])
     };
-    let references = [&started(first, 0), &started(second, 100)];
-    spec.compare(&started(run, 200), references, true, SettingNames::KEYS).0
+    let references = [&started(first, 0, 1), &started(second, 100, 1)];
+    spec.compare(&started(run, 200, writes), references, true, SettingNames::KEYS).0
 }
 
 #[test]
 fn a_time_that_a_fault_moved_is_a_difference() {
     let spec = StateSpec::default();
     let (first, second) = ("k=1 until=1802592000", "k=1 until=1802592100");
-    let same = compare_timed(&spec, [first, second, "k=1 until=1802592200"]);
+    let same = compare_timed(&spec, [first, second, "k=1 until=1802592200"], 2);
     assert_eq!(same.result, Holds, "{same:?}");
     assert!(same.observed.ends_with("compared as times: t.until"), "{same:?}");
     let extended = "k=1 until=1805184200";
-    let moved = compare_timed(&spec, [first, second, extended]);
+    let moved = compare_timed(&spec, [first, second, extended], 2);
     assert_eq!(moved.result, Violated, "{moved:?}");
     assert!(moved.observed.contains("t.until for 1 is 1805184200, expected about"), "{moved:?}");
+    let unexplained = compare_timed(&spec, [first, second, extended], 1);
+    assert_eq!(unexplained.result, Indeterminate, "{unexplained:?}");
     let ignoring = StateSpec { ignore: vec!["t.until".into()], ..spec };
-    assert_eq!(compare_timed(&ignoring, [first, second, extended]).result, Holds);
+    assert_eq!(compare_timed(&ignoring, [first, second, extended], 2).result, Holds);
 }
 
 #[test]
 fn a_time_that_varies_without_faults_is_ignored() {
     let random = ["k=1 until=1802592000", "k=1 until=1802599999", "k=1 until=1805184200"];
-    let finding = compare_timed(&StateSpec::default(), random);
+    let finding = compare_timed(&StateSpec::default(), random, 2);
     assert_eq!(finding.result, Holds, "{finding:?}");
     assert!(finding.observed.ends_with("ignored: t.until"), "{finding:?}");
 }

@@ -9,7 +9,7 @@ use jiff::tz::TimeZone;
 use regex::Regex;
 
 use crate::evidence::History;
-use crate::evidence::event::Event;
+use crate::evidence::event::{Event, Record};
 
 const SECOND_MS: i64 = 1000;
 const MINUTE_MS: i64 = 60 * SECOND_MS;
@@ -33,10 +33,16 @@ pub(super) struct Period {
 
 impl Period {
     pub(super) fn of(history: &History) -> Option<Self> {
-        let (first, last) = (history.records().first()?, history.records().last()?);
-        let Event::Unit { began_ms: Some(start_ms), .. } = first.event else { return None };
-        let duration_ms = i64::try_from(last.at_us.saturating_sub(first.at_us) / 1000).ok()?;
-        Some(Self { start_ms, end_ms: start_ms.saturating_add(duration_ms) })
+        let records = history.records();
+        let first = records.first()?;
+        let Event::Unit { began_ms: Some(began_ms), .. } = first.event else { return None };
+        let time_ms = |record: &Record| {
+            let elapsed_ms = record.at_us.saturating_sub(first.at_us) / 1000;
+            began_ms.saturating_add_unsigned(elapsed_ms)
+        };
+        // Until its servers have reported their versions, a unit only waits for them.
+        let start = records.iter().find(|record| matches!(record.event, Event::Attested(_)));
+        Some(Self { start_ms: time_ms(start.unwrap_or(first)), end_ms: time_ms(records.last()?) })
     }
 }
 
@@ -72,11 +78,11 @@ fn iso_ms(text: &str) -> Option<i64> {
     Some(timestamp.as_millisecond())
 }
 
-/// Reads a number as seconds, milliseconds or microseconds since 1970, if that gives a time near
-/// the run. Nanoseconds would look like Snowflake ids.
+/// Reads a number as seconds, or a fraction of them, since 1970. Only a time near the run counts,
+/// because an id or amount can have the same number of digits.
 fn epoch_ms(text: &str, period: Period) -> Option<i64> {
     let number: f64 = text.parse().ok()?;
-    let readings = [number * 1000.0, number, number / 1000.0].map(|ms| ms as i64);
+    let readings = [1e3, 1.0, 1e-3, 1e-6].map(|unit_ms| (number * unit_ms).round() as i64);
     let plausible = -YEAR_MS..=3 * YEAR_MS;
     readings.into_iter().find(|ms| plausible.contains(&ms.saturating_sub(period.start_ms)))
 }
@@ -101,11 +107,13 @@ impl Tolerance {
         // A time that was truncated, for example to a date, moves in whole steps.
         let is_step = |step: &i64| found_ms % step == 0 && expected_ms % step == 0;
         let step = [DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS].into_iter().find(is_step).unwrap_or(1);
-        let least = run.start_ms.saturating_sub(reference.end_ms);
-        let most = run.end_ms.saturating_sub(reference.start_ms);
+        // It moves only if the clock has passed a step. Time zones differ by half hours.
+        let grid = step.min(30 * MINUTE_MS);
+        let has_passed_step = reference.start_ms / grid != run.end_ms / grid;
+        let margin = if has_passed_step { step.max(slack_ms) } else { slack_ms };
+        let earliest = run.start_ms.saturating_sub(reference.end_ms).saturating_sub(margin);
+        let latest = run.end_ms.saturating_sub(reference.start_ms).saturating_add(margin);
         let shift = found_ms.saturating_sub(expected_ms);
-        let earliest = least.saturating_sub(step.max(slack_ms));
-        let latest = most.saturating_add(step.max(slack_ms));
         shift == 0 || earliest < shift && shift < latest
     }
 }
@@ -128,8 +136,9 @@ mod tests {
         for (expected, same, moved) in [
             ("2027-01-25T12:00:03.5+00:00", "2027-01-25T13:05:09.1+01:00", "2027-02-24T12:05:09Z"),
             ("2026-12-26 12:00:03.5", "2026-12-26 12:05:01.2", "2026-12-26 12:07:01.2"),
-            ("2026-12-26T12:00:00", "2026-12-26T13:00:00", "2026-12-26T14:00:00"),
-            ("2026-12-26", "2026-12-27", "2026-12-28"),
+            ("2026-12-26T12:00:00", "2026-12-26T12:00:00", "2026-12-26T13:00:00"),
+            ("2026-12-26", "2026-12-26", "2026-12-27"),
+            ("1798286403123456789", "1798286707456789012", "1798290307456789012"),
             ("1798286403", "1798286707", "1798290307"),
             ("1798286403123", "1798286707456", "1798283107456"),
             ("until 2027-01-01 12:00:03+00", "until 2027-01-01 12:05:04+00", "until 2027-01-02"),
@@ -138,6 +147,16 @@ mod tests {
             assert!(allows(same, expected), "{same} for {expected}");
             assert!(!allows(moved, expected), "{moved} for {expected}");
         }
+    }
+
+    #[test]
+    fn a_date_may_change_by_one_day_if_midnight_can_lie_between_the_runs() {
+        let reference = Period { start_ms: REFERENCE.start_ms - MINUTE_MS, ..REFERENCE };
+        let tolerance = Tolerance { run: RUN, reference, slack_ms: SLACK_MS };
+        let [today, tomorrow, later] =
+            ["2026-12-26", "2026-12-27", "2026-12-28"].map(|date| TimedValue::parse(date, RUN));
+        assert!(tolerance.allows(&tomorrow, &today));
+        assert!(!tolerance.allows(&later, &today));
     }
 
     #[test]
