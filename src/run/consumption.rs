@@ -34,7 +34,7 @@ const OFFSET_FETCH: &str = "OffsetFetchRequest";
 pub(super) enum Activity {
     Acknowledges,
     FetchesOffsets,
-    ChangesSchema,
+    MigratesAtStart,
 }
 
 #[derive(Debug, Default)]
@@ -82,7 +82,9 @@ pub(super) fn observe(stage: &Stage, process: &Process, frame: &Frame) {
         }
         OFFSET_FETCH => Activity::FetchesOffsets,
         kind if goes_by(kind, ACK) => Activity::Acknowledges,
-        _ if wire::changes_schema(frame) => Activity::ChangesSchema,
+        _ if wire::changes_schema(frame) && stage.board.events_received() == 0 => {
+            Activity::MigratesAtStart
+        }
         _ => return,
     };
     let worker = stage.spec_name(process).to_owned();

@@ -48,7 +48,7 @@ pub(super) async fn start_standby(stage: &Stage) -> Result<(), EnvError> {
     let consumption = &stage.board.programs.consumption;
     for worker in stage.unit.faults.iter().filter_map(target) {
         let [first] = &instances(stage, worker)[..] else { continue };
-        if !consumption.has_seen(worker, Activity::ChangesSchema) {
+        if !consumption.has_seen(worker, Activity::MigratesAtStart) {
             continue;
         }
         // Pulsar would divide the messages between both, or refuse a second exclusive consumer.
@@ -135,7 +135,7 @@ async fn takeover(
     let group = group.cloned().unwrap_or_default();
     let position = super::program::position(stage, event).await;
     let consumption = &stage.board.programs.consumption;
-    let runs_ddl = consumption.has_seen(stage.spec_name(slow), Activity::ChangesSchema);
+    let runs_ddl = consumption.has_seen(stage.spec_name(slow), Activity::MigratesAtStart);
     let not_redelivered = || format!("{event} was not redelivered to a second instance");
     let outcome = wait::until("a handover", stage.deadline(), LOOK_EVERY, || async {
         let cursor = stage.broker.cursor(&stage.names, TopicRole::Source, &group).await;

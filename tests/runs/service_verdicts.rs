@@ -19,6 +19,7 @@ const VERDICTS: &[(&str, &str, &str)] = &[
     ("leased-job", "pass", ""),
     ("ddl", "pass", ""),
     ("ddl-race", "fail", "payments has 2 rows"),
+    ("handler-lock", "pass", ""),
     ("never-connects", "nothing_examined", "`consumer` never subscribed"),
 ];
 
