@@ -87,7 +87,7 @@ pub(super) fn report_unsubscribed(stage: &Stage, waited: Duration) {
         }
         let seen = match stage.board.programs.asked(name, Duration::ZERO).is_empty() {
             true => "it sent no request for a topic or group; check that it connects to $BROKER",
-            false => "it reached the broker but fetched nothing; check its topic and group",
+            false => "it reached the broker but fetched nothing, so it may hang or lack a topic",
         };
         let mut detail = format!("`{name}` never subscribed in {} s: {seen}", waited.as_secs());
         let output = last_errors(stage, &live.process).unwrap_or_else(|| live.log_tail());

@@ -27,6 +27,9 @@ pub(super) fn compare(
     if publishes || unit.topology.dead_letter.is_some() || unit.puts_off().is_some() {
         findings.retain(|finding| finding.check != AlwaysOn::Published.name());
     }
+    if history.self_managed().next().is_some() {
+        findings.retain(|finding| finding.check != "offsets");
+    }
     let reference = |nth: usize| match spec.references.get(nth) {
         Some(id) => source.whole(id)?.ok(),
         None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),

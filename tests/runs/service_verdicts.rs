@@ -41,11 +41,11 @@ fn each_design_gets_its_known_verdict() {
     run(&["verify", ended.out.path().to_str().expect("UTF-8")]).expect_code(0);
 }
 
-fn try_design(options: &str, design: &str, exit_code: i32) -> Vec<Value> {
+fn run_design(options: &str, design: &str, exit_code: i32) -> Vec<Value> {
     let message = r#"{"id":"{event}","customer":"{key}","cents":{amount}}"#;
     let service = format!("--schema {DIRECTORY}/schema.sql --message {message} --settle 1");
     let command = format!("python3 {DIRECTORY}/consumer.py {design}");
-    cells_of(&format!("try {options} {service} -- {command}"), exit_code)
+    cells_of(&format!("{options} {service} -- {command}"), exit_code)
 }
 
 /// The service listens on `{port}`, has a race, and starts a new group at the end of the topic.
@@ -53,8 +53,8 @@ fn try_design(options: &str, design: &str, exit_code: i32) -> Vec<Value> {
 #[ignore = "starts containers; ci/test runs it"]
 fn try_blames_each_bug_only_in_its_own_scenario() {
     let only = "killed-before-ack,ack-timeout,new-group";
-    let options = format!("--broker kafka --env PORT={{port}} --only {only}");
-    let cells = try_design(&options, "latest check-then-insert", 1);
+    let options = format!("try --broker kafka --env PORT={{port}} --only {only}");
+    let cells = run_design(&options, "latest check-then-insert", 1);
     expect_cell(&cells, "try/killed-before-ack", "pass", &["frame"]);
     let race = expect_cell(&cells, "try/ack-timeout", "fail", &["frame"]);
     assert_eq!(race["marks"]["doubled"], json!(["e-0007"]));
@@ -64,7 +64,16 @@ fn try_blames_each_bug_only_in_its_own_scenario() {
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
+fn chaos_passes_a_service_without_a_group() {
+    let schedule = "--events 20 --faults kill --fault-count 1 --no-shrink";
+    let options = format!("chaos --broker kafka --single-instance {schedule}");
+    let cells = run_design(&options, "no-group insert", 0);
+    expect_cell(&cells, "chaos/seed-1", "pass", &["kill"]);
+}
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
 fn a_cumulative_ack_that_the_broker_lost_is_no_failure() {
-    let cells = try_design("--broker pulsar --only broker-restart", "group extend-once", 0);
+    let cells = run_design("try --broker pulsar --only broker-restart", "group extend-once", 0);
     expect_cell(&cells, "try/broker-restart", "pass", &["restart"]);
 }
