@@ -66,7 +66,7 @@ fn try_blames_each_bug_only_in_its_own_scenario() {
 #[ignore = "starts containers; ci/test runs it"]
 fn chaos_passes_a_service_without_a_group() {
     let schedule = "--events 20 --faults kill --fault-count 1 --no-shrink";
-    let options = format!("chaos --broker kafka --single-instance {schedule}");
+    let options = format!("chaos --broker kafka --single-instance --partitions 1 {schedule}");
     let cells = run_design(&options, "no-group insert", 0);
     expect_cell(&cells, "chaos/seed-1", "pass", &["kill"]);
 }
