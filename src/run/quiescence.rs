@@ -32,20 +32,22 @@ fn writes<'a>(spec: &StateSpec, all: impl Iterator<Item = &'a Table>) -> Writes 
     judged.map(|table| (table.label(), table.writes)).collect()
 }
 
-/// The judged tables and topics with their write counts.
-async fn current_writes(stage: &Stage, spec: &StateSpec) -> Result<Writes, EnvError> {
-    let (tables, topics) = tokio::try_join!(stage.ledger.service_tables(), topics(stage))?;
-    Ok(writes(spec, tables.iter().chain(&topics)))
+/// The service's tables and topics, with their write counts.
+async fn counted_tables(stage: &Stage) -> Result<Vec<Table>, EnvError> {
+    let (mut tables, topics) = tokio::try_join!(stage.ledger.service_tables(), topics(stage))?;
+    tables.extend(topics);
+    Ok(tables)
 }
 
-/// Whether the service has written as much as it does without faults.
-pub(super) async fn has_written_all(stage: &Stage) -> bool {
+async fn current_writes(stage: &Stage, spec: &StateSpec) -> Result<Writes, EnvError> {
+    Ok(writes(spec, counted_tables(stage).await?.iter()))
+}
+
+/// Whether the service has written as much as in its fault-free runs.
+pub(super) async fn has_written_all(stage: &Stage, references: &[History]) -> bool {
     let Some(spec) = stage.unit.state() else { return false };
-    let Ok((tables, topics)) = tokio::try_join!(stage.ledger.service_tables(), topics(stage))
-    else {
-        return false;
-    };
-    !spec.lacks_writes(&[tables, topics].concat(), &Vec::from_iter(&references(stage)))
+    let Ok(tables) = counted_tables(stage).await else { return false };
+    !spec.lacks_writes(&tables, &Vec::from_iter(references))
 }
 
 /// A period in which the service wrote nothing.
@@ -132,7 +134,7 @@ async fn may_resume(
     quiet: &Quiet,
 ) -> Result<bool, EnvError> {
     let [first, second] = references else { return Ok(false) };
-    if spec.withheld.is_some() || has_written_all(stage).await {
+    if spec.withheld.is_some() || has_written_all(stage, references).await {
         return Ok(false);
     }
     // A job table is often ignored, because its attempt counters vary.

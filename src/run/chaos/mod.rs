@@ -13,8 +13,9 @@ use tokio::sync::watch;
 
 use self::agenda::{Agenda, Entry};
 use super::stage::{Hired, LOOK_EVERY, Stage};
-use super::{feed, monitor, nemesis, program, quiescence, staff};
+use super::{feed, monitor, nemesis, program, quiescence, staff, state};
 use crate::checks::CheckSpec;
+use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::faults::ground::Ground;
 use crate::names::{Cause, EventSet, Role};
@@ -182,6 +183,7 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
     let (board, chaos, events) = (&stage.board, &stage.board.chaos, stage.unit.workload.events);
     // A service receives messages long before it handles them, so only its frames count.
     let reports = stage.unit.workers.get(&spec.worker).is_some_and(|own| own.program.is_none());
+    let references = state::references(stage);
     let (began, mut moved, mut last) = (Instant::now(), Instant::now(), None);
     let (mut allowed, mut nudged, mut has_resent, mut has_restarted) = (1, began, false, false);
     loop {
@@ -232,7 +234,8 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
                 has_resent = true;
                 chaos.close();
                 stage.beside(resend);
-            } else if !has_restarted && is_idle && may_have_lost_last_ack(stage).await {
+            } else if !has_restarted && is_idle && may_have_lost_last_ack(stage, &references).await
+            {
                 has_restarted = true;
                 restart_idle(stage, spec, ready);
             }
@@ -326,8 +329,9 @@ fn effects_owed(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
 
 /// A consumer may leave a lost offset commit or cumulative ACK to its next one. After the last
 /// event there is none, so the backlog of a correct consumer would never drain.
-async fn may_have_lost_last_ack(stage: &Stage) -> bool {
-    stage.unit.broker.semantics().assigns_partitions || quiescence::has_written_all(stage).await
+async fn may_have_lost_last_ack(stage: &Stage, references: &[History]) -> bool {
+    stage.unit.broker.semantics().assigns_partitions
+        || quiescence::has_written_all(stage, references).await
 }
 
 fn restart_idle(stage: &Arc<Stage>, spec: &ChaosSpec, ready: Vec<Process>) {
