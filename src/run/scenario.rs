@@ -155,10 +155,6 @@ async fn start_workers(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError
             provision::audit(stage).await?;
         }
     }
-    start_all(stage, workers).await
-}
-
-async fn start_all(stage: &Stage, workers: Vec<&String>) -> Result<(), EnvError> {
     for worker in workers {
         staff::start_worker(stage, worker).await?;
     }
