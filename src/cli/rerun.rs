@@ -85,7 +85,7 @@ fn add_producers(plan: &Plan, manifests: &mut Vec<(Manifest, PathBuf)>) -> Vec<P
         if manifests.iter().any(|(manifest, _)| manifest.name == *worker) {
             continue;
         }
-        // Whoever only publishes was hired beside them, and is hired again.
+        // The earlier run added its producer without --workers, so this one does too.
         let publishes = plan.units.iter().all(|unit| unit.worker_manifest != *worker);
         let is_hired = |manifest: &Manifest| publishes && manifest.name == *worker;
         if let Some(found) = select::of_this_project(is_hired) {
