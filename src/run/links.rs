@@ -379,9 +379,7 @@ fn is_due(stage: &Stage, fault: &FaultSpec, server: ServerKind, frame: &Frame) -
     if !names.get(&server).is_some_and(|name| goes_by(&frame.kind, name)) || is_early {
         return false;
     }
-    if let FaultSpec::Frame(spec) = fault
-        && matches!(spec.action, FrameAction::Error(error) if !error.fits(frame))
-    {
+    if matches!(fault, FaultSpec::Frame(spec) if !spec.action.applies_to(frame)) {
         return false;
     }
     match which {

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::PointTrigger;
+use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
 /// Synchronizes workers on one event. Every process of these workers must either pause at the
@@ -25,6 +26,10 @@ pub struct BarrierSpec {
 }
 
 impl BarrierSpec {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        Descriptor::new("barrier", &self.id, Trigger::Failpoint(&self.when), "INB-2")
+    }
+
     /// Whether processes of this worker have to come.
     pub fn wants(&self, worker: &str) -> bool {
         self.when.worker == worker || self.with.iter().any(|name| name == worker)

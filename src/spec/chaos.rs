@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::FaultSpec;
 use super::cut::{HowCut, Server};
+use super::descriptor::{Descriptor, Trigger};
+use super::frame::FrameAction;
 use super::restart::HowDown;
 use super::time::Time;
 use crate::names::{BrokerKind, ID_PATTERN, wire_name};
@@ -150,6 +152,13 @@ pub(crate) struct Setting {
 }
 
 impl ChaosSpec {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        Descriptor {
+            affects_any_event: true,
+            ..Descriptor::new("chaos", &self.id, Trigger::Schedule, "LIFE-1")
+        }
+    }
+
     pub(crate) fn of(faults: &[FaultSpec]) -> Option<&Self> {
         faults.iter().find_map(|fault| match fault {
             FaultSpec::Chaos(spec) => Some(spec),
@@ -171,12 +180,30 @@ impl ChaosSpec {
 
 impl Step {
     pub(crate) fn new(fault: Kind, event: u32) -> Self {
-        let (at, skip, delay, lasts, link, cut, down, error) = Default::default();
-        Self { fault, event, at, skip, delay, lasts, link, cut, down, error }
+        Self {
+            fault,
+            event,
+            at: None,
+            skip: None,
+            delay: None,
+            lasts: None,
+            link: None,
+            cut: None,
+            down: None,
+            error: None,
+        }
     }
 
+    /// The server whose connections the step affects.
     pub(crate) fn link(&self) -> Server {
         self.link.unwrap_or(Server::Broker)
+    }
+
+    /// The action for the next request that it applies to, if the step [fails a request].
+    ///
+    /// [fails a request]: Kind::fails_request
+    pub(crate) fn frame_action(&self) -> Option<FrameAction> {
+        self.error.map(FrameAction::Error)
     }
 
     pub(crate) fn down(&self) -> HowDown {
@@ -208,18 +235,14 @@ impl Kind {
         match self {
             Self::BrokerRestart | Self::LeaderLoss | Self::Partition => Some(Server::Broker),
             Self::DatabaseRestart => Some(Server::Database),
-            Self::Kill
-            | Self::Terminate
-            | Self::Freeze
-            | Self::Stall
-            | Self::ScaleUp
-            | Self::ScaleDown
-            | Self::Cut
-            | Self::DropFrame
-            | Self::DelayFrame
-            | Self::ErrorResponse
-            | Self::Unload => None,
+            _ => None,
         }
+    }
+
+    /// Whether the fault is one action of the proxy on one request. Such a fault has no duration,
+    /// and is injected and confirmed through [`Step::frame_action`] alone.
+    pub(crate) fn fails_request(self) -> bool {
+        self == Self::ErrorResponse
     }
 
     /// Whether holding a frame is the fault itself.

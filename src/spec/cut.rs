@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::PointTrigger;
+use super::descriptor::{Descriptor, Trigger};
 use super::time::Time;
 use crate::names::{ID_PATTERN, ServerKind};
 
@@ -23,6 +24,20 @@ pub struct CutSpec {
     pub begins: Begin,
     /// Time until the fault is healed.
     pub lasts: Time,
+}
+
+impl CutSpec {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        let trigger = match &self.begins {
+            Begin::At(failpoint) => Trigger::Failpoint(failpoint),
+            Begin::InPhase(phase) => Trigger::InPhase { phase, frame: None },
+        };
+        Descriptor {
+            affects_any_event: true,
+            receipt_needs_all_events: true,
+            ..Descriptor::new("cut", &self.id, trigger, "LIFE-1")
+        }
+    }
 }
 
 /// The trigger of a network fault.

@@ -1,15 +1,17 @@
 //! The `frame` fault: an action on one protocol frame.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::descriptor::{Descriptor, Trigger};
 use super::time::Time;
 use super::{EventRef, PointTrigger};
-use crate::names::{ID_PATTERN, Point, ServerKind};
-use crate::wire::BrokerError;
+use crate::names::{ID_PATTERN, Point, ServerKind, wire_name};
+use crate::wire::{BrokerError, Frame};
 
 /// A fault that the proxy injects into a worker's protocol frames.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -148,9 +150,52 @@ pub enum FrameAction {
 }
 
 impl FrameAction {
-    /// Whether it takes the worker from all of its servers at once.
+    /// Whether the action disconnects the worker from all of its servers at once.
     pub fn parts(self) -> bool {
         matches!(self, Self::DieBefore | Self::DieAfter)
+    }
+
+    /// Whether the proxy holds the frame until the worker has been killed.
+    pub fn holds(self) -> bool {
+        matches!(self, Self::Hold | Self::Swallow)
+    }
+
+    /// Whether the action is possible on this frame. Other frames do not count for `which`.
+    pub(crate) fn applies_to(self, frame: &Frame) -> bool {
+        match self {
+            Self::Error(error) => error.fits(frame),
+            _ => true,
+        }
+    }
+
+    /// How many copies of the frame the proxy must have forwarded for the receipt to be valid.
+    pub(crate) fn forwarded_copies(self) -> RangeInclusive<u32> {
+        match self {
+            Self::Error(error) if error.is_applied() => 1..=1,
+            Self::Error(_) => 0..=0,
+            Self::Drop | Self::Sever | Self::Swallow | Self::Forget | Self::DieBefore => 0..=0,
+            Self::Delay(_) | Self::SeverAfter | Self::DieAfter => 1..=1,
+            Self::Duplicate => 2..=2,
+            // A frame for a worker that has exited cannot be forwarded.
+            Self::Hold | Self::Terminate | Self::HandOver => 0..=1,
+        }
+    }
+
+    /// The action in the words of a receipt.
+    pub(crate) fn label(self) -> String {
+        match (self, self.error_name()) {
+            (Self::Delay(time), _) => format!("delayed by {time}"),
+            (_, Some(error)) => format!("failed with {error}"),
+            (_, None) => wire_name(&self),
+        }
+    }
+
+    /// The error that the client gets, if the action fails a request.
+    pub(crate) fn error_name(self) -> Option<String> {
+        match self {
+            Self::Error(error) => Some(error.to_string()),
+            _ => None,
+        }
     }
 }
 
@@ -165,14 +210,15 @@ pub enum AfterFrame {
     StayDead,
 }
 
-impl FrameAction {
-    /// Whether the frame waits for the end of its worker.
-    pub fn holds(self) -> bool {
-        matches!(self, Self::Hold | Self::Swallow)
-    }
-}
-
 impl FrameSpec {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        Descriptor {
+            restarts_worker: self.then == Some(AfterFrame::Restart),
+            affects_any_event: true,
+            ..Descriptor::new("frame", &self.id, Trigger::Frame(self), "PRD-2")
+        }
+    }
+
     /// The point at which the worker waits for its end, if it is to be killed.
     pub fn hold(&self) -> Option<PointTrigger> {
         // Whoever gets no answer from the database has the event in hand, whatever it does first.

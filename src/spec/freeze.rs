@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::PointTrigger;
+use super::descriptor::{Descriptor, Trigger};
 use super::stall::StallEnd;
 use crate::names::ID_PATTERN;
 
@@ -19,4 +20,10 @@ pub struct FreezeSpec {
     pub when: PointTrigger,
     /// The condition for resuming the process.
     pub until: StallEnd,
+}
+
+impl FreezeSpec {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        Descriptor::new("freeze", &self.id, Trigger::Failpoint(&self.when), "LIFE-2")
+    }
 }

@@ -5,6 +5,7 @@ pub mod admin;
 pub mod barrier;
 pub(crate) mod chaos;
 pub mod cut;
+pub(crate) mod descriptor;
 pub mod frame;
 pub mod freeze;
 pub mod kill;
@@ -23,13 +24,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use admin::AdminAction;
-use frame::{AfterFrame, FrameTrigger};
-use kill::AfterKill;
+use descriptor::{Descriptor, Trigger};
+use frame::FrameTrigger;
 
 use crate::names::{ID_PATTERN, Point, ServerKind};
 
 /// A fault to inject.
-// Match without wildcards, so that the compiler finds every place that a new fault affects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FaultSpec {
@@ -63,225 +63,140 @@ pub enum FaultSpec {
 }
 
 impl FaultSpec {
-    /// The fault's own id inside its scenario.
+    pub(crate) fn describe(&self) -> Descriptor<'_> {
+        match self {
+            Self::Kill(spec) => spec.describe(),
+            Self::Stall(spec) => spec.describe(),
+            Self::Freeze(spec) => spec.describe(),
+            Self::Barrier(spec) => spec.describe(),
+            Self::Withhold(spec) => spec.describe(),
+            Self::Admin(spec) => spec.describe(),
+            Self::Cut(spec) => spec.describe(),
+            Self::Frame(spec) => spec.describe(),
+            Self::Restart(spec) => spec.describe(),
+            Self::Skew(spec) => spec.describe(),
+            Self::Swap(spec) => spec.describe(),
+            Self::Terminate(spec) => spec.describe(),
+            Self::Chaos(spec) => spec.describe(),
+        }
+    }
+
+    /// The fault's id, which is unique within its scenario.
     pub fn id(&self) -> &str {
+        self.describe().id
+    }
+
+    /// Whether the fault takes down a server of this kind, for every unit that uses it.
+    pub fn takes_down(&self, kind: ServerKind) -> bool {
+        let is_target = |server: Option<cut::Server>| server.is_some_and(|server| server.is(kind));
         match self {
-            Self::Kill(spec) => &spec.id,
-            Self::Terminate(spec) => &spec.id,
-            Self::Stall(spec) => &spec.id,
-            Self::Freeze(spec) => &spec.id,
-            Self::Barrier(spec) => &spec.id,
-            Self::Withhold(spec) => &spec.id,
-            Self::Admin(spec) => &spec.id,
-            Self::Restart(spec) => &spec.id,
-            Self::Cut(spec) => &spec.id,
-            Self::Frame(spec) => &spec.id,
-            Self::Chaos(spec) => &spec.id,
-            Self::Skew(spec) => &spec.id,
-            Self::Swap(spec) => &spec.id,
+            Self::Chaos(spec) => spec.steps.iter().any(|step| is_target(step.fault.server())),
+            _ => is_target(self.describe().stops_server),
         }
     }
 
-    /// Whether it takes a server of this kind down, under whoever else works there.
-    pub fn takes_down(&self, server: ServerKind) -> bool {
-        let stops = |step: &chaos::Step| step.fault.server().is_some_and(|own| own.is(server));
-        matches!(self, Self::Restart(spec) if spec.target.is(server))
-            || matches!(self, Self::Chaos(spec) if spec.steps.iter().any(stops))
-            || self.exchanges(server)
+    /// Whether the fault leaves a server of this kind on another version.
+    pub fn exchanges(&self, kind: ServerKind) -> bool {
+        matches!(self, Self::Swap(spec) if spec.target.is(kind))
     }
 
-    /// Whether it leaves another version of a server of this kind.
-    pub fn exchanges(&self, server: ServerKind) -> bool {
-        matches!(self, Self::Swap(spec) if spec.target.is(server))
+    /// Whether the fault changes a server of this kind, so that no other unit can use it later.
+    pub fn changes_for_good(&self, kind: ServerKind) -> bool {
+        let raises_features =
+            matches!(self, Self::Admin(spec) if spec.action == AdminAction::RaiseFeatures);
+        self.exchanges(kind) || raises_features && kind == ServerKind::Kafka
     }
 
-    /// Whether it leaves a server of this kind another one than it was, for good.
-    pub fn changes_for_good(&self, server: ServerKind) -> bool {
-        let raises = matches!(self, Self::Admin(spec) if spec.action == AdminAction::RaiseFeatures);
-        self.exchanges(server) || raises && server == ServerKind::Kafka
-    }
-
-    /// The phase in which it takes a server down, and the frame over which it does, if over one.
+    /// The phase in which the fault takes a server down, and the frame that triggers it, if any.
     pub fn goes_down(&self) -> Option<(&str, Option<&FrameTrigger>)> {
-        match self {
-            Self::Restart(spec) => Some((&spec.in_phase, spec.at.as_ref())),
-            Self::Swap(spec) => Some((&spec.in_phase, spec.at.as_ref())),
-            Self::Kill(_)
-            | Self::Terminate(_)
-            | Self::Stall(_)
-            | Self::Freeze(_)
-            | Self::Barrier(_)
-            | Self::Withhold(_)
-            | Self::Admin(_)
-            | Self::Cut(_)
-            | Self::Frame(_)
-            | Self::Chaos(_)
-            | Self::Skew(_) => None,
+        let descriptor = self.describe();
+        match (descriptor.stops_server, descriptor.trigger) {
+            (Some(_), Trigger::InPhase { phase, frame }) => Some((phase, frame)),
+            _ => None,
         }
     }
 
-    /// The point that triggers it, if a point does.
+    /// The failpoint that triggers the fault, if any.
     pub fn trigger(&self) -> Option<&PointTrigger> {
-        match self {
-            Self::Kill(spec) => Some(&spec.when),
-            Self::Terminate(spec) => Some(&spec.when),
-            Self::Stall(spec) => Some(&spec.when),
-            Self::Freeze(spec) => Some(&spec.when),
-            Self::Barrier(spec) => Some(&spec.when),
-            Self::Cut(spec) => match &spec.begins {
-                cut::Begin::At(when) => Some(when),
-                cut::Begin::InPhase(_) => None,
-            },
-            Self::Withhold(_)
-            | Self::Admin(_)
-            | Self::Frame(_)
-            | Self::Restart(_)
-            | Self::Chaos(_)
-            | Self::Skew(_)
-            | Self::Swap(_) => None,
+        match self.describe().trigger {
+            Trigger::Failpoint(failpoint) => Some(failpoint),
+            _ => None,
         }
     }
 
-    /// Whether it strikes single events, which its receipt names.
+    /// Whether the fault's receipt lists the affected events.
     pub fn names_events(&self) -> bool {
         matches!(self, Self::Restart(spec) if spec.alone_for.is_some()) || self.awaited().is_some()
     }
 
-    /// The worker that it waits for, at a point or on a link.
+    /// The worker whose failpoint or frame triggers the fault.
     pub fn awaited(&self) -> Option<&str> {
-        match self {
-            Self::Frame(spec) => Some(&spec.worker),
-            Self::Restart(_) | Self::Swap(_) => Some(&self.goes_down()?.1?.worker),
-            Self::Kill(_)
-            | Self::Terminate(_)
-            | Self::Stall(_)
-            | Self::Freeze(_)
-            | Self::Barrier(_)
-            | Self::Withhold(_)
-            | Self::Admin(_)
-            | Self::Cut(_)
-            | Self::Chaos(_)
-            | Self::Skew(_) => self.trigger().map(|when| when.worker.as_str()),
+        match self.describe().trigger {
+            Trigger::Failpoint(failpoint) => Some(&failpoint.worker),
+            Trigger::Frame(spec) => Some(&spec.worker),
+            Trigger::InPhase { frame: Some(frame), .. } => Some(&frame.worker),
+            _ => None,
         }
     }
 
-    /// The worker that it kills and starts again.
+    /// The worker that the fault ends and restarts.
     pub fn starts_again(&self) -> Option<&str> {
-        match self {
-            Self::Kill(spec) if spec.then == AfterKill::Restart => Some(&spec.when.worker),
-            Self::Terminate(spec) if spec.then == AfterKill::Restart => Some(&spec.when.worker),
-            Self::Frame(spec) if spec.then == Some(AfterFrame::Restart) => Some(&spec.worker),
-            Self::Kill(_)
-            | Self::Terminate(_)
-            | Self::Stall(_)
-            | Self::Freeze(_)
-            | Self::Barrier(_)
-            | Self::Withhold(_)
-            | Self::Admin(_)
-            | Self::Cut(_)
-            | Self::Frame(_)
-            | Self::Restart(_)
-            | Self::Chaos(_)
-            | Self::Skew(_)
-            | Self::Swap(_) => None,
-        }
+        self.awaited().filter(|_| self.describe().restarts_worker)
     }
 
-    /// The frame that it waits for on that worker's links, by server, and which one.
+    /// The frame that triggers the fault: its name for each server, and which occurrence.
     pub fn awaited_frame(&self) -> Option<(&BTreeMap<ServerKind, String>, frame::Which)> {
-        match self {
-            Self::Frame(spec) => Some((&spec.frame, spec.which)),
-            Self::Kill(_)
-            | Self::Terminate(_)
-            | Self::Stall(_)
-            | Self::Freeze(_)
-            | Self::Barrier(_)
-            | Self::Withhold(_)
-            | Self::Admin(_)
-            | Self::Cut(_)
-            | Self::Restart(_)
-            | Self::Chaos(_)
-            | Self::Skew(_)
-            | Self::Swap(_) => self.goes_down()?.1.map(|at| (&at.frame, at.which)),
+        match self.describe().trigger {
+            Trigger::Frame(spec) => Some((&spec.frame, spec.which)),
+            Trigger::InPhase { frame: Some(trigger), .. } => Some((&trigger.frame, trigger.which)),
+            _ => None,
         }
     }
 
-    /// Where processes of this worker are held for it.
+    /// The failpoint at which the processes of this worker pause for the fault.
     pub fn hold_of(&self, worker: &str) -> Option<PointTrigger> {
-        match self {
-            Self::Barrier(spec) => spec.wants(worker).then(|| spec.when.clone()),
-            Self::Frame(spec) => spec.hold().filter(|when| when.worker == worker),
-            Self::Kill(_)
-            | Self::Terminate(_)
-            | Self::Stall(_)
-            | Self::Freeze(_)
-            | Self::Withhold(_)
-            | Self::Admin(_)
-            | Self::Cut(_)
-            | Self::Restart(_)
-            | Self::Chaos(_)
-            | Self::Skew(_)
-            | Self::Swap(_) => self.trigger().filter(|when| when.worker == worker).cloned(),
-        }
-    }
-
-    /// The trigger, to be changed by a control.
-    pub fn trigger_mut(&mut self) -> Option<&mut PointTrigger> {
-        match self {
-            Self::Kill(spec) => Some(&mut spec.when),
-            Self::Terminate(spec) => Some(&mut spec.when),
-            Self::Stall(spec) => Some(&mut spec.when),
-            Self::Freeze(spec) => Some(&mut spec.when),
-            Self::Barrier(spec) => Some(&mut spec.when),
-            Self::Cut(spec) => match &mut spec.begins {
-                cut::Begin::At(when) => Some(when),
-                cut::Begin::InPhase(_) => None,
-            },
-            Self::Withhold(_)
-            | Self::Admin(_)
-            | Self::Frame(_)
-            | Self::Restart(_)
-            | Self::Chaos(_)
-            | Self::Skew(_)
-            | Self::Swap(_) => None,
-        }
-    }
-
-    /// A fault for each time that it strikes, so that each has a receipt of its own: the first one
-    /// keeps the id, the others are `id/2`, `id/3` and so on.
-    pub fn strikes(mut self) -> Vec<Self> {
-        let times = self.trigger_mut().and_then(|when| when.times.take()).unwrap_or(1);
-        let nth = |nth: u32| {
-            let mut strike = self.clone();
-            if let Some(when) = strike.trigger_mut()
-                && let EventRef::Arrival(each) = &mut when.event
-            {
-                *each = each.saturating_mul(nth);
-            }
-            if nth > 1 {
-                strike.rename(format!("{}/{nth}", self.id()));
-            }
-            strike
+        let failpoint = match self {
+            Self::Barrier(spec) => return spec.wants(worker).then(|| spec.when.clone()),
+            Self::Frame(spec) => spec.hold(),
+            _ => self.trigger().cloned(),
         };
-        (1..=times).map(nth).collect()
+        failpoint.filter(|failpoint| failpoint.worker == worker)
     }
 
-    fn rename(&mut self, id: String) {
+    /// The failpoint that triggers the fault, for a negative control that moves it.
+    pub fn trigger_mut(&mut self) -> Option<&mut PointTrigger> {
+        self.id_and_failpoint_mut().map(|(_, failpoint)| failpoint)
+    }
+
+    /// Expands `times` into one fault for each injection, so that each has its own receipt. The
+    /// first keeps the id, and the others are `id/2`, `id/3` and so on.
+    pub fn strikes(mut self) -> Vec<Self> {
+        let times = self.trigger_mut().and_then(|failpoint| failpoint.times.take()).unwrap_or(1);
+        (1..=times).map(|number| self.repetition(number)).collect()
+    }
+
+    fn repetition(&self, number: u32) -> Self {
+        let mut fault = self.clone();
+        if let Some((id, failpoint)) = fault.id_and_failpoint_mut()
+            && number > 1
+        {
+            id.push_str(&format!("/{number}"));
+            if let EventRef::Arrival(interval) = failpoint.event {
+                failpoint.event = EventRef::Arrival(interval.saturating_mul(number));
+            }
+        }
+        fault
+    }
+
+    fn id_and_failpoint_mut(&mut self) -> Option<(&mut String, &mut PointTrigger)> {
         match self {
-            Self::Kill(spec) => spec.id = id,
-            Self::Terminate(spec) => spec.id = id,
-            Self::Stall(spec) => spec.id = id,
-            Self::Freeze(spec) => spec.id = id,
-            Self::Cut(spec) => spec.id = id,
-            // No point triggers the others, or once alone.
-            Self::Barrier(_)
-            | Self::Withhold(_)
-            | Self::Admin(_)
-            | Self::Frame(_)
-            | Self::Restart(_)
-            | Self::Chaos(_)
-            | Self::Skew(_)
-            | Self::Swap(_) => {}
+            Self::Kill(kill::KillSpec { id, when, .. })
+            | Self::Terminate(terminate::TerminateSpec { id, when, .. })
+            | Self::Stall(stall::StallSpec { id, when, .. })
+            | Self::Freeze(freeze::FreezeSpec { id, when, .. })
+            | Self::Barrier(barrier::BarrierSpec { id, when, .. })
+            | Self::Cut(cut::CutSpec { id, begins: cut::Begin::At(when), .. }) => Some((id, when)),
+            _ => None,
         }
     }
 }
@@ -318,25 +233,27 @@ pub enum EventRef {
 mod tests {
     use super::*;
 
-    fn strikes(event: EventRef, times: Option<u32>) -> Vec<(String, EventRef)> {
+    fn injections(event: EventRef, times: Option<u32>) -> Vec<(String, EventRef)> {
         let when = PointTrigger { worker: "c".to_owned(), point: Point::BeforeAck, event, times };
         let until = stall::StallEnd::ReceivedElsewhere;
         let fault = FaultSpec::Stall(stall::StallSpec { id: "slow".to_owned(), when, until });
-        let told = |fault: FaultSpec| {
-            let when = fault.trigger().filter(|when| when.times.is_none());
-            (fault.id().to_owned(), when.map_or(EventRef::Ordinal(0), |when| when.event))
+        let id_and_event = |fault: FaultSpec| {
+            let failpoint = fault.trigger().expect("a failpoint");
+            assert_eq!(failpoint.times, None);
+            (fault.id().to_owned(), failpoint.event)
         };
-        fault.strikes().into_iter().map(told).collect()
+        fault.strikes().into_iter().map(id_and_event).collect()
     }
 
     #[test]
-    fn each_time_that_a_fault_strikes_is_a_fault_of_its_own() {
-        let named = |name: &str, event| (name.to_owned(), event);
-        let (third, next) = (EventRef::Arrival(3), EventRef::Arrival(6));
-        assert_eq!(strikes(third, None), [named("slow", third)]);
-        assert_eq!(strikes(third, Some(2)), [named("slow", third), named("slow/2", next)]);
-        // The same event, whenever it comes next.
+    fn each_repeated_injection_becomes_a_separate_fault() {
+        let named = |id: &str, event| (id.to_owned(), event);
+        let third = EventRef::Arrival(3);
+        let sixth = EventRef::Arrival(6);
+        assert_eq!(injections(third, None), [named("slow", third)]);
+        assert_eq!(injections(third, Some(2)), [named("slow", third), named("slow/2", sixth)]);
+        // An ordinal selects the same event at its next arrival.
         let event = EventRef::Ordinal(7);
-        assert_eq!(strikes(event, Some(2)), [named("slow", event), named("slow/2", event)]);
+        assert_eq!(injections(event, Some(2)), [named("slow", event), named("slow/2", event)]);
     }
 }

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::cut::Server;
+use super::descriptor::{Descriptor, Trigger};
 use super::frame::FrameTrigger;
 use super::time::Time;
 use crate::names::ID_PATTERN;
@@ -34,6 +35,18 @@ pub struct RestartSpec {
     /// leader goes down earlier if it has acknowledged every event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alone_for: Option<Time>,
+}
+
+impl RestartSpec {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        let trigger = Trigger::InPhase { phase: &self.in_phase, frame: self.at.as_ref() };
+        Descriptor {
+            stops_server: Some(self.target),
+            affects_any_event: true,
+            receipt_needs_all_events: true,
+            ..Descriptor::new("restart", &self.id, trigger, "ACK-1")
+        }
+    }
 }
 
 /// How a server goes down.

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::cut::Server;
+use super::descriptor::{Descriptor, Trigger};
 use super::frame::FrameTrigger;
 use super::restart::HowDown;
 use super::time::Time;
@@ -37,6 +38,18 @@ pub struct SwapSpec {
     /// path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expects: Option<Ending>,
+}
+
+impl SwapSpec {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        let trigger = Trigger::InPhase { phase: &self.in_phase, frame: self.at.as_ref() };
+        Descriptor {
+            stops_server: Some(self.target),
+            affects_any_event: true,
+            receipt_needs_all_events: true,
+            ..Descriptor::new("swap", &self.id, trigger, "VER-1")
+        }
+    }
 }
 
 /// One of the two versions of an upgrade path.

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::PointTrigger;
+use super::descriptor::{Descriptor, Trigger};
 use super::kill::AfterKill;
 use crate::names::ID_PATTERN;
 
@@ -25,4 +26,14 @@ pub struct TerminateSpec {
     pub when: PointTrigger,
     /// Whether the worker restarts after it exits.
     pub then: AfterKill,
+}
+
+impl TerminateSpec {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        let trigger = Trigger::Failpoint(&self.when);
+        Descriptor {
+            restarts_worker: self.then == AfterKill::Restart,
+            ..Descriptor::new("terminate", &self.id, trigger, "LIFE-3")
+        }
+    }
 }

@@ -1,11 +1,11 @@
-//! Faults that suites can already name and that the runner cannot inject yet.
-//! What YAML says comes in and is planned as unsupported with its reason; nothing is ever injected.
-//! A fault must never stay here once it is built: it gets a file of its own, and loses its reason.
+//! Faults that suites can name but the runner cannot inject.
+//! Their cells are planned as unsupported.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FaultSpec;
+use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
 /// Clock skew for a worker. Not implemented.
@@ -22,21 +22,16 @@ pub struct SkewSpec {
     pub by_s: i32,
 }
 
-/// Why a fault cannot be injected yet; `None` for those that can.
-pub fn reason(fault: &FaultSpec) -> Option<&'static str> {
-    match fault {
-        FaultSpec::Skew(_) => Some("clock skew is not implemented"),
-        FaultSpec::Kill(_)
-        | FaultSpec::Terminate(_)
-        | FaultSpec::Stall(_)
-        | FaultSpec::Freeze(_)
-        | FaultSpec::Barrier(_)
-        | FaultSpec::Cut(_)
-        | FaultSpec::Frame(_)
-        | FaultSpec::Withhold(_)
-        | FaultSpec::Restart(_)
-        | FaultSpec::Chaos(_)
-        | FaultSpec::Swap(_)
-        | FaultSpec::Admin(_) => None,
+impl SkewSpec {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        Descriptor {
+            affects_any_event: true,
+            ..Descriptor::new("skew", &self.id, Trigger::Start, "LIFE-2")
+        }
     }
+}
+
+/// Why the runner cannot inject a fault, or `None` if it can.
+pub fn reason(fault: &FaultSpec) -> Option<&'static str> {
+    matches!(fault, FaultSpec::Skew(_)).then_some("clock skew is not implemented")
 }

@@ -13,6 +13,7 @@ use crate::evidence::event::{Event, Exit, FaultStage, Process};
 use crate::names::{Cause, wire_name};
 use crate::plan::Unit;
 use crate::spec::chaos::{ChaosSpec, Kind, Step};
+use crate::spec::frame::FrameAction;
 use crate::spec::restart::HowDown;
 use crate::spec::terminate::SIGTERM;
 
@@ -35,7 +36,7 @@ pub(super) fn receipts(spec: &ChaosSpec, history: &History) -> Vec<FaultReport> 
             trigger: trigger(step),
             target: match (step.fault, step.fault.server()) {
                 (_, Some(server)) => wire_name(&server),
-                (Kind::Cut | Kind::ErrorResponse, _) => {
+                (kind, _) if kind == Kind::Cut || kind.fails_request() => {
                     format!("proxy to the {}", wire_name(&step.link()))
                 }
                 (Kind::Unload, _) => String::from("source"),
@@ -107,8 +108,9 @@ fn proof(step: &Step, stages: &[&FaultStage]) -> Landing {
                 format!("{} disrupted for {lasted_ms} ms", counted(*connections, "connection"));
             return if *connections > 0 { Ok(cut) } else { Err(cut) };
         }
-        (Kind::ErrorResponse, [FrameStruck { process, frame, .. }, ..]) => {
-            let error = step.error.ok_or("the step names no error")?;
+        (kind, [FrameStruck { process, frame, .. }, ..]) if kind.fails_request() => {
+            let error = step.frame_action().and_then(FrameAction::error_name);
+            let error = error.ok_or("the step names no error")?;
             format!("{frame} of {process} was answered with {error}")
         }
         (

@@ -42,21 +42,7 @@ const SLICED: [&str; 14] = [
 ];
 
 pub(super) fn can_slice(unit: &Unit) -> bool {
-    let needs_all = |fault: &FaultSpec| match fault {
-        // These receipts depend on events that the fault does not name.
-        FaultSpec::Cut(_) | FaultSpec::Restart(_) | FaultSpec::Stall(_) | FaultSpec::Swap(_) => {
-            true
-        }
-        FaultSpec::Admin(_)
-        | FaultSpec::Barrier(_)
-        | FaultSpec::Chaos(_)
-        | FaultSpec::Frame(_)
-        | FaultSpec::Freeze(_)
-        | FaultSpec::Kill(_)
-        | FaultSpec::Skew(_)
-        | FaultSpec::Terminate(_)
-        | FaultSpec::Withhold(_) => false,
-    };
+    let needs_all = |fault: &FaultSpec| fault.describe().receipt_needs_all_events;
     unit.checks.iter().all(|check| SLICED.contains(&check.name()))
         && !unit.scope.faults.iter().any(needs_all)
 }

@@ -13,7 +13,7 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::{Point, wire_name};
 use crate::spec::admin::AdminSpec;
-use crate::spec::cut::Begin;
+use crate::spec::descriptor::Trigger;
 use crate::spec::frame::AfterFrame;
 use crate::spec::freeze::FreezeSpec;
 use crate::spec::kill::AfterKill;
@@ -103,23 +103,13 @@ fn receipt(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultRepo
 }
 
 fn trigger(fault: &FaultSpec) -> String {
-    match fault {
-        FaultSpec::Kill(_)
-        | FaultSpec::Terminate(_)
-        | FaultSpec::Stall(_)
-        | FaultSpec::Freeze(_)
-        | FaultSpec::Barrier(_) => fault.trigger().map_or_else(|| String::from("start"), point),
-        FaultSpec::Cut(spec) => match &spec.begins {
-            Begin::At(when) => point(when),
-            Begin::InPhase(phase) => format!("in phase {phase}"),
-        },
-        FaultSpec::Frame(spec) => wanted(spec),
-        FaultSpec::Admin(spec) => format!("after phase {}", spec.after),
-        _ => match fault.goes_down() {
-            Some((_, Some(at))) => wanted(&at.severed(fault.id())),
-            Some((phase, None)) => format!("in phase {phase}"),
-            None => String::from("start"),
-        },
+    match fault.describe().trigger {
+        Trigger::Failpoint(failpoint) => point(failpoint),
+        Trigger::Frame(spec) => wanted(spec),
+        Trigger::InPhase { frame: Some(frame), .. } => wanted(&frame.severed(fault.id())),
+        Trigger::InPhase { phase, frame: None } => format!("in phase {phase}"),
+        Trigger::AfterPhase(phase) => format!("after phase {phase}"),
+        Trigger::Start | Trigger::Schedule => String::from("start"),
     }
 }
 

@@ -50,11 +50,11 @@ pub(super) fn frame(spec: &FrameSpec, history: &History) -> Landing {
             Err(format!("{sentence}, but the worker was not killed"))
         }
         (1, _) => match super::black_box::confirmed(spec, history) {
-            None => Ok(format!("{sentence} ({})", action(spec.action))),
-            Some(Ok(state)) => Ok(format!("{sentence} ({}); {state}", action(spec.action))),
+            None => Ok(format!("{sentence} ({})", spec.action.label())),
+            Some(Ok(state)) => Ok(format!("{sentence} ({}); {state}", spec.action.label())),
             Some(Err(why)) => Err(format!("{sentence}, but {why}")),
         },
-        (more, _) => Ok(format!("{more} frames ({}); the first: {sentence}", action(spec.action))),
+        (more, _) => Ok(format!("{more} frames ({}); the first: {sentence}", spec.action.label())),
     }
 }
 
@@ -65,18 +65,7 @@ pub(super) fn struck(spec: &FrameSpec, history: &History) -> Result<(u32, String
         Which::Event(n) => history.id_at(n),
         Which::Nth(_) | Which::Since(_) | Which::During(_) | Which::Every => None,
     };
-    let copies = match spec.action {
-        FrameAction::Drop
-        | FrameAction::Sever
-        | FrameAction::Swallow
-        | FrameAction::Forget
-        | FrameAction::DieBefore => 0..=0,
-        FrameAction::Delay(_) | FrameAction::SeverAfter | FrameAction::DieAfter => 1..=1,
-        FrameAction::Duplicate => 2..=2,
-        FrameAction::Error(error) => u32::from(error.is_applied())..=u32::from(error.is_applied()),
-        // What is for a dead worker arrives nowhere.
-        FrameAction::Hold | FrameAction::Terminate | FrameAction::HandOver => 0..=1,
-    };
+    let copies = spec.action.forwarded_copies();
     let mut struck = 0;
     let mut sentence = String::new();
     for (seq, stage) in steps(history, &spec.id) {
@@ -119,14 +108,6 @@ pub(super) fn struck(spec: &FrameSpec, history: &History) -> Result<(u32, String
     match struck {
         0 => Err(format!("never triggered: no frame matched {}", wanted(spec))),
         _ => Ok((struck, sentence)),
-    }
-}
-
-fn action(action: FrameAction) -> String {
-    match action {
-        FrameAction::Delay(time) => format!("delayed by {time}"),
-        FrameAction::Error(error) => format!("failed with {error}"),
-        other => wire_name(&other),
     }
 }
 

@@ -12,7 +12,6 @@ use crate::suite::model::Until;
 use crate::suite::problem::Words;
 use crate::suite::rule::Rule;
 use crate::suite::scene::Scene;
-use crate::suite::validate::faults::kind;
 use crate::suite::vocabulary::check_events;
 
 pub(super) fn lint(scene: &mut Scene) {
@@ -25,7 +24,7 @@ pub(super) fn lint(scene: &mut Scene) {
         if is_resolved && !is_read && !scenario.checks.is_empty() {
             let message = format!("no check observes the impact of fault `{}`", fault.id());
             let words = Words::new(message).note(contract(clause(scene, fault)));
-            let route = faults.item(index).key(kind(fault));
+            let route = faults.item(index).key(fault.describe().keyword);
             scene.say(Rule::FaultUnobserved, &route, words);
         }
     }
@@ -70,7 +69,7 @@ fn reads(scene: &Scene, check: &CheckSpec, fault: &FaultSpec) -> bool {
         None if is_about_letters(fault) => set != Some(EventSet::Healthy),
         None => true,
     };
-    if is_wide(fault) {
+    if fault.describe().affects_any_event {
         return true;
     }
     let is_letters = is_about_letters(fault);
@@ -127,25 +126,6 @@ fn reads(scene: &Scene, check: &CheckSpec, fault: &FaultSpec) -> bool {
             CheckSpec::Overlap(_) | CheckSpec::WithinLimit(_) => is_stall,
             CheckSpec::NotAdvanced(spec) => spec.during == fault.id(),
         }
-}
-
-/// Faults of servers, links and clocks: everybody who works meanwhile can notice them.
-fn is_wide(fault: &FaultSpec) -> bool {
-    match fault {
-        FaultSpec::Restart(_)
-        | FaultSpec::Cut(_)
-        | FaultSpec::Frame(_)
-        | FaultSpec::Chaos(_)
-        | FaultSpec::Skew(_)
-        | FaultSpec::Swap(_) => true,
-        FaultSpec::Kill(_)
-        | FaultSpec::Terminate(_)
-        | FaultSpec::Stall(_)
-        | FaultSpec::Freeze(_)
-        | FaultSpec::Barrier(_)
-        | FaultSpec::Admin(_) => false,
-        FaultSpec::Withhold(spec) => spec.piece == Piece::Subscription,
-    }
 }
 
 fn is_about_letters(fault: &FaultSpec) -> bool {
@@ -219,19 +199,5 @@ fn input_reaches(scene: &Scene, check: &CheckSpec) -> bool {
 
 fn clause(scene: &Scene, fault: &FaultSpec) -> &'static str {
     let role = fault.trigger().and_then(|when| scene.worker(&when.worker)).map(|spec| spec.role);
-    match fault {
-        _ if role == Some(Role::Redriver) => "RDR-3",
-        FaultSpec::Kill(_) => "ACK-3",
-        FaultSpec::Stall(_) | FaultSpec::Freeze(_) | FaultSpec::Skew(_) => "LIFE-2",
-        FaultSpec::Barrier(_) => "INB-2",
-        FaultSpec::Terminate(_) => "LIFE-3",
-        FaultSpec::Cut(_) | FaultSpec::Chaos(_) => "LIFE-1",
-        FaultSpec::Frame(_) => "PRD-2",
-        FaultSpec::Swap(_) => "VER-1",
-        FaultSpec::Restart(_) => "ACK-1",
-        FaultSpec::Withhold(spec) if spec.piece == Piece::DeadLetterTopic => "DLT-2",
-        FaultSpec::Admin(spec) if spec.topic == TopicRole::Source => "ACK-1",
-        FaultSpec::Admin(spec) if spec.topic == TopicRole::Retry => "RTY-2",
-        FaultSpec::Withhold(_) | FaultSpec::Admin(_) => "DLQ-1",
-    }
+    if role == Some(Role::Redriver) { "RDR-3" } else { fault.describe().clause }
 }

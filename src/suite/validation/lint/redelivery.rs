@@ -13,7 +13,6 @@ use crate::suite::handler::Selection;
 use crate::suite::problem::Words;
 use crate::suite::rule::Rule;
 use crate::suite::scene::Scene;
-use crate::suite::validate::faults::kind;
 use crate::suite::vocabulary::ack_timeout_option;
 
 /// The workers' own option for how long an inbox row is kept (`docs/worker-protocol.md`, section
@@ -122,7 +121,7 @@ fn stalls(scene: &mut Scene) {
         if !looks(scene, |set| can_hold(scene, when, set)) {
             let message =
                 format!("fault `{id}` exceeds the ack timeout, but no check covers the redelivery");
-            let route = faults.item(index).key(kind(&fault.value)).key("until");
+            let route = faults.item(index).key(fault.value.describe().keyword).key("until");
             let words = Words::new(message).note(contract("LIFE-2"));
             scene.say(Rule::RedeliveryUnchecked, &route, words);
         }

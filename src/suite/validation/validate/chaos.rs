@@ -100,7 +100,7 @@ fn absolute(scene: &mut Scene, route: &Route, time: Option<Time>) {
 fn keys(scene: &mut Scene, route: &Route, step: &Step) {
     let (kind, name) = (step.fault, wire_name(&step.fault));
     let goes_down = kind.server().is_some() && kind != Kind::Partition;
-    let is_instant = matches!(kind, Kind::Unload | Kind::ErrorResponse);
+    let is_instant = kind == Kind::Unload || kind.fails_request();
     for (key, is_unused, why) in [
         ("skip", step.skip.is_some() && step.at.is_none(), " without `at`"),
         ("delay", step.delay.is_some() && step.at.is_some(), " with `at`"),

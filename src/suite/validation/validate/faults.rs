@@ -28,7 +28,7 @@ pub(super) fn validate(scene: &mut Scene) {
     let mut ids = BTreeSet::new();
     for (index, fault) in scene.scenario.faults.iter().enumerate() {
         let fault = &fault.value;
-        let route = faults.item(index).key(kind(fault));
+        let route = faults.item(index).key(fault.describe().keyword);
         scene.is_named(&route.key("id"), fault.id());
         if !ids.insert(fault.id()) {
             scene.report(
@@ -338,25 +338,6 @@ fn admin(scene: &mut Scene, route: &Route, spec: &AdminSpec) {
     if spec.topic == TopicRole::Retry && !scene.puts_off() {
         let message = "no handler sends events to the retry topic";
         scene.report(Rule::NothingToExamine, &route.key("topic"), message);
-    }
-}
-
-/// The word of the action, as in YAML.
-pub(in crate::suite) fn kind(fault: &FaultSpec) -> &'static str {
-    match fault {
-        FaultSpec::Kill(_) => "kill",
-        FaultSpec::Terminate(_) => "terminate",
-        FaultSpec::Stall(_) => "stall",
-        FaultSpec::Freeze(_) => "freeze",
-        FaultSpec::Barrier(_) => "barrier",
-        FaultSpec::Withhold(_) => "withhold",
-        FaultSpec::Admin(_) => "admin",
-        FaultSpec::Restart(_) => "restart",
-        FaultSpec::Cut(_) => "cut",
-        FaultSpec::Frame(_) => "frame",
-        FaultSpec::Chaos(_) => "chaos",
-        FaultSpec::Skew(_) => "skew",
-        FaultSpec::Swap(_) => "swap",
     }
 }
 

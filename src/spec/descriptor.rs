@@ -1,0 +1,64 @@
+//! Describes a fault to the code that does not depend on its kind: planning, linting and the
+//! triggers of a running unit. Each kind builds its descriptor next to its YAML type.
+
+use super::PointTrigger;
+use super::cut::Server;
+use super::frame::{FrameSpec, FrameTrigger};
+
+/// What starts a fault.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Trigger<'a> {
+    /// The start of the unit, before any worker runs.
+    Start,
+    /// A worker pauses at a failpoint.
+    Failpoint(&'a PointTrigger),
+    /// The proxy sees a frame of a worker.
+    Frame(&'a FrameSpec),
+    /// A phase reaches its midpoint or, if `frame` is given, that frame.
+    InPhase { phase: &'a str, frame: Option<&'a FrameTrigger> },
+    /// A phase has ended.
+    AfterPhase(&'a str),
+    /// A chaos schedule, in which each step has its own trigger.
+    Schedule,
+}
+
+/// The properties of one fault.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Descriptor<'a> {
+    /// The YAML key of the fault's kind.
+    pub keyword: &'static str,
+    pub id: &'a str,
+    pub trigger: Trigger<'a>,
+    /// The clause of the delivery contract that the fault usually tests.
+    pub clause: &'static str,
+    /// The server that the fault takes down, for every unit that uses it.
+    pub stops_server: Option<Server>,
+    /// Whether the fault ends the worker that triggered it and starts it again.
+    pub restarts_worker: bool,
+    /// Whether the fault can affect any event in progress, not only the one that triggered it.
+    pub affects_any_event: bool,
+    /// Whether the receipt depends on events that the fault does not name. Such a history cannot
+    /// be judged in slices.
+    pub receipt_needs_all_events: bool,
+}
+
+impl<'a> Descriptor<'a> {
+    /// A fault that affects one event, and stops neither a server nor a worker.
+    pub(super) fn new(
+        keyword: &'static str,
+        id: &'a str,
+        trigger: Trigger<'a>,
+        clause: &'static str,
+    ) -> Self {
+        Self {
+            keyword,
+            id,
+            trigger,
+            clause,
+            stops_server: None,
+            restarts_worker: false,
+            affects_any_event: false,
+            receipt_needs_all_events: false,
+        }
+    }
+}
