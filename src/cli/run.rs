@@ -28,7 +28,7 @@ use crate::env::settings::Settings;
 use crate::env::sweep::{SweepScope, sweep};
 use crate::plan::{Plan, Request};
 use crate::reports::progress::{Progress, ProgressEvent};
-use crate::run::Notices;
+use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{Executed, Next, ReadyWorker, Setup, execute_saving};
 use crate::run::servers::BootSetup;
@@ -295,7 +295,7 @@ fn finish(out: &Path) -> Result<Finished, String> {
     Ok(Finished { report, dir: new })
 }
 
-async fn sweep_dead_runs(engine: &Engine, notices: &Notices) {
+async fn sweep_dead_runs(engine: &Engine, notices: &ProgressSender) {
     match sweep(engine, SweepScope::DeadRuns).await {
         Ok(swept) if swept.runs.is_empty() => {}
         Ok(swept) => {
@@ -314,7 +314,7 @@ async fn sweep_dead_runs(engine: &Engine, notices: &Notices) {
 }
 
 /// Shows progress until the last sender is gone.
-fn show_progress(progress: Progress) -> (Notices, tokio::task::JoinHandle<()>) {
+fn show_progress(progress: Progress) -> (ProgressSender, tokio::task::JoinHandle<()>) {
     let (sender, mut events) = mpsc::unbounded_channel();
     let showing = tokio::spawn(async move {
         while let Some(event) = events.recv().await {
@@ -328,7 +328,7 @@ fn show_progress(progress: Progress) -> (Notices, tokio::task::JoinHandle<()>) {
 async fn build_workers(
     plan: &Plan,
     manifests: &[(Manifest, PathBuf)],
-    notices: &Notices,
+    notices: &ProgressSender,
     mut cancel: watch::Receiver<bool>,
 ) -> BTreeMap<String, Result<ReadyWorker, EnvError>> {
     let mut workers = BTreeMap::new();

@@ -94,11 +94,11 @@ pub trait Ground: Send + Sync {
     /// What was seen of the unit's connections to a server.
     fn traffic(&self, link: Server) -> Traffic;
     /// A server of the unit, to be taken down; of a cluster the broker that leads every topic.
-    fn machine(&self, server: Server) -> &dyn Machine;
+    fn machine(&self, server: Server) -> &dyn ServerControl;
     /// The versions between which servers of the unit are exchanged, if any are.
     fn path(&self) -> Option<&PathSpec>;
     /// The other brokers of a cluster.
-    fn followers(&self) -> Vec<&dyn Machine>;
+    fn followers(&self) -> Vec<&dyn ServerControl>;
     /// Events of which a publication was confirmed since the phase began.
     fn confirmed_in_phase(&self) -> Vec<String>;
     /// Whether a frame is held on its link for a fault that waited for it.
@@ -113,7 +113,7 @@ pub trait Ground: Send + Sync {
 
 /// A server's container, and the observer's own way into it.
 #[async_trait]
-pub trait Machine: Send + Sync {
+pub trait ServerControl: Send + Sync {
     /// What the engine says of it now.
     async fn state(&self) -> Result<ContainerState, EnvError>;
     /// Takes it down; gives what the engine shows then.
@@ -135,3 +135,6 @@ pub trait Machine: Send + Sync {
     /// Waits until the readiness probe succeeds, at most so long.
     async fn ready(&self, patience: Duration) -> Result<(), EnvError>;
 }
+
+#[cfg(not(test))]
+pub use crate::compat::faults::ground::*;

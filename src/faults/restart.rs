@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 
 use super::frame::FrameTrigger;
-use super::ground::{Ground, Machine};
+use super::ground::{Ground, ServerControl};
 use super::{Fault, LOOK_EVERY, length, middle, record};
 use crate::env::EnvError;
 use crate::evidence::event::{ContainerState, FaultStage, Process};
@@ -131,7 +131,10 @@ pub(super) fn came_back(
 }
 
 /// Leaves a server down until then, and gives what the observer is told when it asks meanwhile.
-pub(super) async fn unanswered(machine: &dyn Machine, end: Instant) -> Result<String, String> {
+pub(super) async fn unanswered(
+    machine: &dyn ServerControl,
+    end: Instant,
+) -> Result<String, String> {
     let answer = tokio::select! {
         biased;
         answer = machine.ask() => answer,

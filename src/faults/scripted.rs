@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use tempfile::TempDir;
 
 use super::cut::{HowCut, Server};
-use super::ground::{Ground, Machine};
+use super::ground::{Ground, ServerControl};
 use super::restart::HowDown;
 use super::swap::{Ending, PathSpec};
 use super::{EventRef, PointTrigger};
@@ -263,7 +263,7 @@ impl Ground for Scripted {
         Traffic { met: 1, to_workers: self.calls().len() as u64, slowed: 0 }
     }
 
-    fn machine(&self, _server: Server) -> &dyn Machine {
+    fn machine(&self, _server: Server) -> &dyn ServerControl {
         self
     }
 
@@ -271,7 +271,7 @@ impl Ground for Scripted {
         Some(&self.path)
     }
 
-    fn followers(&self) -> Vec<&dyn Machine> {
+    fn followers(&self) -> Vec<&dyn ServerControl> {
         vec![self]
     }
 
@@ -310,7 +310,7 @@ fn shown() -> ContainerState {
 }
 
 #[async_trait]
-impl Machine for Scripted {
+impl ServerControl for Scripted {
     async fn state(&self) -> Result<ContainerState, EnvError> {
         self.note("state");
         Ok(shown())

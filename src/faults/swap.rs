@@ -7,7 +7,7 @@ use std::time::Instant;
 use async_trait::async_trait;
 
 use super::cut::Server;
-use super::ground::{Ground, Machine};
+use super::ground::{Ground, ServerControl};
 use super::restart::{READY, came_back, meets_frame, unanswered, until_down, went_down};
 use super::{Fault, length, middle, record};
 use crate::env::EnvError;
@@ -61,7 +61,7 @@ impl SwapSpec {
 
     async fn exchange(
         &self,
-        machine: &dyn Machine,
+        machine: &dyn ServerControl,
         path: &PathSpec,
         ground: &dyn Ground,
     ) -> Result<(), EnvError> {
@@ -119,7 +119,7 @@ impl SwapSpec {
     /// Starts the version again that it was before.
     async fn go_back(
         &self,
-        machine: &dyn Machine,
+        machine: &dyn ServerControl,
         path: &PathSpec,
         down: Instant,
         ground: &dyn Ground,
@@ -131,7 +131,11 @@ impl SwapSpec {
     }
 
     /// Records which version answers.
-    async fn attest(&self, machine: &dyn Machine, ground: &dyn Ground) -> Result<(), EnvError> {
+    async fn attest(
+        &self,
+        machine: &dyn ServerControl,
+        ground: &dyn Ground,
+    ) -> Result<(), EnvError> {
         let attested = machine.attested().await?;
         let (version, artifact) = (attested.version, attested.artifact);
         record(ground, &self.id, FaultStage::Attested { version, artifact });

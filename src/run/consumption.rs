@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::stage::Stage;
+use super::context::UnitContext;
 use super::{nemesis, program};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
@@ -71,7 +71,7 @@ pub(super) fn wants(kind: &str) -> bool {
     kind == OFFSET_FETCH || JOINED.contains(&kind) || goes_by(kind, ACK)
 }
 
-pub(super) fn observe(stage: &Stage, process: &Process, frame: &Frame) {
+pub(super) fn observe(stage: &UnitContext, process: &Process, frame: &Frame) {
     let consumption = &stage.board.programs.consumption;
     let activity = match frame.kind.as_str() {
         kind if JOINED.contains(&kind) => {
@@ -87,12 +87,12 @@ pub(super) fn observe(stage: &Stage, process: &Process, frame: &Frame) {
         }
         _ => return,
     };
-    let worker = stage.spec_name(process).to_owned();
+    let worker = stage.worker_name(process).to_owned();
     consumption.lock().by_worker.entry(worker).or_default().insert(activity);
 }
 
 /// Takes over what the fault-free runs have shown. Under a fault, a missing ACK proves nothing.
-pub(super) fn inherit(stage: &Stage, references: &[History]) {
+pub(super) fn inherit(stage: &UnitContext, references: &[History]) {
     for destination in references.iter().flat_map(History::self_managed) {
         note_self_managed(stage, destination);
         let mut consumers = program::consumers_of(stage, destination);
@@ -116,14 +116,14 @@ pub(crate) fn has_group(references: &[History], broker: BrokerKind) -> bool {
     }
 }
 
-fn note_self_managed(stage: &Stage, destination: &str) {
+fn note_self_managed(stage: &UnitContext, destination: &str) {
     if stage.board.programs.consumption.lock().self_managed.insert(destination.to_owned()) {
         stage.recorder.record(Event::SelfManaged { destination: destination.to_owned() });
     }
 }
 
 /// In the first fault-free run, notices a service that has done its work without any ACK.
-pub(super) fn detect_self_managed(stage: &Stage, destination: &str) {
+pub(super) fn detect_self_managed(stage: &UnitContext, destination: &str) {
     let is_first_reference = stage.unit.state().is_some_and(|spec| spec.references.is_empty());
     let counters = stage.board.counters();
     let has_worked = counters.received > 0 && counters.received >= counters.confirmed;
@@ -149,7 +149,7 @@ pub(super) fn detect_self_managed(stage: &Stage, destination: &str) {
 
 /// Whether a self-managed service runs, has been sent every event, and has been idle for `pause`.
 /// An event that it never fetches is left for the checks.
-pub(super) fn caught_up(stage: &Stage, pause: Duration) -> Seen<()> {
+pub(super) fn caught_up(stage: &UnitContext, pause: Duration) -> Seen<()> {
     if let Some(worker) = program::starting(stage) {
         return Seen::NotYet(format!("{worker} has not subscribed"));
     }

@@ -3,7 +3,7 @@
 //! It must never let one unit's trouble cost another one its result.
 
 pub(crate) mod checkpoint;
-mod hire;
+mod worker_builds;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -16,10 +16,10 @@ use tokio::task::JoinSet;
 
 use self::checkpoint::{Checkpoint, describe, waits};
 use super::admission::Admission;
-use super::links::Lanes;
+use super::context::UnitContext;
+use super::proxies::UnitProxies;
 use super::servers::{BootFailure, BootSetup, Lease, Server, Servers};
-use super::stage::Stage;
-use super::{Notices, chaos, nemesis, provision, scenario, settle, state, workload};
+use super::{ProgressSender, chaos, nemesis, provision, scenario, settle, state, workload};
 use crate::env::EnvError;
 use crate::env::health::{self, HealthTrack};
 use crate::env::process::{Program, Spawner};
@@ -88,7 +88,11 @@ pub struct Executed {
 ///
 /// # Errors
 /// When not even a spawner or the output folders can be had.
-pub async fn execute(plan: &Plan, setup: Setup, notices: Notices) -> Result<Executed, EnvError> {
+pub async fn execute(
+    plan: &Plan,
+    setup: Setup,
+    notices: ProgressSender,
+) -> Result<Executed, EnvError> {
     execute_saving(plan, setup, notices, &|_| {}).await
 }
 
@@ -96,7 +100,7 @@ pub async fn execute(plan: &Plan, setup: Setup, notices: Notices) -> Result<Exec
 pub(crate) async fn execute_saving(
     plan: &Plan,
     mut setup: Setup,
-    notices: Notices,
+    notices: ProgressSender,
     save: &impl Fn(Checkpoint),
 ) -> Result<Executed, EnvError> {
     let out = setup.out.clone();
@@ -183,7 +187,7 @@ struct Shared {
     health: HealthTrack,
     permits: Semaphore,
     setup: Setup,
-    notices: Notices,
+    notices: ProgressSender,
     done: Mutex<Checkpoint>,
     /// By manifest name: the most memory that one of its processes had, in KiB.
     peaks: Mutex<BTreeMap<String, u64>>,
@@ -335,7 +339,7 @@ async fn run_on_servers(
     let database = shared.servers.acquire(&database).await.map_err(boot_failed)?;
     dedicated.extend((unit.database_lease == LeaseKind::Own).then(|| Arc::clone(&database)));
     shared.done().add_servers([&*server, &*database]);
-    let hired = hire::workers(&shared.setup, &unit)?;
+    let hired = worker_builds::workers(&shared.setup, &unit)?;
     let _ = on_stage.set(Instant::now());
     let Turn { index, of } = turn;
     let (started, ordinal) = (unit.id.clone(), index + 1);
@@ -356,7 +360,7 @@ async fn run_on_servers(
     let (said, hearing) = mpsc::unbounded_channel();
     let prefix = format!("ap-{}-{short}", shared.setup.boot.run);
     let names = broker.names(&server.prefix_or(&short, &prefix), &unit.topology, unit.puts_off());
-    let stage = Arc::new(Stage {
+    let stage = Arc::new(UnitContext {
         names: provision::names(&unit, names),
         deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
         provider: provider(&unit, recorder).await.map_err(environment)?,
@@ -378,7 +382,7 @@ async fn run_on_servers(
         lanes: Default::default(),
         strikes: Default::default(),
     });
-    Lanes::open(&stage);
+    UnitProxies::open(&stage);
     chaos::prepare(&stage, shared.setup.cancel.clone());
     let _guard = KillOnDrop(Arc::clone(&stage));
     let hearing = AbortOnDrop(tokio::spawn(nemesis::hear(Arc::clone(&stage), hearing)));
@@ -390,7 +394,7 @@ async fn run_on_servers(
 }
 
 /// Removes the unit's topics and schema from the servers that other units still use.
-async fn clear_up(stage: &Stage) {
+async fn clear_up(stage: &UnitContext) {
     let unit = &stage.unit;
     if unit.lease != LeaseKind::Own
         && let Err(error) = stage.broker.remove(&stage.names).await
@@ -416,10 +420,10 @@ async fn provider(unit: &Unit, recorder: &Recorder) -> Result<Option<Provider>, 
     Provider::open(recorder.clone(), first).await.map(Some)
 }
 
-fn note_memory(shared: &Shared, stage: &Stage) {
+fn note_memory(shared: &Shared, stage: &UnitContext) {
     let mut peaks = shared.peaks.lock().unwrap_or_else(PoisonError::into_inner);
-    for worker in stage.all() {
-        if let (Some(kib), Some(spec)) = (worker.peak_kib(), stage.spec(&worker.process)) {
+    for worker in stage.started_processes() {
+        if let (Some(kib), Some(spec)) = (worker.peak_kib(), stage.worker_spec(&worker.process)) {
             let peak = peaks.entry(stage.unit.manifest_of(spec).clone()).or_default();
             *peak = kib.max(*peak);
         }
@@ -427,16 +431,16 @@ fn note_memory(shared: &Shared, stage: &Stage) {
 }
 
 /// Whatever way a unit ends, none of its workers lives on, nor a strike that holds one.
-struct KillOnDrop(Arc<Stage>);
+struct KillOnDrop(Arc<UnitContext>);
 
 impl Drop for KillOnDrop {
     fn drop(&mut self) {
-        self.0.end_strikes();
-        for worker in self.0.alive() {
+        self.0.abort_tasks();
+        for worker in self.0.running_processes() {
             self.0.board.note_signalled(worker.process.clone(), 9);
             let _ = worker.kill();
         }
-        for worker in self.0.all() {
+        for worker in self.0.started_processes() {
             worker.end_family();
         }
     }

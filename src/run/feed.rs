@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 
-use super::stage::Stage;
+use super::context::UnitContext;
 use super::workload;
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, PlannedEvent};
@@ -121,33 +121,33 @@ pub(super) fn record_opening(unit: &Unit, recorder: &Recorder) {
     }
 }
 
-pub(super) fn streams_to(stage: &Stage, spec: &WorkerSpec) -> bool {
+pub(super) fn streams_to(stage: &UnitContext, spec: &WorkerSpec) -> bool {
     spec.role == Role::Producer
         && spec.program.is_none()
         && is_streamed(&stage.unit)
-        && stage.hired(spec).capabilities.contains(STREAMED_WORKLOAD)
+        && stage.worker_build(spec).capabilities.contains(STREAMED_WORKLOAD)
         && stage.unit.workload.attributes.iter().all(|rule| rule.has != Attribute::AbortedCopy)
 }
 
 /// Serves each producer that joins, until the unit ends.
-pub(super) fn open(stage: &Arc<Stage>) {
+pub(super) fn open(stage: &Arc<UnitContext>) {
     if !plans_late(&stage.unit) {
         stage.board.feed.lock().planned = stage.unit.workload.events;
     }
-    stage.beside(|stage| async move {
+    stage.spawn(|stage| async move {
         loop {
             stage.board.feed.joined.notified().await;
             let waiting = std::mem::take(&mut stage.board.feed.lock().waiting);
             for producer in waiting {
-                stage.beside(|stage| serve(stage, producer));
+                stage.spawn(|stage| serve(stage, producer));
             }
         }
     });
 }
 
-async fn serve(stage: Arc<Stage>, producer: Arc<LiveWorker>) {
-    let (Stage { unit, board, .. }, process) = (stage.as_ref(), &producer.process);
-    let Some(spec) = stage.spec(process) else { return };
+async fn serve(stage: Arc<UnitContext>, producer: Arc<LiveWorker>) {
+    let (UnitContext { unit, board, .. }, process) = (stage.as_ref(), &producer.process);
+    let Some(spec) = stage.worker_spec(process) else { return };
     let window = window(unit, spec);
     let chunk = window.div_ceil(CHUNKS_PER_WINDOW);
     // Repeating a confirmed event would hide its loss.
@@ -155,7 +155,7 @@ async fn serve(stage: Arc<Stage>, producer: Arc<LiveWorker>) {
     let mut publishes = workload::publishes(unit, spec.publishes.as_ref())
         .filter(|own| !resends || board.confirmations(&own.2.event) == 0);
     let (mut next, mut sent, mut last) = (publishes.next(), 0, false);
-    while !last && board.ended(process).is_none() {
+    while !last && board.exit_status(process).is_none() {
         let has_room = sent + chunk <= board.publish_results(process) + window;
         let mut items = Vec::new();
         while has_room
@@ -192,7 +192,7 @@ fn window(unit: &Unit, spec: &WorkerSpec) -> u64 {
 }
 
 /// `built` saves generating the event at `ordinal` again.
-fn plan(stage: &Stage, ordinal: u32, mut built: Option<PlannedEvent>) -> bool {
+fn plan(stage: &UnitContext, ordinal: u32, mut built: Option<PlannedEvent>) -> bool {
     stage.board.feed.plan(ordinal, |n| {
         let planned = built.take_if(|_| n == ordinal);
         let planned = planned.unwrap_or_else(|| workload::event(&stage.unit, n).0);
@@ -201,14 +201,14 @@ fn plan(stage: &Stage, ordinal: u32, mut built: Option<PlannedEvent>) -> bool {
 }
 
 /// Records the remaining events as planned, unless the workload has ended. Returns the last one.
-pub(super) fn plan_rest(stage: &Stage) -> u32 {
+pub(super) fn plan_rest(stage: &UnitContext) -> u32 {
     plan(stage, stage.unit.workload.events, None);
     stage.board.feed.lock().is_over = true;
     stage.board.feed.planned()
 }
 
 /// Completes the history's list of planned events.
-pub(super) fn close(stage: &Stage) {
+pub(super) fn close(stage: &UnitContext) {
     let events = plan_rest(stage);
     if events == stage.unit.workload.events {
         return;

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use super::consumption::Activity;
+use super::context::UnitContext;
 use super::staff::{broker_url, start_process};
-use super::stage::Stage;
 use crate::brokers::kafka::members;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, FaultStage, FaultStep, Process};
@@ -20,7 +20,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 const STANDSTILL: Duration = Duration::from_secs(10);
 
 /// Empties the Kafka groups that a worker has joined. If that fails, their sessions expire.
-pub(super) async fn evict(stage: &Stage, worker: &str) {
+pub(super) async fn evict(stage: &UnitContext, worker: &str) {
     if stage.unit.broker != BrokerKind::Kafka {
         return;
     }
@@ -44,7 +44,7 @@ pub(super) fn target(fault: &FaultSpec) -> Option<&str> {
 
 /// Starts the second instance before the first event, if the service runs DDL at start-up. Later,
 /// that DDL would wait for the held transaction.
-pub(super) async fn start_standby(stage: &Stage) -> Result<(), EnvError> {
+pub(super) async fn start_standby(stage: &UnitContext) -> Result<(), EnvError> {
     let consumption = &stage.board.programs.consumption;
     for worker in stage.unit.faults.iter().filter_map(target) {
         let [first] = &instances(stage, worker)[..] else { continue };
@@ -60,7 +60,9 @@ pub(super) async fn start_standby(stage: &Stage) -> Result<(), EnvError> {
         // If it never starts, the handover reports that.
         let _ = wait::until("a second instance", stage.deadline(), LOOK_EVERY, || async {
             let has_started = stage.board.is_ready(&second) || consumption.has_joined(&second);
-            match has_started || stage.board.ended(&second).or(stage.board.ended(first)).is_some() {
+            match has_started
+                || stage.board.exit_status(&second).or(stage.board.exit_status(first)).is_some()
+            {
                 true => Seen::Done(()),
                 false => Seen::NotYet(format!("{second} has not subscribed")),
             }
@@ -72,15 +74,15 @@ pub(super) async fn start_standby(stage: &Stage) -> Result<(), EnvError> {
 }
 
 /// The running processes of a worker.
-fn instances(stage: &Stage, worker: &str) -> Vec<Process> {
-    let running = stage.alive().into_iter().map(|live| live.process.clone());
-    running.filter(|process| stage.spec_name(process) == worker).collect()
+fn instances(stage: &UnitContext, worker: &str) -> Vec<Process> {
+    let running = stage.running_processes().into_iter().map(|live| live.process.clone());
+    running.filter(|process| stage.worker_name(process) == worker).collect()
 }
 
-async fn start_instance(stage: &Stage, worker: &str) -> Result<Process, EnvError> {
+async fn start_instance(stage: &UnitContext, worker: &str) -> Result<Process, EnvError> {
     let named = |ordinal| Process { worker: format!("{worker}-{ordinal}"), incarnation: 1 };
     let mut ordinal = stage.processes_of(worker) + 1;
-    while stage.worker(&named(ordinal)).is_some() {
+    while stage.started_process(&named(ordinal)).is_some() {
         ordinal += 1;
     }
     start_process(stage, worker, named(ordinal)).await?;
@@ -89,12 +91,12 @@ async fn start_instance(stage: &Stage, worker: &str) -> Result<Process, EnvError
 
 /// While a frame of `slow` is held, gives its unacknowledged messages to a second instance.
 pub(super) async fn hand_over(
-    stage: &Stage,
+    stage: &UnitContext,
     fault: &str,
     slow: &Process,
     event: &str,
 ) -> Result<(), EnvError> {
-    let worker = stage.spec_name(slow);
+    let worker = stage.worker_name(slow);
     let began = Instant::now();
     stage.board.programs.retire(slow);
     // Pulsar redelivers when a connection closes. A Kafka member must not rejoin meanwhile.
@@ -125,23 +127,23 @@ pub(super) async fn hand_over(
 /// Waits until another instance has got as far with the event as it can. Returns what it did, or
 /// why it did not take over.
 async fn takeover(
-    stage: &Stage,
+    stage: &UnitContext,
     slow: &Process,
     event: &str,
     standbys: &[Process],
 ) -> Result<String, String> {
-    let destination = stage.spec(slow).and_then(|spec| spec.destination.as_ref());
+    let destination = stage.worker_spec(slow).and_then(|spec| spec.destination.as_ref());
     let group = destination.and_then(|name| stage.names.destinations.get(name));
     let group = group.cloned().unwrap_or_default();
     let position = super::program::position(stage, event).await;
     let consumption = &stage.board.programs.consumption;
-    let runs_ddl = consumption.has_seen(stage.spec_name(slow), Activity::MigratesAtStart);
+    let runs_ddl = consumption.has_seen(stage.worker_name(slow), Activity::MigratesAtStart);
     let not_redelivered = || format!("{event} was not redelivered to a second instance");
     let outcome = wait::until("a handover", stage.deadline(), LOOK_EVERY, || async {
         let cursor = stage.broker.cursor(&stage.names, TopicRole::Source, &group).await;
         let is_acknowledged =
             cursor.is_ok_and(|cursor| position.iter().any(|at| cursor.acknowledges(at)));
-        let receivers = stage.board.received_after(event, slow);
+        let receivers = stage.board.later_receivers(event, slow);
         let is_blocked = stage.ledger.has_lock_wait().await.unwrap_or(false);
         let is_idle = stage.board.programs.idle_for() > STANDSTILL;
         // A new instance can prefetch the event while its start-up waits for the lock.
@@ -151,7 +153,7 @@ async fn takeover(
         Seen::Done(if is_blocked && is_starting && is_idle {
             Err(String::from("the start-up of a second instance waited for the held transaction"))
         } else if receivers.is_empty() {
-            if !is_acknowledged && stage.board.halted().is_none() {
+            if !is_acknowledged && stage.board.halt_reason().is_none() {
                 return Seen::NotYet(not_redelivered());
             }
             Err(not_redelivered())
@@ -159,7 +161,7 @@ async fn takeover(
             received("acknowledged it")
         } else if is_blocked && !is_starting {
             received("waited for a database lock")
-        } else if is_idle || stage.board.halted().is_some() {
+        } else if is_idle || stage.board.halt_reason().is_some() {
             received("made no further progress")
         } else {
             return Seen::NotYet(format!("a second instance was still handling {event}"));

@@ -3,34 +3,38 @@
 //! It must never decide what passes: nothing here reads a finding, and no unit is tried twice.
 
 pub(crate) mod admission;
-pub mod board;
 mod chaos;
 pub(crate) mod consumption;
+pub mod context;
 pub mod execute;
 pub(crate) mod external;
+mod fault_target;
 mod feed;
-mod frames;
-mod ground;
+mod frame_buffer;
 mod handover;
-pub mod links;
 mod monitor;
 pub mod nemesis;
 pub mod node;
-mod outage;
 mod outbox;
 mod phase_reads;
 mod program;
 mod programs;
+pub mod progress;
 mod provision;
+pub mod proxies;
 mod quiescence;
 pub mod scenario;
+mod server_control;
 pub mod servers;
 pub mod settle;
 pub mod staff;
-pub mod stage;
 mod state;
 mod supervisor;
 pub mod workload;
 
 /// Where progress goes.
-pub type Notices = tokio::sync::mpsc::UnboundedSender<crate::reports::progress::ProgressEvent>;
+pub type ProgressSender =
+    tokio::sync::mpsc::UnboundedSender<crate::reports::progress::ProgressEvent>;
+
+#[cfg(not(test))]
+pub use crate::compat::run::*;

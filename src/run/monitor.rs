@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::context::UnitContext;
 use super::feed;
-use super::stage::Stage;
 use crate::checks::Need;
 use crate::evidence::event::Event;
 use crate::names::TopicRole;
@@ -17,11 +17,11 @@ use crate::wait;
 const RATE_S: usize = 5;
 
 /// Runs until the unit ends.
-pub(super) async fn watch(stage: Arc<Stage>) {
+pub(super) async fn watch(stage: Arc<UnitContext>) {
     tokio::join!(report(&stage), sample(&stage));
 }
 
-async fn report(stage: &Stage) {
+async fn report(stage: &UnitContext) {
     let unit = &stage.unit;
     if !feed::is_streamed(unit) {
         return;
@@ -38,7 +38,7 @@ async fn report(stage: &Stage) {
                 (stage.recorder.triggered().len().min(spec.steps.len()), spec.steps.len())
             }
             None => {
-                let fired = unit.faults.iter().filter(|fault| stage.board.has_fired(fault.id()));
+                let fired = unit.faults.iter().filter(|fault| stage.board.is_triggered(fault.id()));
                 (fired.count(), unit.faults.len())
             }
         };
@@ -48,7 +48,7 @@ async fn report(stage: &Stage) {
     }
 }
 
-async fn sample(stage: &Stage) {
+async fn sample(stage: &UnitContext) {
     let every = match &stage.unit {
         // A chaos schedule takes its own samples.
         unit if unit.chaos().is_some() => return,
@@ -59,7 +59,7 @@ async fn sample(stage: &Stage) {
     sample_offsets(stage, every).await;
 }
 
-pub(super) async fn sample_offsets(stage: &Stage, every: Duration) {
+pub(super) async fn sample_offsets(stage: &UnitContext, every: Duration) {
     let began = Instant::now();
     loop {
         record_offsets(stage).await;
@@ -69,7 +69,7 @@ pub(super) async fn sample_offsets(stage: &Stage, every: Duration) {
 }
 
 /// Records the position of each group. A broker that is down leaves a gap.
-async fn record_offsets(stage: &Stage) {
+async fn record_offsets(stage: &UnitContext) {
     let (broker, names) = (&stage.broker, &stage.names);
     for (destination, group) in &names.destinations {
         if let Ok(backlog) = broker.backlog(names, TopicRole::Source, group).await

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::board::Place;
-use super::stage::Stage;
+use super::context::UnitContext;
+use super::progress::BarrierArrival;
 use crate::evidence::event::{At, Attested, AttestedSubject, CallResult, Event, Exit, Process};
 use crate::faults::ground::Ground;
 use crate::faults::{EventRef, FaultSpec};
@@ -18,15 +18,15 @@ use crate::workers::live::Said;
 use crate::workers::protocol::{FromWorker, LoadedClient, PROTOCOL_VERSION};
 
 /// Hears the workers of a unit until the channel closes.
-pub async fn hear(stage: Arc<Stage>, mut said: UnboundedReceiver<Said>) {
+pub async fn hear(stage: Arc<UnitContext>, mut said: UnboundedReceiver<Said>) {
     while let Some(said) = said.recv().await {
         match said {
             Said::Message(process, message) => message_came(&stage, process, message),
-            Said::Garbage(process, _) if stage.board.ended_unheard(&process) => {}
+            Said::Garbage(process, _) if stage.board.was_signalled_before_hello(&process) => {}
             // A kill at an arbitrary moment can cut the last line short.
             Said::Garbage(process, _)
                 if stage.board.chaos.has_started()
-                    && stage.board.signalled(&process) == Some(9) => {}
+                    && stage.board.signal_sent(&process) == Some(9) => {}
             Said::Garbage(process, why) => garbage_came(&stage, process, why),
             Said::TooMuch(process, claims) => too_much_came(&stage, process, claims),
             Said::Credit(credit) => drop(credit),
@@ -35,22 +35,22 @@ pub async fn hear(stage: Arc<Stage>, mut said: UnboundedReceiver<Said>) {
     }
 }
 
-fn garbage_came(stage: &Stage, process: Process, what: String) {
-    let log_tail = stage.worker(&process).map(|w| w.log_tail()).unwrap_or_default();
+fn garbage_came(stage: &UnitContext, process: Process, what: String) {
+    let log_tail = stage.started_process(&process).map(|w| w.log_tail()).unwrap_or_default();
     let detail = format!("{process}: {what}");
     stage.recorder.record(Event::WorkerMisbehaved { process, what, log_tail });
     trouble(stage, Cause::RunnerError, "worker protocol", detail);
 }
 
 /// Ends a worker that says more than its scenario can come to.
-fn too_much_came(stage: &Stage, process: Process, claims: u64) {
-    if let Some(worker) = stage.worker(&process) {
+fn too_much_came(stage: &UnitContext, process: Process, claims: u64) {
+    if let Some(worker) = stage.started_process(&process) {
         stage.board.note_signalled(process.clone(), 9);
         // One that has just been reaped has ended by itself.
         let _ = worker.kill();
     }
     // A unit that was stopped already, at its delivery cap for one, has its reason.
-    if stage.board.halted().is_none() {
+    if stage.board.halt_reason().is_none() {
         let limits = &stage.unit.limits;
         let what = format!(
             "killed after sending more than {claims} protocol messages, the limit for {} \
@@ -61,12 +61,12 @@ fn too_much_came(stage: &Stage, process: Process, claims: u64) {
     }
 }
 
-fn process_ended(stage: &Arc<Stage>, process: Process, exit: Exit) {
-    let signalled_by_us = stage.board.signalled(&process);
+fn process_ended(stage: &Arc<UnitContext>, process: Process, exit: Exit) {
+    let signalled_by_us = stage.board.signal_sent(&process);
     let event = Event::WorkerExited { process: process.clone(), exit, signalled_by_us };
     stage.recorder.record(event);
-    stage.board.note_ended(process.clone(), exit);
-    let worker = stage.spec_name(&process);
+    stage.board.note_exited(process.clone(), exit);
+    let worker = stage.worker_name(&process);
     let was_to_end = matches!(exit, Exit::Code(code) if stage.unit.may_end(worker, code));
     let is_own = signalled_by_us.is_none() && exit != Exit::Signal(9);
     let is_casualty = stage.board.chaos.has_started()
@@ -78,8 +78,8 @@ fn process_ended(stage: &Arc<Stage>, process: Process, exit: Exit) {
     if exit == Exit::Code(0) || signalled_by_us.is_some() || was_to_end {
         return;
     }
-    let log_tail = stage.worker(&process).map(|w| w.log_tail()).unwrap_or_default();
-    if let Some(error) = stage.board.gave_up(&process) {
+    let log_tail = stage.started_process(&process).map(|w| w.log_tail()).unwrap_or_default();
+    if let Some(error) = stage.board.fatal_error(&process) {
         let detail =
             format!("{process} reported a fatal error: {error}; its stderr ends with: {log_tail}");
         trouble(stage, Cause::Environment, "worker", detail);
@@ -93,18 +93,18 @@ fn process_ended(stage: &Arc<Stage>, process: Process, exit: Exit) {
 }
 
 /// Records that the evidence is not complete, and ends the story early.
-pub fn trouble(stage: &Stage, cause: Cause, place: &str, detail: String) {
+pub fn trouble(stage: &UnitContext, cause: Cause, place: &str, detail: String) {
     stage.board.halt(format!("{place}: {detail}"));
     stage.recorder.record(Event::Trouble { cause, place: place.to_owned(), detail });
 }
 
 /// What is wrong with a message at this place of a worker's talk, if anything.
-fn out_of_order(stage: &Stage, process: &Process, message: &FromWorker) -> Option<String> {
+fn out_of_order(stage: &UnitContext, process: &Process, message: &FromWorker) -> Option<String> {
     let hello = matches!(message, FromWorker::Hello { .. });
-    if stage.board.has_parted(process) {
+    if stage.board.has_sent_bye(process) {
         return Some(String::from("sent a message after `bye`"));
     }
-    if hello != stage.board.is_silent(process) {
+    if hello != stage.board.awaits_hello(process) {
         let what = if hello { "sent `hello` twice" } else { "sent a message before `hello`" };
         return Some(String::from(what));
     }
@@ -119,7 +119,7 @@ fn out_of_order(stage: &Stage, process: &Process, message: &FromWorker) -> Optio
     })
 }
 
-fn message_came(stage: &Arc<Stage>, process: Process, message: FromWorker) {
+fn message_came(stage: &Arc<UnitContext>, process: Process, message: FromWorker) {
     if let Some(what) = out_of_order(stage, &process, &message) {
         garbage_came(stage, process, what);
         return;
@@ -173,14 +173,14 @@ fn message_came(stage: &Arc<Stage>, process: Process, message: FromWorker) {
             stage.recorder.record(Event::ClaimProgress { process, redrive, done, stage: of });
         }
         FromWorker::Bye { reason, error } => {
-            stage.board.note_parted(process.clone(), error.clone());
+            stage.board.note_bye(process.clone(), error.clone());
             stage.recorder.record(Event::ClaimBye { process, reason, error });
         }
     }
 }
 
 fn hello(
-    stage: &Stage,
+    stage: &UnitContext,
     process: Process,
     protocol: u32,
     clients: BTreeMap<BrokerKind, LoadedClient>,
@@ -215,14 +215,14 @@ fn hello(
 
 /// A plan rests on the manifest's word; a worker that can do something else was not planned for.
 fn capabilities_agree(
-    stage: &Stage,
+    stage: &UnitContext,
     process: &Process,
     stated: &BTreeMap<BrokerKind, Vec<String>>,
 ) {
     let stated: BTreeSet<String> =
         stated.get(&stage.unit.broker).into_iter().flatten().cloned().collect();
-    let Some(spec) = stage.spec(process) else { return };
-    let promised = &stage.hired(spec).capabilities;
+    let Some(spec) = stage.worker_spec(process) else { return };
+    let promised = &stage.worker_build(spec).capabilities;
     if stated != *promised {
         let differ: Vec<&str> = stated.symmetric_difference(promised).map(String::as_str).collect();
         let detail = format!(
@@ -234,15 +234,17 @@ fn capabilities_agree(
     }
 }
 
-fn result_came(stage: &Arc<Stage>, result: CallResult) {
+fn result_came(stage: &Arc<UnitContext>, result: CallResult) {
     // A producer of a few messages is gone before anything else makes the runner look. On a busy
     // machine that can take a second, in which others are to be heard.
-    if result.operation == Operation::Publish && stage.board.is_first_of(&result.process) {
-        let (own, there) = (Arc::clone(stage), stage.alive());
-        tokio::task::spawn_blocking(move || own.sample_sockets_of(&there, "publish"));
+    if result.operation == Operation::Publish && stage.board.count_publish_result(&result.process) {
+        let (own, there) = (Arc::clone(stage), stage.running_processes());
+        tokio::task::spawn_blocking(move || own.record_sockets_of(&there, "publish"));
     }
     match (result.operation, result.outcome) {
-        (Operation::Ack, CallOutcome::Ok) => stage.board.note_acked(&result.process, &result.event),
+        (Operation::Ack, CallOutcome::Ok) => {
+            stage.board.note_ack_succeeded(&result.process, &result.event)
+        }
         (Operation::Publish, CallOutcome::Ok) => {
             if stage.board.confirmations(&result.event) == 0 {
                 stage.deadline.went_forward();
@@ -250,7 +252,7 @@ fn result_came(stage: &Arc<Stage>, result: CallResult) {
             stage.board.note_confirmed(&result.event, result.position.as_ref());
         }
         (Operation::DeadLetter, CallOutcome::Error | CallOutcome::Unknown) => {
-            stage.board.note_dead_letter_refused(&result.event);
+            stage.board.note_dlq_publish_failed(&result.event);
         }
         _ => {}
     }
@@ -258,25 +260,25 @@ fn result_came(stage: &Arc<Stage>, result: CallResult) {
 }
 
 /// A process was handed an event: ends a unit that is told the same thing without end.
-pub fn delivered(stage: &Stage, process: Process, event: &str) {
+pub fn delivered(stage: &UnitContext, process: Process, event: &str) {
     let deliveries = stage.board.note_received(event, process);
     let cap = stage.unit.limits.deliveries;
-    if deliveries > cap && stage.board.halted().is_none() {
+    if deliveries > cap && stage.board.halt_reason().is_none() {
         stage.recorder.record(Event::CapReached { deliveries, cap });
         stage.board.halt("the delivery cap was reached");
     }
 }
 
-fn point_reached(stage: &Arc<Stage>, at: At) {
+fn point_reached(stage: &Arc<UnitContext>, at: At) {
     stage.recorder.record(Event::ClaimAt(at.clone()));
-    if stage.board.note_at(&at) {
+    if stage.board.note_failpoint(&at) {
         stage.deadline.went_forward();
     }
     if at.point == Point::Received {
         delivered(stage, at.process.clone(), &at.event);
     }
     if at.point == Point::AckReturned {
-        stage.board.note_acknowledged(&at);
+        stage.board.note_ack_returned(&at);
     }
     if !at.held {
         return;
@@ -284,13 +286,13 @@ fn point_reached(stage: &Arc<Stage>, at: At) {
     match answer(stage, &at) {
         Answer::Stay => {}
         Answer::Strike(fault) => {
-            stage.beside(|stage| async move {
+            stage.spawn(|stage| async move {
                 if let Err(error) = fault.action().strike(&at, stage.as_ref()).await {
                     trouble(&stage, Cause::RunnerError, fault.id(), error.to_string());
                 }
                 let (unit, id) = (stage.unit.id.clone(), fault.id().to_owned());
                 let _ = stage.notices.send(ProgressEvent::FaultStruck { unit, fault: id });
-                stage.board.note_done(fault.id());
+                stage.board.note_fault_finished(fault.id());
             });
         }
         Answer::GoOn => stage.proceed(&at),
@@ -305,7 +307,7 @@ enum Answer {
     Strike(FaultSpec),
 }
 
-fn answer(stage: &Stage, at: &At) -> Answer {
+fn answer(stage: &UnitContext, at: &At) -> Answer {
     let barriers = stage.unit.faults.iter().filter_map(|fault| match fault {
         FaultSpec::Barrier(spec) => Some((fault, spec)),
         _ => None,
@@ -316,16 +318,16 @@ fn answer(stage: &Stage, at: &At) -> Answer {
             EventRef::Arrival(_) => false,
         };
         let comes = is_event && spec.when.point == at.point;
-        if !comes || !spec.wants(stage.spec_name(&at.process)) {
+        if !comes || !spec.wants(stage.worker_name(&at.process)) {
             continue;
         }
-        match stage.board.come_to_barrier(fault.id(), at) {
-            Place::First => {
-                stage.board.fire(fault.id());
+        match stage.board.arrive_at_barrier(fault.id(), at) {
+            BarrierArrival::First => {
+                stage.board.mark_triggered(fault.id());
                 return Answer::Strike(fault.clone());
             }
-            Place::Later => return Answer::Stay,
-            Place::Closed => {}
+            BarrierArrival::Later => return Answer::Stay,
+            BarrierArrival::Closed => {}
         }
     }
     if waits_for_its_end(stage, at) {
@@ -335,12 +337,13 @@ fn answer(stage: &Stage, at: &At) -> Answer {
 }
 
 /// Whether the process is to be killed over a frame about the event that it holds here.
-fn waits_for_its_end(stage: &Stage, at: &At) -> bool {
-    let worker = stage.spec_name(&at.process);
-    let open = stage.unit.faults.iter().filter(|fault| !stage.board.is_done(fault.id()));
+fn waits_for_its_end(stage: &UnitContext, at: &At) -> bool {
+    let worker = stage.worker_name(&at.process);
+    let open = stage.unit.faults.iter().filter(|fault| !stage.board.is_fault_finished(fault.id()));
     // Another process may be handed the same event once the struck one is dead.
-    let is_its =
-        |fault: &&FaultSpec| stage.board.struck(fault.id()).is_none_or(|p| p == at.process);
+    let is_its = |fault: &&FaultSpec| {
+        stage.board.affected_process(fault.id()).is_none_or(|p| p == at.process)
+    };
     open.into_iter().filter(is_its).any(|fault| match fault {
         FaultSpec::Frame(spec) => spec.hold().is_some_and(|when| {
             let is_event = matches!(when.event, EventRef::Ordinal(ordinal)
@@ -353,23 +356,23 @@ fn waits_for_its_end(stage: &Stage, at: &At) -> bool {
 
 /// The fault that this arrival fires, if any. Each of them counts every arrival, also those that
 /// fire another one.
-fn fault_for(stage: &Stage, at: &At) -> Option<FaultSpec> {
+fn fault_for(stage: &UnitContext, at: &At) -> Option<FaultSpec> {
     let mut fired = None;
     for fault in &stage.unit.faults {
         let Some(trigger) = fault.trigger() else { continue };
         if matches!(fault, FaultSpec::Barrier(_)) {
             continue;
         }
-        let here =
-            trigger.worker == stage.spec_name(&at.process) && trigger.point.armed_as() == at.point;
-        if !here || stage.board.has_fired(fault.id()) {
+        let here = trigger.worker == stage.worker_name(&at.process)
+            && trigger.point.armed_as() == at.point;
+        if !here || stage.board.is_triggered(fault.id()) {
             continue;
         }
         let due = match trigger.event {
             EventRef::Ordinal(ordinal) => super::workload::event_id(ordinal) == at.event,
             EventRef::Arrival(nth) => stage.board.count_arrival(fault.id()) >= nth,
         };
-        if due && fired.is_none() && stage.board.fire(fault.id()) {
+        if due && fired.is_none() && stage.board.mark_triggered(fault.id()) {
             fired = Some(fault.clone());
         }
     }

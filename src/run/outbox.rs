@@ -2,8 +2,8 @@
 //! A stage comes in; requests of a process, and whether all that was ordered is out, come out.
 //! It must never ask twice for an event: what a death has cut short stays undone.
 
+use super::context::UnitContext;
 use super::scenario::exited;
-use super::stage::Stage;
 use crate::evidence::event::Process;
 use crate::suite::outbox::{applications, outbox_of};
 use crate::wait::Seen;
@@ -12,7 +12,7 @@ use crate::workers::protocol::WorkItem;
 /// The part of the workload that one process of an application is asked for: the processes take
 /// turns, and a new incarnation goes on behind what the last one had in hand.
 pub(super) fn requests(
-    stage: &Stage,
+    stage: &UnitContext,
     name: &str,
     process: &Process,
     all: Vec<WorkItem>,
@@ -23,20 +23,20 @@ pub(super) fn requests(
     let own = all.into_iter().skip(ordinal - 1).step_by(count.max(1));
     let earlier = |incarnation| Process { worker: process.worker.clone(), incarnation };
     let mut earlier = (1..process.incarnation).rev().map(earlier);
-    match earlier.find_map(|process| stage.board.last_at(&process)) {
+    match earlier.find_map(|process| stage.board.last_failpoint(&process)) {
         Some(last) => own.skip_while(|item| item.event != last.event).skip(1).collect(),
         None => own.collect(),
     }
 }
 
 /// The outbox that a worker of the scenario is at.
-pub(super) fn of<'a>(stage: &'a Stage, name: &'a str) -> Option<&'a str> {
+pub(super) fn of<'a>(stage: &'a UnitContext, name: &'a str) -> Option<&'a str> {
     let workers = &stage.unit.workers;
     outbox_of(name, workers.get(name)?, applications(workers))
 }
 
 /// Every application that was started has come to its end, and no row of an outbox waits.
-pub(super) async fn published(stage: &Stage) -> Seen<()> {
+pub(super) async fn published(stage: &UnitContext) -> Seen<()> {
     for application in applications(&stage.unit.workers) {
         if stage.was_started(application)
             && let Seen::NotYet(seen) = published_of(stage, application).await
@@ -48,7 +48,7 @@ pub(super) async fn published(stage: &Stage) -> Seen<()> {
 }
 
 /// The same of one application.
-pub(super) async fn published_of(stage: &Stage, application: &str) -> Seen<()> {
+pub(super) async fn published_of(stage: &UnitContext, application: &str) -> Seen<()> {
     if let Seen::NotYet(seen) = exited(stage, application) {
         return Seen::NotYet(seen);
     }

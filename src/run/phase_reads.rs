@@ -1,6 +1,6 @@
 //! Records the state of the database and the broker at the end of a phase.
 
-use super::stage::Stage;
+use super::context::UnitContext;
 use super::{settle, workload};
 use crate::checks::Need;
 use crate::env::EnvError;
@@ -10,7 +10,7 @@ use crate::names::TopicRole;
 use crate::suite::model::Phase;
 
 /// The audit trail at the end of a phase, if a check looks at that moment.
-pub(super) async fn record_audit(stage: &Stage, phase: &str) -> Result<(), EnvError> {
+pub(super) async fn record_audit(stage: &UnitContext, phase: &str) -> Result<(), EnvError> {
     if !stage.unit.needs(Need::AuditAfter(phase)) {
         return Ok(());
     }
@@ -20,7 +20,7 @@ pub(super) async fn record_audit(stage: &Stage, phase: &str) -> Result<(), EnvEr
 }
 
 /// What the broker shows at this moment: where everybody stands, what the topics hold.
-pub(super) async fn record_reads(stage: &Stage, phase: &Phase) -> Result<(), EnvError> {
+pub(super) async fn record_reads(stage: &UnitContext, phase: &Phase) -> Result<(), EnvError> {
     // A topic that is compacted need not keep everything, and the broker has to say that it is.
     let is_compared = stage.unit.needs(Need::Settings) || stage.unit.topology.is_compacted();
     if is_compared {
@@ -44,7 +44,7 @@ pub(super) async fn record_reads(stage: &Stage, phase: &Phase) -> Result<(), Env
 }
 
 /// What it costs by now to ask whether each event was handled, if a check compares that.
-pub(super) async fn record_lookups(stage: &Stage) -> Result<(), EnvError> {
+pub(super) async fn record_lookups(stage: &UnitContext) -> Result<(), EnvError> {
     if !stage.unit.needs(Need::Lookups) {
         return Ok(());
     }

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use super::context::UnitContext;
 use super::provision;
 use super::staff::broker_url;
-use super::stage::Stage;
 use crate::env::EnvError;
 use crate::env::ports::Ports;
 use crate::env::process::Program;
@@ -39,7 +39,7 @@ const VARIABLES: [(&str, &str); 12] = [
 
 /// The command and environment of one process, with a database login of its own.
 pub(super) async fn command(
-    stage: &Stage,
+    stage: &UnitContext,
     spec: &WorkerSpec,
     program: &ProgramSpec,
     process: &Process,
@@ -97,14 +97,14 @@ pub(super) async fn command(
 }
 
 /// The workers that run a program in this role.
-pub(super) fn in_role(stage: &Stage, role: Role) -> impl Iterator<Item = &String> {
+pub(super) fn in_role(stage: &UnitContext, role: Role) -> impl Iterator<Item = &String> {
     let workers = stage.unit.workers.iter();
     workers.filter(move |(_, spec)| spec.role == role && spec.program.is_some()).map(|own| own.0)
 }
 
 /// The workers that run a program as a consumer of this destination.
 pub(super) fn consumers_of<'a>(
-    stage: &'a Stage,
+    stage: &'a UnitContext,
     destination: &'a str,
 ) -> impl Iterator<Item = &'a String> {
     in_role(stage, Role::Consumer)
@@ -112,8 +112,8 @@ pub(super) fn consumers_of<'a>(
 }
 
 /// A program that should be running and has not connected yet.
-pub(super) fn starting(stage: &Stage) -> Option<&String> {
-    let alive = stage.alive();
+pub(super) fn starting(stage: &UnitContext) -> Option<&String> {
+    let alive = stage.running_processes();
     let programs = stage.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
     programs.map(|(name, _)| name).find(|name| {
         let mut own = alive.iter().filter(|own| own.process.is_of(name)).peekable();
@@ -124,27 +124,27 @@ pub(super) fn starting(stage: &Stage) -> Option<&String> {
 }
 
 /// Whether a worker has exited by itself with code 0.
-pub(super) fn has_finished(stage: &Stage, worker: &str) -> bool {
-    stage.all().iter().map(|own| &own.process).any(|process| {
+pub(super) fn has_finished(stage: &UnitContext, worker: &str) -> bool {
+    stage.started_processes().iter().map(|own| &own.process).any(|process| {
         process.is_of(worker)
-            && stage.board.ended(process) == Some(Exit::Code(0))
-            && stage.board.signalled(process).is_none()
+            && stage.board.exit_status(process) == Some(Exit::Code(0))
+            && stage.board.signal_sent(process).is_none()
     })
 }
 
 /// Whether a consumer has exited on a poison message, or has held it beyond its publish timeout.
-pub(super) fn has_tried_dlq(stage: &Stage) -> bool {
+pub(super) fn has_tried_dlq(stage: &UnitContext) -> bool {
     let poison = || stage.unit.workload.poison.iter().map(|n| super::workload::event_id(*n));
-    let mut holders = stage.all();
+    let mut holders = stage.started_processes();
     holders.retain(|own| poison().any(|event| stage.board.has_received(&own.process, &event)));
     let timeout = stage.unit.programs().find_map(|own| own.publish_timeout_s);
     let timeout = Duration::from_secs(timeout.unwrap_or(PUBLISH_TIMEOUT_S).into());
     let is_late = stage.board.programs.idle_for() > timeout;
-    holders.iter().any(|own| is_late || stage.board.ended(&own.process).is_some())
+    holders.iter().any(|own| is_late || stage.board.exit_status(&own.process).is_some())
 }
 
 /// Where a delivered event stands. A program can receive it before the producer has reported that.
-pub(super) async fn position(stage: &Stage, event: &str) -> Option<Position> {
+pub(super) async fn position(stage: &UnitContext, event: &str) -> Option<Position> {
     if in_role(stage, Role::Producer).next().is_some() {
         let log = stage.broker.read_log(&stage.names, TopicRole::Source).await.ok()?;
         return Some(log.into_iter().rfind(|own| own.event.as_deref() == Some(event))?.position);
@@ -153,7 +153,7 @@ pub(super) async fn position(stage: &Stage, event: &str) -> Option<Position> {
     let confirmed = wait::until("the producer's result", deadline, every, || async {
         match stage.board.confirmations(event) {
             0 => Seen::NotYet(format!("the publish of {event} is not acknowledged")),
-            _ => Seen::Done(stage.board.place(event)),
+            _ => Seen::Done(stage.board.published_position(event)),
         }
     });
     confirmed.await.ok().flatten()

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use tokio::sync::mpsc::unbounded_channel;
 
-use super::stage::Stage;
+use super::context::UnitContext;
 use super::{program, staff};
 use crate::brokers::UnitNames;
 use crate::brokers::kafka::offsets;
@@ -72,11 +72,11 @@ pub(super) fn topic(unit: &Unit, names: &UnitNames, written: &str) -> String {
 }
 
 /// Addresses another topic as the source. The unit's subscriptions make Pulsar retain its messages.
-pub(super) fn other_topic(stage: &Stage, written: &str) -> UnitNames {
+pub(super) fn other_topic(stage: &UnitContext, written: &str) -> UnitNames {
     UnitNames { source: topic(&stage.unit, &stage.names, written), ..stage.names.clone() }
 }
 
-fn other_topics(stage: &Stage) -> Vec<UnitNames> {
+fn other_topics(stage: &UnitContext) -> Vec<UnitNames> {
     let programs = stage.unit.programs();
     let all =
         programs.flat_map(|p| p.topics.iter().skip(1).chain(&p.outputs).chain(&p.retry_topic));
@@ -100,7 +100,7 @@ pub(super) async fn ledger(
 
 /// Listens on the programs' fixed ports. A port in use ends the unit before a program can connect
 /// to whatever is there.
-pub(super) async fn open_ports(stage: &Stage, open: &mut Vec<Link>) -> Result<(), EnvError> {
+pub(super) async fn open_ports(stage: &UnitContext, open: &mut Vec<Link>) -> Result<(), EnvError> {
     for own in stage.unit.programs() {
         for (port, server) in
             [(own.broker_port, &stage.server), (own.database_port, &stage.database)]
@@ -114,7 +114,7 @@ pub(super) async fn open_ports(stage: &Stage, open: &mut Vec<Link>) -> Result<()
 }
 
 /// Creates further topics and the schema. What several programs share is created once.
-pub(super) async fn create(stage: &Stage) -> Result<(), EnvError> {
+pub(super) async fn create(stage: &UnitContext) -> Result<(), EnvError> {
     if stage.unit.programs().next().is_none() {
         return Ok(());
     }
@@ -155,7 +155,7 @@ pub(super) fn is_new_group(unit: &Unit) -> bool {
 }
 
 /// Starts a service's Kafka group in steady state, so that `auto.offset.reset` does not apply.
-async fn commit_initial_offsets(stage: &Stage) -> Result<(), EnvError> {
+async fn commit_initial_offsets(stage: &UnitContext) -> Result<(), EnvError> {
     if stage.unit.broker != BrokerKind::Kafka || is_new_group(&stage.unit) {
         return Ok(());
     }
@@ -184,7 +184,7 @@ pub(super) fn audits_late(unit: &Unit) -> bool {
 }
 
 async fn migrate(
-    stage: &Stage,
+    stage: &UnitContext,
     name: &str,
     spec: &WorkerSpec,
     own: &ProgramSpec,
@@ -212,7 +212,7 @@ async fn migrate(
 }
 
 /// Attaches the audit triggers.
-pub(super) async fn audit(stage: &Stage) -> Result<(), EnvError> {
+pub(super) async fn audit(stage: &UnitContext) -> Result<(), EnvError> {
     let mut programs = Vec::new();
     for (worker, spec) in &stage.unit.workers {
         let (Some(own), Some(destination)) = (&spec.program, &spec.destination) else { continue };
@@ -231,7 +231,7 @@ pub(super) async fn audit(stage: &Stage) -> Result<(), EnvError> {
 }
 
 /// Frees fixed names for the next unit.
-pub(super) async fn release(stage: &Stage) {
+pub(super) async fn release(stage: &UnitContext) {
     for name in stage.unit.workers.keys().filter(|_| stage.unit.has_fixed_names()) {
         super::handover::evict(stage, name).await;
     }

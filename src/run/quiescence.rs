@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::context::UnitContext;
 use super::program;
-use super::stage::Stage;
 use super::state::{references, topics};
 use super::supervisor::PAUSE_MAX;
 use crate::checks::state::{StateSpec, tables};
@@ -33,18 +33,18 @@ fn writes<'a>(spec: &StateSpec, all: impl Iterator<Item = &'a Table>) -> Writes 
 }
 
 /// The service's tables and topics, with their write counts.
-async fn counted_tables(stage: &Stage) -> Result<Vec<Table>, EnvError> {
+async fn counted_tables(stage: &UnitContext) -> Result<Vec<Table>, EnvError> {
     let (mut tables, topics) = tokio::try_join!(stage.ledger.service_tables(), topics(stage))?;
     tables.extend(topics);
     Ok(tables)
 }
 
-async fn current_writes(stage: &Stage, spec: &StateSpec) -> Result<Writes, EnvError> {
+async fn current_writes(stage: &UnitContext, spec: &StateSpec) -> Result<Writes, EnvError> {
     Ok(writes(spec, counted_tables(stage).await?.iter()))
 }
 
 /// Whether the service has written as much as in its fault-free runs.
-pub(super) async fn has_written_all(stage: &Stage, references: &[History]) -> bool {
+pub(super) async fn has_written_all(stage: &UnitContext, references: &[History]) -> bool {
     let Some(spec) = stage.unit.state() else { return false };
     let Ok(tables) = counted_tables(stage).await else { return false };
     !spec.lacks_writes(&tables, &Vec::from_iter(references))
@@ -59,21 +59,21 @@ struct Quiet {
 }
 
 impl Quiet {
-    fn from_now(stage: &Stage, writes: Writes) -> Self {
+    fn from_now(stage: &UnitContext, writes: Writes) -> Self {
         Self { writes, since: Instant::now(), statements: statements(stage) }
     }
 
-    fn has_polled(&self, stage: &Stage) -> bool {
+    fn has_polled(&self, stage: &UnitContext) -> bool {
         statements(stage) > self.statements
     }
 }
 
-fn statements(stage: &Stage) -> u64 {
+fn statements(stage: &UnitContext) -> u64 {
     stage.board.statements().values().sum()
 }
 
 /// Waits until the service has finished. It may acknowledge a message long before that.
-pub(super) async fn until_finished(stage: &Stage) -> Result<(), EnvError> {
+pub(super) async fn until_finished(stage: &UnitContext) -> Result<(), EnvError> {
     let Some(spec) = stage.unit.state() else { return Ok(()) };
     let references = references(stage);
     loop {
@@ -92,13 +92,13 @@ pub(super) async fn until_finished(stage: &Stage) -> Result<(), EnvError> {
             return Err(EnvError::new("settle", "the service was still writing at the deadline"));
         }
     }
-    let pids = stage.alive().into_iter().flat_map(|worker| worker.pids());
+    let pids = stage.running_processes().into_iter().flat_map(|worker| worker.pids());
     stage.recorder.record(Event::Listening { ports: pids.flat_map(sockets::listening).collect() });
     Ok(())
 }
 
 async fn until_quiet(
-    stage: &Stage,
+    stage: &UnitContext,
     spec: &StateSpec,
     references: &[History],
 ) -> Result<Quiet, EnvError> {
@@ -117,7 +117,7 @@ async fn until_quiet(
         if now != quiet.writes || program::starting(stage).is_some() {
             *quiet = Quiet::from_now(stage, now);
         }
-        match quiet.since.elapsed() >= needed || stage.board.halted().is_some() {
+        match quiet.since.elapsed() >= needed || stage.board.halt_reason().is_some() {
             true => Seen::Done(()),
             false => Seen::NotYet(format!("writes by table: {:?}", quiet.writes)),
         }
@@ -128,7 +128,7 @@ async fn until_quiet(
 
 /// Whether work is missing that the service may still do.
 async fn may_resume(
-    stage: &Stage,
+    stage: &UnitContext,
     spec: &StateSpec,
     references: &[History],
     quiet: &Quiet,
@@ -150,12 +150,12 @@ async fn may_resume(
 }
 
 /// Whether the service writes again within the longest pause that it is allowed.
-async fn resumes(stage: &Stage, spec: &StateSpec, quiet: &Quiet) -> bool {
+async fn resumes(stage: &UnitContext, spec: &StateSpec, quiet: &Quiet) -> bool {
     let deadline = quiet.since + PAUSE_MAX;
     let resumed = wait::until("pending work", deadline, LOOK_EVERY, || async {
         match current_writes(stage, spec).await {
             Ok(writes) if writes != quiet.writes => Seen::Done(true),
-            _ if stage.board.halted().is_some() => Seen::Done(false),
+            _ if stage.board.halt_reason().is_some() => Seen::Done(false),
             _ => Seen::NotYet(String::from("no write")),
         }
     });

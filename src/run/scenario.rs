@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::context::UnitContext;
 use super::phase_reads::{record_audit, record_lookups, record_reads};
-use super::stage::Stage;
 use super::{
-    Notices, consumption, feed, handover, nemesis, outbox, program, provision, quiescence, settle,
-    staff, state, supervisor, workload,
+    ProgressSender, consumption, feed, handover, nemesis, outbox, program, provision, quiescence,
+    settle, staff, state, supervisor, workload,
 };
 use crate::env::EnvError;
 use crate::evidence::event::{Attested, AttestedSubject, Event};
@@ -26,7 +26,7 @@ use crate::wait::{self, Seen};
 const HELLO: Duration = Duration::from_secs(30);
 
 /// Plays the whole story; what went wrong with the runner itself is recorded as trouble.
-pub async fn play(stage: &Arc<Stage>, notices: &Notices) {
+pub async fn play(stage: &Arc<UnitContext>, notices: &ProgressSender) {
     attest_servers(stage);
     feed::open(stage);
     let mut ports = Vec::new();
@@ -44,7 +44,7 @@ pub async fn play(stage: &Arc<Stage>, notices: &Notices) {
     }
 }
 
-fn attest_servers(stage: &Stage) {
+fn attest_servers(stage: &UnitContext) {
     for server in [&stage.server, &stage.database] {
         stage.recorder.record(Event::Attested(Attested {
             subject: AttestedSubject::Server(server.key.kind),
@@ -57,7 +57,7 @@ fn attest_servers(stage: &Stage) {
     }
 }
 
-async fn story(stage: &Arc<Stage>, notices: &Notices) -> Result<(), EnvError> {
+async fn story(stage: &Arc<UnitContext>, notices: &ProgressSender) -> Result<(), EnvError> {
     let port = |e: crate::brokers::BrokerError| EnvError::new("provision", e);
     let mut created = stage.names.clone();
     created.destinations.retain(|destination, _| !is_left_to_client(&stage.unit, destination));
@@ -70,13 +70,13 @@ async fn story(stage: &Arc<Stage>, notices: &Notices) -> Result<(), EnvError> {
     supervisor::repeat_trouble(stage, &references);
     consumption::inherit(stage, &references);
     provision::create(stage).await?;
-    stage.beside(super::monitor::watch);
-    stage.beside(supervisor::watch);
+    stage.spawn(super::monitor::watch);
+    stage.spawn(supervisor::watch);
     for fault in &stage.unit.faults {
         fault.action().stand(stage.as_ref()).await?;
     }
     for phase in &stage.unit.phases {
-        if stage.board.halted().is_some() {
+        if stage.board.halt_reason().is_some() {
             return Ok(());
         }
         let unit = stage.unit.id.clone();
@@ -98,7 +98,7 @@ fn is_left_to_client(unit: &Unit, destination: &str) -> bool {
         && (provision::is_new_group(unit) || unit.workers.values().any(sets_position))
 }
 
-async fn play_phase(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
+async fn play_phase(stage: &Arc<UnitContext>, phase: &Phase) -> Result<(), EnvError> {
     stage.recorder.record(Event::Phase { name: phase.name.clone() });
     stage.board.note_phase(&phase.name);
     for fault in &stage.unit.faults {
@@ -125,7 +125,7 @@ async fn play_phase(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
 }
 
 /// A service that may migrate its database at start-up is audited before the first publish.
-async fn start_workers(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
+async fn start_workers(stage: &Arc<UnitContext>, phase: &Phase) -> Result<(), EnvError> {
     let role = |name: &String| stage.unit.workers.get(name).map(|spec| spec.role);
     let mut workers: Vec<&String> = phase.start.iter().collect();
     let is_there = |name: &String| phase.start.contains(name) || stage.was_started(name);
@@ -136,7 +136,7 @@ async fn start_workers(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError
     let has_handover = stage.unit.faults.iter().any(|fault| handover::target(fault).is_some());
     if begins && (audits_late || has_handover) && stage.board.programs.begin_audit() {
         // With a backlog there is no pause between start-up and the first event.
-        let has_backlog = stage.board.confirmed() > 0
+        let has_backlog = stage.board.confirmed_events() > 0
             && !stage.unit.workers.values().any(|spec| spec.role == Role::Redriver);
         if !has_backlog {
             for consumer in phase.start.iter().filter(|name| role(name) == Some(Role::Consumer)) {
@@ -146,7 +146,7 @@ async fn start_workers(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError
             if let Some(starting) = program::starting(stage) {
                 until(stage, &phase.name, &Until::Assigned(starting.clone())).await;
             }
-            if stage.board.halted().is_some() {
+            if stage.board.halt_reason().is_some() {
                 return Ok(());
             }
             handover::start_standby(stage).await?;
@@ -162,7 +162,7 @@ async fn start_workers(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError
 }
 
 /// Faults that stand in the middle of a phase: it goes on until they are over.
-async fn faults_during(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError> {
+async fn faults_during(stage: &Arc<UnitContext>, phase: &Phase) -> Result<(), EnvError> {
     for fault in &stage.unit.faults {
         let _outage = stage.board.programs.outage.lock().await;
         fault.action().phase_runs(&phase.name, stage.as_ref()).await?;
@@ -171,16 +171,16 @@ async fn faults_during(stage: &Arc<Stage>, phase: &Phase) -> Result<(), EnvError
 }
 
 /// Waits for a phase's condition; unmet by the deadline is recorded and the story goes on.
-async fn until(stage: &Arc<Stage>, phase: &str, condition: &Until) {
+async fn until(stage: &Arc<UnitContext>, phase: &str, condition: &Until) {
     let what = format!("phase {phase}: {condition:?}");
     let started = Instant::now();
     let every = stage.poll_interval();
     let outcome = wait::until(&what, stage.deadline.clone(), every, || async {
-        if let Some(silent) = stage.board.silent_for(HELLO) {
+        if let Some(silent) = stage.board.overdue_hello(HELLO) {
             let detail = format!("{silent} did not send `hello` within {} s", HELLO.as_secs());
             nemesis::trouble(stage, Cause::RunnerError, "worker protocol", detail);
         }
-        if let Some(why) = stage.board.halted() {
+        if let Some(why) = stage.board.halt_reason() {
             return Seen::Done(Err(why));
         }
         match look(stage, condition, started).await {
@@ -201,14 +201,14 @@ async fn until(stage: &Arc<Stage>, phase: &str, condition: &Until) {
     stage.recorder.record(Event::Waited { what, waited_us, met, last_seen });
 }
 
-async fn look(stage: &Stage, condition: &Until, started: Instant) -> Seen<()> {
+async fn look(stage: &UnitContext, condition: &Until, started: Instant) -> Seen<()> {
     match condition {
         Until::Drained => all_of(faults_done(stage), drained(stage).await),
         Until::DeadLettered => dead_lettered(stage).await,
         Until::DeadLetterRefused => {
             // A program does not report its publishes. One that gave up has drained the source.
             let is_program = program::in_role(stage, Role::Consumer).next().is_some();
-            if stage.board.dead_letter_refused()
+            if stage.board.has_dlq_publish_failed()
                 || is_program
                     && (program::has_tried_dlq(stage)
                         || matches!(drained(stage).await, Seen::Done(())))
@@ -248,7 +248,7 @@ fn all_of(first: Seen<()>, second: Seen<()>) -> Seen<()> {
 }
 
 /// Faults that points or frames of workers trigger, where the worker was started at all.
-fn faults_done(stage: &Stage) -> Seen<()> {
+fn faults_done(stage: &UnitContext) -> Seen<()> {
     // An idle service sends no more frames; a fault that was not triggered is then unconfirmed.
     let is_idle = stage.unit.state().is_some_and(|spec| {
         stage.board.programs.idle_for() > quiescence::pause(spec)
@@ -260,7 +260,9 @@ fn faults_done(stage: &Stage) -> Seen<()> {
         .iter()
         .filter(|fault| fault.awaited().is_some_and(|worker| stage.was_started(worker)))
         .map(|fault| fault.id())
-        .filter(|fault| !stage.board.is_done(fault) && (!is_idle || stage.board.has_fired(fault)))
+        .filter(|fault| {
+            !stage.board.is_fault_finished(fault) && (!is_idle || stage.board.is_triggered(fault))
+        })
         .collect();
     if open.is_empty() {
         return Seen::Done(());
@@ -269,9 +271,9 @@ fn faults_done(stage: &Stage) -> Seen<()> {
 }
 
 /// Nobody is between the death of this worker and its next start.
-fn back(stage: &Stage, worker: &str) -> Seen<()> {
+fn back(stage: &UnitContext, worker: &str) -> Seen<()> {
     let mut faults = stage.unit.faults.iter().filter(|fault| fault.starts_again() == Some(worker));
-    let is_open = |id: &str| stage.board.has_fired(id) && !stage.board.is_done(id);
+    let is_open = |id: &str| stage.board.is_triggered(id) && !stage.board.is_fault_finished(id);
     match faults.find(|fault| is_open(fault.id())) {
         Some(fault) => Seen::NotYet(format!("{worker} has not yet restarted after {}", fault.id())),
         None => Seen::Done(()),
@@ -279,7 +281,7 @@ fn back(stage: &Stage, worker: &str) -> Seen<()> {
 }
 
 /// An event of which a producer that was started still has to publish the copy.
-fn missing_copy(stage: &Stage) -> Option<String> {
+fn missing_copy(stage: &UnitContext) -> Option<String> {
     let is_publisher =
         |spec: &WorkerSpec| spec.role.has_workload() && has_copies(spec.publishes.as_ref());
     let mut workers = stage.unit.workers.iter();
@@ -297,7 +299,7 @@ fn missing_copy(stage: &Stage) -> Option<String> {
 }
 
 /// Every publication is confirmed, and no destination has anything left to acknowledge.
-pub(super) async fn drained(stage: &Stage) -> Seen<()> {
+pub(super) async fn drained(stage: &UnitContext) -> Seen<()> {
     match published(stage).await {
         Seen::Done(()) => acknowledged(stage, TopicRole::Source).await,
         seen @ Seen::NotYet(_) => seen,
@@ -306,7 +308,7 @@ pub(super) async fn drained(stage: &Stage) -> Seen<()> {
 
 /// All that is to be published is confirmed. An application may refuse an event, or die over it:
 /// what it has committed counts, and not the workload.
-async fn published(stage: &Stage) -> Seen<()> {
+async fn published(stage: &UnitContext) -> Seen<()> {
     if applications(&stage.unit.workers).next().is_some() {
         return outbox::published(stage).await;
     }
@@ -321,7 +323,8 @@ async fn published(stage: &Stage) -> Seen<()> {
     }
     let last = stage.board.feed.last(&stage.unit);
     let withheld = stage.unit.state().and_then(|state| state.withheld).is_some_and(|n| n <= last);
-    let (confirmed, planned) = (stage.board.confirmed(), last as usize - usize::from(withheld));
+    let (confirmed, planned) =
+        (stage.board.confirmed_events(), last as usize - usize::from(withheld));
     if confirmed < planned {
         return Seen::NotYet(format!("{confirmed} of {planned} publishes are acknowledged"));
     }
@@ -331,14 +334,14 @@ async fn published(stage: &Stage) -> Seen<()> {
     }
 }
 
-async fn relayed(stage: &Stage, application: &str) -> Seen<()> {
+async fn relayed(stage: &UnitContext, application: &str) -> Seen<()> {
     match outbox::published_of(stage, application).await {
         Seen::Done(()) => acknowledged(stage, TopicRole::Source).await,
         seen @ Seen::NotYet(_) => seen,
     }
 }
 
-async fn redriven(stage: &Stage) -> Seen<()> {
+async fn redriven(stage: &UnitContext) -> Seen<()> {
     match acknowledged(stage, TopicRole::DeadLetter).await {
         Seen::Done(()) => drained(stage).await,
         seen @ Seen::NotYet(_) => seen,
@@ -346,7 +349,7 @@ async fn redriven(stage: &Stage) -> Seen<()> {
 }
 
 /// Nobody who reads this topic has anything left of what it holds.
-async fn acknowledged(stage: &Stage, topic: TopicRole) -> Seen<()> {
+async fn acknowledged(stage: &UnitContext, topic: TopicRole) -> Seen<()> {
     if topic == TopicRole::DeadLetter {
         let own = program::in_role(stage, Role::Redriver).next();
         if own.is_some_and(|name| program::has_finished(stage, name)) {
@@ -362,13 +365,13 @@ async fn acknowledged(stage: &Stage, topic: TopicRole) -> Seen<()> {
         }
     }
     // Only now: a client publishes there before it acknowledges the message in the source.
-    match stage.put_off() {
+    match stage.retry_destination() {
         Some((destination, group)) => empty(stage, TopicRole::Retry, &destination, &group).await,
         None => Seen::Done(()),
     }
 }
 
-async fn consumed(stage: &Stage, destination: &str, group: &str) -> Seen<()> {
+async fn consumed(stage: &UnitContext, destination: &str, group: &str) -> Seen<()> {
     consumption::detect_self_managed(stage, destination);
     match stage.unit.state() {
         Some(spec) if stage.board.programs.consumption.is_self_managed(destination) => {
@@ -380,7 +383,7 @@ async fn consumed(stage: &Stage, destination: &str, group: &str) -> Seen<()> {
     }
 }
 
-async fn empty(stage: &Stage, topic: TopicRole, destination: &str, group: &str) -> Seen<()> {
+async fn empty(stage: &UnitContext, topic: TopicRole, destination: &str, group: &str) -> Seen<()> {
     match stage.broker.backlog(&stage.names, topic, group).await {
         Ok(0) => Seen::Done(()),
         Ok(left) => Seen::NotYet(format!("{destination} has a backlog of {left} messages")),
@@ -388,7 +391,7 @@ async fn empty(stage: &Stage, topic: TopicRole, destination: &str, group: &str) 
     }
 }
 
-async fn forgotten(stage: &Stage, destination: &str) -> Seen<()> {
+async fn forgotten(stage: &UnitContext, destination: &str) -> Seen<()> {
     let Some(group) = stage.names.destinations.get(destination) else {
         return Seen::NotYet(format!("`{destination}` is not listed in `topology.destinations`"));
     };
@@ -401,7 +404,7 @@ async fn forgotten(stage: &Stage, destination: &str) -> Seen<()> {
     }
 }
 
-async fn dead_lettered(stage: &Stage) -> Seen<()> {
+async fn dead_lettered(stage: &UnitContext) -> Seen<()> {
     let last = stage.board.feed.last(&stage.unit);
     let wanted = stage.unit.workload.poison.iter().filter(|n| **n <= last).count() as u64;
     match stage.broker.counts(&stage.names, TopicRole::DeadLetter).await {
@@ -414,14 +417,14 @@ async fn dead_lettered(stage: &Stage) -> Seen<()> {
     }
 }
 
-fn triggered(stage: &Stage, fault: &str) -> Seen<()> {
-    match stage.board.has_fired(fault) {
+fn triggered(stage: &UnitContext, fault: &str) -> Seen<()> {
+    match stage.board.is_triggered(fault) {
         true => Seen::Done(()),
         false => Seen::NotYet(format!("{fault} has not been triggered")),
     }
 }
 
-fn assigned(stage: &Stage, worker: &str) -> Seen<()> {
+fn assigned(stage: &UnitContext, worker: &str) -> Seen<()> {
     let spec = stage.unit.workers.get(worker);
     if provision::audits_late(&stage.unit) && spec.is_some_and(|spec| spec.program.is_some()) {
         let late = program::starting(stage);
@@ -436,9 +439,9 @@ fn assigned(stage: &Stage, worker: &str) -> Seen<()> {
         && spec.is_none_or(|spec| spec.program.is_none())
         && !spec.is_some_and(|spec| stage.unit.topology.is_shared_out(spec));
     let waiting: Vec<String> = stage
-        .alive()
+        .running_processes()
         .iter()
-        .filter(|live| stage.spec_name(&live.process) == worker)
+        .filter(|live| stage.worker_name(&live.process) == worker)
         .filter(|live| match shares {
             true => !stage.board.has_partitions(&live.process),
             false => !stage.board.is_ready(&live.process),
@@ -452,11 +455,11 @@ fn assigned(stage: &Stage, worker: &str) -> Seen<()> {
     Seen::NotYet(format!("{} without {what}", waiting.join(", ")))
 }
 
-pub(super) fn exited(stage: &Stage, worker: &str) -> Seen<()> {
+pub(super) fn exited(stage: &UnitContext, worker: &str) -> Seen<()> {
     let running: Vec<String> = stage
-        .alive()
+        .running_processes()
         .iter()
-        .filter(|live| stage.spec_name(&live.process) == worker)
+        .filter(|live| stage.worker_name(&live.process) == worker)
         .map(|live| live.process.to_string())
         .collect();
     if running.is_empty() {

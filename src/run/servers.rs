@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::{join_all, try_join_all};
 use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore, watch};
 
-use super::Notices;
+use super::ProgressSender;
 use super::node::{Images, Node, Port};
 use crate::brokers::{self, Attestation, Broker};
 use crate::env::EnvError;
@@ -81,7 +81,7 @@ pub struct Servers {
     /// time.
     room: Arc<Semaphore>,
     setup: BootSetup,
-    notices: Notices,
+    notices: ProgressSender,
     logs: ServerLogs,
 }
 
@@ -116,7 +116,7 @@ impl Servers {
     pub fn boot(
         leases: impl IntoIterator<Item = Lease>,
         setup: &BootSetup,
-        notices: &Notices,
+        notices: &ProgressSender,
     ) -> Self {
         Self::boot_with_logs(leases, setup, notices, ServerLogs::default())
     }
@@ -125,7 +125,7 @@ impl Servers {
     pub(crate) fn boot_with_logs(
         leases: impl IntoIterator<Item = Lease>,
         setup: &BootSetup,
-        notices: &Notices,
+        notices: &ProgressSender,
         logs: ServerLogs,
     ) -> Self {
         let boots = leases
@@ -225,7 +225,7 @@ impl Boot {
         key: &ServerKey,
         name: String,
         setup: &BootSetup,
-        notices: &Notices,
+        notices: &ProgressSender,
         logs: ServerLogs,
     ) -> Self {
         let (sender, outcome) = watch::channel(None);
@@ -304,7 +304,7 @@ async fn boot_and_tell(
     key: ServerKey,
     name: &str,
     setup: &BootSetup,
-    notices: &Notices,
+    notices: &ProgressSender,
     logs: &ServerLogs,
 ) -> Result<Server, BootFailure> {
     if let Err(error) = &setup.engine {

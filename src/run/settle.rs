@@ -5,10 +5,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::context::UnitContext;
 use super::nemesis;
 use super::node::Node;
 use super::scenario;
-use super::stage::Stage;
 use super::{feed, workload};
 use crate::checks::Need;
 use crate::env::EnvError;
@@ -32,7 +32,7 @@ const BACKENDS_GONE: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Settles a unit; a step that could not be done is recorded with its reason.
-pub async fn settle(stage: &Arc<Stage>) {
+pub async fn settle(stage: &Arc<UnitContext>) {
     step(stage, SettleStep::Heal, Ok(String::from("each fault records its own recovery")));
     step(stage, SettleStep::Expected, quiet(stage).await);
     step(stage, SettleStep::StopWorkers, stop_workers(stage, None).await);
@@ -49,7 +49,7 @@ pub async fn settle(stage: &Arc<Stage>) {
     containers(stage).await;
 }
 
-fn step(stage: &Stage, step: SettleStep, outcome: Result<String, EnvError>) {
+fn step(stage: &UnitContext, step: SettleStep, outcome: Result<String, EnvError>) {
     let (done, detail) = match outcome {
         Ok(detail) => (true, detail),
         Err(error) => (false, error.to_string()),
@@ -57,14 +57,14 @@ fn step(stage: &Stage, step: SettleStep, outcome: Result<String, EnvError>) {
     stage.recorder.record(Event::Settle { step, done, detail });
 }
 
-async fn quiet(stage: &Arc<Stage>) -> Result<String, EnvError> {
+async fn quiet(stage: &Arc<UnitContext>) -> Result<String, EnvError> {
     let detail = expected(stage).await?;
     super::quiescence::until_finished(stage).await.map(|()| detail)
 }
 
 /// Waits for the end that the scenario promises, unless its story was stopped early.
-async fn expected(stage: &Arc<Stage>) -> Result<String, EnvError> {
-    if let Some(why) = stage.board.halted() {
+async fn expected(stage: &Arc<UnitContext>) -> Result<String, EnvError> {
+    if let Some(why) = stage.board.halt_reason() {
         return Err(EnvError::new("the scenario was stopped early", why));
     }
     if !stage.unit.scope.drained {
@@ -72,7 +72,7 @@ async fn expected(stage: &Arc<Stage>) -> Result<String, EnvError> {
     }
     let what = "the backlog to drain";
     wait::until(what, stage.deadline.clone(), stage.poll_interval(), || async {
-        match stage.board.halted() {
+        match stage.board.halt_reason() {
             Some(why) => Seen::Done(Err(EnvError::new("stopped early", why))),
             None => match scenario::drained(stage).await {
                 Seen::Done(()) => Seen::Done(Ok(String::from("drained"))),
@@ -88,12 +88,12 @@ async fn expected(stage: &Arc<Stage>) -> Result<String, EnvError> {
 ///
 /// # Errors
 /// When one had to be killed or could not be reaped.
-pub async fn stop_workers(stage: &Stage, only: Option<&str>) -> Result<String, EnvError> {
+pub async fn stop_workers(stage: &UnitContext, only: Option<&str>) -> Result<String, EnvError> {
     stage.board.programs.supervised.lock().await.retain(|name| only.is_some_and(|own| own != name));
     let workers: Vec<_> = stage
-        .alive()
+        .running_processes()
         .into_iter()
-        .filter(|live| only.is_none_or(|name| stage.spec_name(&live.process) == name))
+        .filter(|live| only.is_none_or(|name| stage.worker_name(&live.process) == name))
         .collect();
     stage.sample_sockets("stop");
     for worker in &workers {
@@ -105,13 +105,13 @@ pub async fn stop_workers(stage: &Stage, only: Option<&str>) -> Result<String, E
     let hang = Instant::now() + HANG;
     let mut stubborn = Vec::new();
     for worker in &workers {
-        let mut ended = stage.reaped(&worker.process, grace).await.is_ok();
+        let mut ended = stage.wait_for_exit(&worker.process, grace).await.is_ok();
         if !ended && worker.states().is_empty() {
-            ended = stage.reaped(&worker.process, Instant::now() + HEARD).await.is_ok();
+            ended = stage.wait_for_exit(&worker.process, Instant::now() + HEARD).await.is_ok();
         }
         // The grace period is part of the worker protocol. A program is just killed after it.
         let has_promised = stage.speaks(&worker.process);
-        if !ended && has_promised && stage.reaped(&worker.process, hang).await.is_ok() {
+        if !ended && has_promised && stage.wait_for_exit(&worker.process, hang).await.is_ok() {
             stubborn.push(worker.process.to_string());
             worker.end_family();
         } else if !ended {
@@ -144,7 +144,7 @@ async fn family_gone(worker: &LiveWorker, grace: Instant) -> Result<(), wait::Wa
     .await
 }
 
-async fn no_backend(stage: &Stage) -> Result<String, EnvError> {
+async fn no_backend(stage: &UnitContext) -> Result<String, EnvError> {
     let deadline = Instant::now() + BACKENDS_GONE;
     let outcome =
         wait::until("the workers' database connections to close", deadline, LOOK_EVERY, || async {
@@ -161,7 +161,7 @@ async fn no_backend(stage: &Stage) -> Result<String, EnvError> {
     Ok(String::from("all database connections of the unit are closed"))
 }
 
-async fn final_reads(stage: &Stage, audited: &mut Vec<i64>) -> Result<String, EnvError> {
+async fn final_reads(stage: &UnitContext, audited: &mut Vec<i64>) -> Result<String, EnvError> {
     for (process, sent) in stage.board.statements() {
         stage.recorder.record(Event::Statements { process, sent });
     }
@@ -181,7 +181,7 @@ async fn final_reads(stage: &Stage, audited: &mut Vec<i64>) -> Result<String, En
 }
 
 /// The audit trail and where everybody stands: what must not move any more after the final read.
-async fn teardown_reads(stage: &Stage, audited: &[i64]) -> Result<(), EnvError> {
+async fn teardown_reads(stage: &UnitContext, audited: &[i64]) -> Result<(), EnvError> {
     if workload::is_large(&stage.unit) && stage.ledger.audit_numbers().await? == audited {
         stage.recorder.record(Event::AuditUnchanged { rows: audited.len() as u64 });
     } else {
@@ -194,7 +194,7 @@ async fn teardown_reads(stage: &Stage, audited: &[i64]) -> Result<(), EnvError> 
 }
 
 /// Records the audit table, and returns the sequence numbers of its rows.
-pub(super) async fn read_audit(stage: &Stage, why: ReadWhy) -> Result<Vec<i64>, EnvError> {
+pub(super) async fn read_audit(stage: &UnitContext, why: ReadWhy) -> Result<Vec<i64>, EnvError> {
     let mut numbers = Vec::new();
     let read = stage.ledger.stream_audit(why, |row| {
         numbers.push(row.audit_seq);
@@ -208,7 +208,11 @@ pub(super) async fn read_audit(stage: &Stage, why: ReadWhy) -> Result<Vec<i64>, 
 ///
 /// # Errors
 /// When the broker does not answer; what was read until then is recorded.
-pub async fn read_topic(stage: &Stage, topic: TopicRole, why: ReadWhy) -> Result<(), EnvError> {
+pub async fn read_topic(
+    stage: &UnitContext,
+    topic: TopicRole,
+    why: ReadWhy,
+) -> Result<(), EnvError> {
     read_summary(stage, topic, why).await?;
     let mut entries = 0;
     let mut sink = |chunk: Vec<LogEntry>| {
@@ -225,7 +229,7 @@ pub async fn read_topic(stage: &Stage, topic: TopicRole, why: ReadWhy) -> Result
 
 /// Records the positions and counts of a topic.
 pub(super) async fn read_summary(
-    stage: &Stage,
+    stage: &UnitContext,
     topic: TopicRole,
     why: ReadWhy,
 ) -> Result<(), EnvError> {
@@ -237,13 +241,13 @@ pub(super) async fn read_summary(
     Ok(())
 }
 
-async fn stands(stage: &Stage, topic: TopicRole, why: ReadWhy) -> Result<(), EnvError> {
+async fn stands(stage: &UnitContext, topic: TopicRole, why: ReadWhy) -> Result<(), EnvError> {
     // Checks know destinations by the plan's names, the broker by its own.
     let redriver = stage.unit.scope.redriver.clone().unwrap_or_else(|| String::from("redriver"));
     let groups: Vec<(String, String)> = match topic {
         TopicRole::Source => stage.names.destinations.clone().into_iter().collect(),
         TopicRole::DeadLetter => vec![(redriver, stage.names.redriver.clone())],
-        TopicRole::Retry => stage.put_off().into_iter().collect(),
+        TopicRole::Retry => stage.retry_destination().into_iter().collect(),
     };
     for (destination, group) in groups {
         let cursor = stage
@@ -269,7 +273,7 @@ pub async fn full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError>
 }
 
 /// Whether the servers still run, and whether one of them has ever said that its disk is full.
-async fn containers(stage: &Stage) {
+async fn containers(stage: &UnitContext) {
     let nodes = stage.server.nodes.iter().chain(&stage.database.nodes);
     for node in nodes.filter(|node| node.session().is_none()) {
         if let Err(error) = full_disk(&stage.recorder, node).await {

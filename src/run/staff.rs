@@ -9,7 +9,7 @@ use std::sync::{Arc, PoisonError};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::stage::Stage;
+use super::context::UnitContext;
 use super::{feed, outbox, program, workload};
 use crate::env::EnvError;
 use crate::env::ledger::outbox::table;
@@ -30,7 +30,7 @@ use crate::workers::protocol::{
 ///
 /// # Errors
 /// When the scenario has no such worker or a process cannot be started.
-pub async fn start_worker(stage: &Stage, name: &str) -> Result<Vec<Process>, EnvError> {
+pub async fn start_worker(stage: &UnitContext, name: &str) -> Result<Vec<Process>, EnvError> {
     let spec = spec(stage, name)?;
     stage.board.programs.supervised.lock().await.insert(name.to_owned());
     let mut started = Vec::new();
@@ -47,10 +47,15 @@ pub async fn start_worker(stage: &Stage, name: &str) -> Result<Vec<Process>, Env
 ///
 /// # Errors
 /// When it cannot be started.
-pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Result<(), EnvError> {
+pub async fn start_process(
+    stage: &UnitContext,
+    name: &str,
+    process: Process,
+) -> Result<(), EnvError> {
     let spec = spec(stage, name)?;
     let log = log_of(stage, &process);
-    let is_alone = stage.alive().iter().all(|live| stage.role(&live.process) != Some(spec.role));
+    let is_alone =
+        stage.running_processes().iter().all(|live| stage.role(&live.process) != Some(spec.role));
     if stage.unit.state().is_some() && is_alone {
         super::handover::evict(stage, name).await;
     }
@@ -58,7 +63,7 @@ pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Resul
     let (program, claims_max) = match &spec.program {
         Some(own) => (program::command(stage, spec, own, &process).await?, None),
         None => {
-            let program = stage.hired(spec).program.clone();
+            let program = stage.worker_build(spec).program.clone();
             (program, Some(claims_max(&stage.unit.limits)))
         }
     };
@@ -75,7 +80,7 @@ pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Resul
             pattern: spec.pattern.clone().unwrap_or_default(),
         });
         if spec.program.is_none() {
-            stage.board.note_started(process.clone());
+            stage.board.expect_hello(process.clone());
         }
     };
     let mut worker = LiveWorker::start(
@@ -109,17 +114,17 @@ pub async fn start_process(stage: &Stage, name: &str, process: Process) -> Resul
 }
 
 /// The file with the redacted stderr of a process.
-pub(super) fn log_of(stage: &Stage, process: &Process) -> PathBuf {
+pub(super) fn log_of(stage: &UnitContext, process: &Process) -> PathBuf {
     stage.logs.join(format!("{}-{}.stderr", process.worker, process.incarnation))
 }
 
-fn spec<'a>(stage: &'a Stage, name: &str) -> Result<&'a WorkerSpec, EnvError> {
+fn spec<'a>(stage: &'a UnitContext, name: &str) -> Result<&'a WorkerSpec, EnvError> {
     stage.unit.workers.get(name).ok_or_else(|| {
         EnvError::new(format!("worker {name}"), "not defined under `workers` in the scenario")
     })
 }
 
-fn start_message(stage: &Stage, name: &str, spec: &WorkerSpec, process: &Process) -> Start {
+fn start_message(stage: &UnitContext, name: &str, spec: &WorkerSpec, process: &Process) -> Start {
     let destination = spec
         .destination
         .clone()
@@ -163,7 +168,12 @@ fn needs_database(spec: &WorkerSpec) -> bool {
     spec.role != Role::Producer && spec.pattern.as_deref() != Some(WITHOUT_DATABASE)
 }
 
-fn workload(stage: &Stage, name: &str, spec: &WorkerSpec, process: &Process) -> Vec<WorkItem> {
+fn workload(
+    stage: &UnitContext,
+    name: &str,
+    spec: &WorkerSpec,
+    process: &Process,
+) -> Vec<WorkItem> {
     let all = || -> Vec<WorkItem> {
         let last = feed::plan_rest(stage);
         let publishes = workload::publishes(&stage.unit, spec.publishes.as_ref());
@@ -177,7 +187,7 @@ fn workload(stage: &Stage, name: &str, spec: &WorkerSpec, process: &Process) -> 
     }
 }
 
-pub(super) fn broker_url(stage: &Stage) -> String {
+pub(super) fn broker_url(stage: &UnitContext) -> String {
     let port = stage.server.first().link.port();
     match stage.unit.broker {
         BrokerKind::Kafka => format!("127.0.0.1:{port}"),
@@ -185,12 +195,12 @@ pub(super) fn broker_url(stage: &Stage) -> String {
     }
 }
 
-fn provider(stage: &Stage, spec: &WorkerSpec) -> Option<ProviderAddress> {
+fn provider(stage: &UnitContext, spec: &WorkerSpec) -> Option<ProviderAddress> {
     let provider = stage.provider.as_ref().filter(|_| spec.role == Role::Consumer)?;
     Some(ProviderAddress { address: format!("127.0.0.1:{}", provider.port()) })
 }
 
-fn source(stage: &Stage, spec: &WorkerSpec, destination: &str) -> Option<Source> {
+fn source(stage: &UnitContext, spec: &WorkerSpec, destination: &str) -> Option<Source> {
     let declared = stage.unit.topology.destinations.get(destination);
     let subscription_type = match (stage.unit.broker, spec.role) {
         (BrokerKind::Kafka, _) if stage.unit.topology.is_shared_out(spec) => {
@@ -213,7 +223,7 @@ fn source(stage: &Stage, spec: &WorkerSpec, destination: &str) -> Option<Source>
     })
 }
 
-fn target(stage: &Stage, spec: &WorkerSpec) -> Option<Target> {
+fn target(stage: &UnitContext, spec: &WorkerSpec) -> Option<Target> {
     match spec.role {
         Role::Consumer | Role::Reconciler => None,
         Role::Producer | Role::Redriver | Role::Application | Role::Relay => {
@@ -223,7 +233,7 @@ fn target(stage: &Stage, spec: &WorkerSpec) -> Option<Target> {
 }
 
 /// The unit's options for this broker; `{worker}` stands for the process's own name.
-fn options(stage: &Stage, spec: &WorkerSpec, process: &Process) -> Properties {
+fn options(stage: &UnitContext, spec: &WorkerSpec, process: &Process) -> Properties {
     let own = format!("{}.{}", stage.short, process.worker);
     spec.options
         .get(&stage.unit.broker)
@@ -236,7 +246,7 @@ fn options(stage: &Stage, spec: &WorkerSpec, process: &Process) -> Properties {
         .unwrap_or_default()
 }
 
-fn behaviour(stage: &Stage, spec: &WorkerSpec) -> BehaviourTable {
+fn behaviour(stage: &UnitContext, spec: &WorkerSpec) -> BehaviourTable {
     let workload = &stage.unit.workload;
     let rules = |ordinal| rules_of(&spec.handler, ordinal, workload).map(BehaviourRule::of);
     let selected: BTreeSet<u32> =
@@ -253,15 +263,15 @@ fn behaviour(stage: &Stage, spec: &WorkerSpec) -> BehaviourTable {
 }
 
 /// Points that faults still wait for at this worker.
-fn armed(stage: &Stage, name: &str) -> Vec<Armed> {
+fn armed(stage: &UnitContext, name: &str) -> Vec<Armed> {
     stage
         .unit
         .faults
         .iter()
         .filter(|fault| match fault {
             // The others are still waited for.
-            FaultSpec::Barrier(_) => !stage.board.is_done(fault.id()),
-            _ => !stage.board.has_fired(fault.id()),
+            FaultSpec::Barrier(_) => !stage.board.is_fault_finished(fault.id()),
+            _ => !stage.board.is_triggered(fault.id()),
         })
         .filter_map(|fault| fault.hold_of(name))
         .map(|trigger| Armed {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::stage::Stage;
+use super::context::UnitContext;
 use super::{admission, provision};
 use crate::env::EnvError;
 use crate::evidence::History;
@@ -20,7 +20,7 @@ pub(super) fn scope_ids(unit: &mut Unit, run: &str, index: usize) {
 }
 
 /// The global records of the unit's fault-free runs.
-pub(super) fn references(stage: &Stage) -> Vec<History> {
+pub(super) fn references(stage: &UnitContext) -> Vec<History> {
     let out = stage.logs.ancestors().nth(2).unwrap_or(&stage.logs);
     admission::references(&stage.unit, out)
 }
@@ -36,8 +36,8 @@ fn as_table(kind: TableKind, name: String, log: Vec<LogEntry>) -> Table {
 }
 
 /// The service's output topics, and what its DLQ retains unless that is being redriven.
-pub(super) async fn topics(stage: &Stage) -> Result<Vec<Table>, EnvError> {
-    let (Stage { unit, broker, names, .. }, error) = (stage, |e| EnvError::new("read", e));
+pub(super) async fn topics(stage: &UnitContext) -> Result<Vec<Table>, EnvError> {
+    let (UnitContext { unit, broker, names, .. }, error) = (stage, |e| EnvError::new("read", e));
     let mut all = Vec::new();
     let outputs: BTreeSet<_> = unit.programs().flat_map(|own| &own.outputs).collect();
     for written in outputs {
@@ -57,7 +57,7 @@ pub(super) async fn topics(stage: &Stage) -> Result<Vec<Table>, EnvError> {
     Ok(all)
 }
 
-pub(super) async fn record(stage: &Stage) -> Result<(), EnvError> {
+pub(super) async fn record(stage: &UnitContext) -> Result<(), EnvError> {
     let Some(spec) = stage.unit.state() else { return Ok(()) };
     for table in stage.ledger.state(spec).await?.into_iter().chain(topics(stage).await?) {
         stage.recorder.record(Event::Table(table));

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::stage::Stage;
+use super::context::UnitContext;
 use super::{nemesis, program, staff};
 use crate::env::ledger::audit::EffectCount;
 use crate::evidence::History;
@@ -27,14 +27,14 @@ pub(super) const PAUSE_MAX: Duration = Duration::from_secs(80);
 const SAMPLE_EVERY: Duration = Duration::from_millis(250);
 
 /// Records that a program has exited by itself, and restarts it within the bounds.
-pub(super) fn exited(stage: &Arc<Stage>, process: Process, exit: Exit) {
-    let name = stage.spec_name(&process).to_owned();
+pub(super) fn exited(stage: &Arc<UnitContext>, process: Process, exit: Exit) {
+    let name = stage.worker_name(&process).to_owned();
     let is_awaited = stage.unit.phases.iter().any(|own| own.until == Until::Exited(name.clone()));
     let is_job = matches!(stage.role(&process), Some(Role::Producer | Role::Redriver));
     if (is_awaited || is_job) && exit == Exit::Code(0) {
         return;
     }
-    let Some(worker) = stage.worker(&process) else { return };
+    let Some(worker) = stage.started_process(&process) else { return };
     worker.end_family();
     let output = last_errors(stage, &process).unwrap_or_else(|| worker.log_tail());
     let exited = Event::ProgramExited { process: process.clone(), exit, output: output.clone() };
@@ -59,11 +59,11 @@ pub(super) fn exited(stage: &Arc<Stage>, process: Process, exit: Exit) {
     if exits >= EXITS_MAX {
         return stage.board.halt(format!("`{name}` exited {exits} times without progress"));
     }
-    stage.beside(|stage| async move {
+    stage.spawn(|stage| async move {
         wait::late(Instant::now() + BACKOFF * exits).await;
         let supervised = stage.board.programs.supervised.lock().await;
         let next = Process { incarnation: process.incarnation + 1, ..process.clone() };
-        if supervised.contains(&name) && stage.worker(&next).is_none() {
+        if supervised.contains(&name) && stage.started_process(&next).is_none() {
             stage.deadline.went_forward();
             if let Err(error) = staff::start_process(&stage, &name, next).await {
                 nemesis::trouble(&stage, Cause::Environment, &error.what, error.detail);
@@ -74,15 +74,15 @@ pub(super) fn exited(stage: &Arc<Stage>, process: Process, exit: Exit) {
 }
 
 /// After a timeout, ends the unit if a running consumer program has never asked for messages.
-pub(super) fn report_unsubscribed(stage: &Stage, waited: Duration) {
-    let all = stage.all();
+pub(super) fn report_unsubscribed(stage: &UnitContext, waited: Duration) {
+    let all = stage.started_processes();
     let has_subscribed = |name: &str| {
         all.iter().any(|live| live.process.is_of(name) && stage.board.is_ready(&live.process))
     };
-    for live in stage.alive() {
-        let name = stage.spec_name(&live.process);
+    for live in stage.running_processes() {
+        let name = stage.worker_name(&live.process);
         let is_consumer = program::in_role(stage, Role::Consumer).any(|worker| worker == name);
-        if !is_consumer || has_subscribed(name) || stage.board.halted().is_some() {
+        if !is_consumer || has_subscribed(name) || stage.board.halt_reason().is_some() {
             continue;
         }
         let seen = match stage.board.programs.asked(name, Duration::ZERO).is_empty() {
@@ -99,7 +99,7 @@ pub(super) fn report_unsubscribed(stage: &Stage, waited: Duration) {
 }
 
 /// Ends a unit at once if its service could not be used in a fault-free run.
-pub(super) fn repeat_trouble(stage: &Stage, references: &[History]) {
+pub(super) fn repeat_trouble(stage: &UnitContext, references: &[History]) {
     let trouble = references.iter().flat_map(History::events).find_map(|event| match event {
         Event::Trouble { cause, place, detail } if place == "program" => Some((*cause, detail)),
         _ => None,
@@ -110,7 +110,7 @@ pub(super) fn repeat_trouble(stage: &Stage, references: &[History]) {
 }
 
 /// The last lines of a program's stderr, without the indented lines of a stack trace.
-fn last_errors(stage: &Stage, process: &Process) -> Option<String> {
+fn last_errors(stage: &UnitContext, process: &Process) -> Option<String> {
     let log = std::fs::read(staff::log_of(stage, process)).ok()?;
     let log = String::from_utf8_lossy(&log);
     let lines = log.lines().rev().filter(|line| line.starts_with(|c: char| !c.is_whitespace()));
@@ -119,12 +119,14 @@ fn last_errors(stage: &Stage, process: &Process) -> Option<String> {
 }
 
 /// Whether a fault is keeping a server or topic from the program.
-fn is_outage(stage: &Stage) -> bool {
+fn is_outage(stage: &UnitContext) -> bool {
     let is_active = |fault: &FaultSpec| match fault {
         FaultSpec::Withhold(spec) => {
-            spec.heal_in.as_ref().is_some_and(|phase| !stage.board.has_begun(phase))
+            spec.heal_in.as_ref().is_some_and(|phase| !stage.board.has_phase_begun(phase))
         }
-        FaultSpec::Cut(spec) => stage.board.has_fired(&spec.id) && !stage.board.is_done(&spec.id),
+        FaultSpec::Cut(spec) => {
+            stage.board.is_triggered(&spec.id) && !stage.board.is_fault_finished(&spec.id)
+        }
         FaultSpec::Chaos(_) => stage.board.chaos.is_active(),
         _ => false,
     };
@@ -132,7 +134,7 @@ fn is_outage(stage: &Stage) -> bool {
 }
 
 /// Samples the database and the broker until the unit ends, for programs and streamed workloads.
-pub(super) async fn watch(stage: Arc<Stage>) {
+pub(super) async fn watch(stage: Arc<UnitContext>) {
     let programs = || stage.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
     let has_programs = programs().next().is_some();
     if !has_programs && !super::feed::is_streamed(&stage.unit) {
@@ -143,7 +145,7 @@ pub(super) async fn watch(stage: Arc<Stage>) {
     // Recovery times and a program's quiet period are measured with these samples.
     let is_timed = has_programs || !stage.unit.faults.is_empty();
     let every = if is_timed { SAMPLE_EVERY } else { stage.poll_interval() };
-    while stage.board.halted().is_none() {
+    while stage.board.halt_reason().is_none() {
         // The interval grows, so that even a day has fewer than 10,000 samples.
         wait::late(Instant::now() + every.max(started.elapsed() / 1000)).await;
         if has_programs && stage.unit.workers.values().any(|spec| spec.redrive.is_some()) {
@@ -179,18 +181,18 @@ pub(super) async fn watch(stage: Arc<Stage>) {
 }
 
 /// How many of the confirmed events are acknowledged, summed over the destinations.
-async fn acknowledged(stage: &Stage) -> u64 {
+async fn acknowledged(stage: &UnitContext) -> u64 {
     let mut sum = 0;
     for group in stage.names.destinations.values() {
         if let Ok(cursor) = stage.broker.cursor(&stage.names, TopicRole::Source, group).await {
-            sum += stage.board.acknowledged(&cursor);
+            sum += stage.board.count_acknowledged(&cursor);
         }
     }
     sum
 }
 
 /// Says which topic or group a program uses in place of the unit's.
-fn misdirected(stage: &Stage, name: &str, spec: &WorkerSpec) -> Option<String> {
+fn misdirected(stage: &UnitContext, name: &str, spec: &WorkerSpec) -> Option<String> {
     (spec.role == Role::Consumer).then_some(())?;
     // A service may set up other consumers first.
     let patience = Duration::from_secs(stage.unit.limits.deadline_s.into()) / 4;

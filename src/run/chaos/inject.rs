@@ -13,8 +13,8 @@ use crate::faults::terminate;
 use crate::names::ServerKind;
 use crate::names::event_id::event_id;
 use crate::reports::progress::ProgressEvent;
-use crate::run::stage::Stage;
-use crate::run::{handover, links, staff};
+use crate::run::context::UnitContext;
+use crate::run::{handover, proxies, staff};
 use crate::spec::chaos::{Aim, Kind, Step};
 use crate::spec::cut::{HowCut, Server};
 use crate::wait;
@@ -30,7 +30,7 @@ const FORWARDING: Duration = Duration::from_secs(2);
 pub(super) type Healing = Result<String, EnvError>;
 
 pub(super) struct Injection {
-    pub stage: Arc<Stage>,
+    pub stage: Arc<UnitContext>,
     id: String,
     pub step: Step,
     /// The first event of its frame.
@@ -39,7 +39,7 @@ pub(super) struct Injection {
 
 /// Runs a step beside the phase. `frame` is the receipt of the frame that triggered it.
 pub(super) fn start(
-    stage: &Arc<Stage>,
+    stage: &Arc<UnitContext>,
     entry: Entry,
     process: Option<Process>,
     frame: Option<FaultStage>,
@@ -55,7 +55,7 @@ pub(super) fn start(
     }
     let (unit, fault) = (stage.unit.id.clone(), own.id.clone());
     let _ = stage.notices.send(ProgressEvent::FaultStruck { unit, fault });
-    stage.beside(|_| async move {
+    stage.spawn(|_| async move {
         let healing = own.run(process.as_ref()).await;
         let (verified, proof) = (healing.is_ok(), healing.unwrap_or_else(|e| e.to_string()));
         if !verified {
@@ -76,7 +76,7 @@ impl Drop for Injection {
 impl Injection {
     async fn run(&self, process: Option<&Process>) -> Healing {
         if let Some(process) = process {
-            links::registered(&self.stage, process).await;
+            proxies::registered(&self.stage, process).await;
         }
         if self.step.at == Some(Aim::AfterAck) && self.forwarded().await != Some(1) {
             return self.missed("the connection closed before the ACK was forwarded");
@@ -162,15 +162,15 @@ impl Injection {
         }
         self.release();
         // A service's session timeout is usually 45 s, and it may not have left its group.
-        handover::evict(stage, stage.spec_name(process)).await;
+        handover::evict(stage, stage.worker_name(process)).await;
         Ok(())
     }
 
     async fn launch(&self, process: &Process) -> Healing {
         // The lock excludes a restart by the supervisor, and a database outage.
         let _supervised = self.stage.board.programs.supervised.lock().await;
-        if self.stage.worker(process).is_none() {
-            let name = self.stage.spec_name(process);
+        if self.stage.started_process(process).is_none() {
+            let name = self.stage.worker_name(process);
             staff::start_process(&self.stage, name, process.clone()).await?;
         }
         Ok(format!("{process} was started"))
@@ -179,7 +179,7 @@ impl Injection {
     async fn replace(&self, process: &Process) -> Healing {
         if let Err(error) = self.stop(process).await {
             // Another fault may have made it exit first.
-            self.stage.reaped(process, Instant::now() + REACTION).await?;
+            self.stage.wait_for_exit(process, Instant::now() + REACTION).await?;
             self.missed(&error.to_string())?;
         }
         self.last().await;
@@ -194,7 +194,7 @@ impl Injection {
         board.chaos.lock().agenda.reserve(&self.id, &process);
         board.programs.retire(&process);
         self.launch(&process).await?;
-        let has_exited = || board.ended(&process).is_some();
+        let has_exited = || board.exit_status(&process).is_some();
         self.release();
         self.reaction(|| board.is_ready(&process) || has_exited()).await;
         let outcome = match board.is_ready(&process) {
@@ -204,7 +204,7 @@ impl Injection {
         self.record_action("scale up", outcome);
         self.last().await;
         if self.stop(&process).await.is_err() {
-            stage.reaped(&process, Instant::now() + REACTION).await?;
+            stage.wait_for_exit(&process, Instant::now() + REACTION).await?;
         }
         Ok(format!("{process} has exited"))
     }
@@ -217,15 +217,16 @@ impl Injection {
         let held = self.last().await;
         self.record_hold(process, held, "the fault was healed", stopped);
         self.stage.thaw(process).await.or_else(|error| {
-            let exit = self.stage.board.ended(process).ok_or(error)?;
+            let exit = self.stage.board.exit_status(process).ok_or(error)?;
             Ok(format!("{process} exited with {exit}"))
         })
     }
 
     async fn stall(&self, slow: &Process) -> Healing {
         let (stage, began) = (&self.stage, Instant::now());
-        let is_peer = |other: &Process| stage.spec_name(other) == stage.spec_name(slow);
-        let is_moved = |event: &String| stage.board.received_after(event, slow).iter().any(is_peer);
+        let is_peer = |other: &Process| stage.worker_name(other) == stage.worker_name(slow);
+        let is_moved =
+            |event: &String| stage.board.later_receivers(event, slow).iter().any(is_peer);
         let mut held: Vec<String> = self.event.iter().cloned().collect();
         if held.is_empty() {
             // The frame names no event, so any recent delivery to the process may be the one.
@@ -236,7 +237,7 @@ impl Injection {
         let assigns = stage.unit.broker.semantics().assigns_partitions;
         let how = if assigns { HowCut::Silent } else { HowCut::HalfOpen };
         stage.cut(Server::Broker, Some(slow), how);
-        let destination = stage.spec(slow).and_then(|spec| spec.destination.as_ref());
+        let destination = stage.worker_spec(slow).and_then(|spec| spec.destination.as_ref());
         let group = destination.and_then(|own| stage.names.destinations.get(own));
         if let Some(group) = group.filter(|_| assigns)
             && let Ok(members @ 1..) = members::evict(&staff::broker_url(stage), group).await

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use self::agenda::{Agenda, Entry};
-use super::stage::{Hired, LOOK_EVERY, Stage};
+use super::context::{LOOK_EVERY, UnitContext, WorkerBuild};
 use super::{feed, monitor, nemesis, program, quiescence, staff, state};
 use crate::checks::CheckSpec;
 use crate::evidence::History;
@@ -106,7 +106,7 @@ async fn within(limit: Duration, is_met: impl Fn() -> bool) {
 }
 
 /// Makes a producer that gets its whole workload at once keep the schedule's pace by itself.
-pub(super) fn paced(mut unit: Unit, hired: &BTreeMap<String, Hired>) -> Unit {
+pub(super) fn paced(mut unit: Unit, hired: &BTreeMap<String, WorkerBuild>) -> Unit {
     let Some(duration) = unit.chaos().and_then(|spec| length(spec.duration)) else { return unit };
     let every_ms = (duration / unit.workload.events.max(1)).as_millis();
     let mut workers = unit.workers.clone();
@@ -122,7 +122,7 @@ pub(super) fn paced(mut unit: Unit, hired: &BTreeMap<String, Hired>) -> Unit {
 }
 
 /// Arms the schedule before any worker starts. A signal then ends it and the workload early.
-pub(super) fn prepare(stage: &Arc<Stage>, mut cancel: watch::Receiver<bool>) {
+pub(super) fn prepare(stage: &Arc<UnitContext>, mut cancel: watch::Receiver<bool>) {
     let Some(spec) = stage.unit.chaos() else { return };
     stage.board.chaos.lock().agenda = Agenda::of(spec);
     let phase = stage.unit.phases.iter().filter(|phase| phase.name == spec.in_phase);
@@ -131,7 +131,7 @@ pub(super) fn prepare(stage: &Arc<Stage>, mut cancel: watch::Receiver<bool>) {
     if started.any(|worker| worker.role == Role::Producer) {
         stage.board.feed.allow(1);
     }
-    stage.beside(|stage| async move {
+    stage.spawn(|stage| async move {
         let _ = cancel.wait_for(|is_cancelled| *is_cancelled).await;
         stage.recorder.record(Event::Interrupted {});
         // The fault-free runs of a `state` check had the whole workload.
@@ -143,7 +143,11 @@ pub(super) fn prepare(stage: &Arc<Stage>, mut cancel: watch::Receiver<bool>) {
 }
 
 /// Runs the schedule until `phase_ends`, then heals every fault.
-pub(super) async fn during(stage: &Arc<Stage>, phase: &str, phase_ends: impl Future<Output = ()>) {
+pub(super) async fn during(
+    stage: &Arc<UnitContext>,
+    phase: &str,
+    phase_ends: impl Future<Output = ()>,
+) {
     let Some(spec) = stage.unit.chaos().filter(|spec| spec.in_phase == phase) else {
         return phase_ends.await;
     };
@@ -159,10 +163,10 @@ pub(super) async fn during(stage: &Arc<Stage>, phase: &str, phase_ends: impl Fut
         // A worker that is stopped while it starts has shown neither version nor connections.
         let is_up = |own: &Process| !stage.speaks(own) || board.is_ready(own);
         within(STARTING, || {
-            board.halted().is_some()
+            board.halt_reason().is_some()
                 || !board.programs.is_restarting(&spec.worker)
                     && program::starting(stage).is_none()
-                    && stage.alive().iter().all(|own| is_up(&own.process))
+                    && stage.running_processes().iter().all(|own| is_up(&own.process))
         })
         .await;
     };
@@ -174,12 +178,12 @@ pub(super) async fn during(stage: &Arc<Stage>, phase: &str, phase_ends: impl Fut
 }
 
 /// The target's processes that can take a fault.
-fn ready(stage: &Stage, spec: &ChaosSpec) -> Vec<Process> {
-    let alive = stage.alive().into_iter().map(|own| own.process.clone());
-    alive.filter(|own| stage.spec_name(own) == spec.worker && stage.board.is_ready(own)).collect()
+fn ready(stage: &UnitContext, spec: &ChaosSpec) -> Vec<Process> {
+    let alive = stage.running_processes().into_iter().map(|own| own.process.clone());
+    alive.filter(|own| stage.worker_name(own) == spec.worker && stage.board.is_ready(own)).collect()
 }
 
-async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
+async fn drive(stage: &Arc<UnitContext>, spec: &ChaosSpec) {
     let (board, chaos, events) = (&stage.board, &stage.board.chaos, stage.unit.workload.events);
     // A service receives messages long before it handles them, so only its frames count.
     let reports = stage.unit.workers.get(&spec.worker).is_some_and(|own| own.program.is_none());
@@ -233,7 +237,7 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
             {
                 has_resent = true;
                 chaos.close();
-                stage.beside(resend);
+                stage.spawn(resend);
             } else if !has_restarted && is_idle && may_have_lost_last_ack(stage, &references).await
             {
                 has_restarted = true;
@@ -245,9 +249,9 @@ async fn drive(stage: &Arc<Stage>, spec: &ChaosSpec) {
 }
 
 /// The deadline of a large workload can be hours away, and the producer is not the subject.
-fn give_up_on_stuck_producer(stage: &Stage, spec: &ChaosSpec, quiet: Duration) {
+fn give_up_on_stuck_producer(stage: &UnitContext, spec: &ChaosSpec, quiet: Duration) {
     let pace = length(spec.duration).unwrap_or_default() / stage.unit.workload.events.max(1);
-    if quiet < STUCK + pace || stage.board.halted().is_some() {
+    if quiet < STUCK + pace || stage.board.halt_reason().is_some() {
         return;
     }
     let is_stuck = |own: &Process| {
@@ -255,7 +259,7 @@ fn give_up_on_stuck_producer(stage: &Stage, spec: &ChaosSpec, quiet: Duration) {
             && stage.speaks(own)
             && stage.board.publish_results(own) < stage.board.feed.planned().into()
     };
-    if let Some(own) = stage.alive().iter().find(|own| is_stuck(&own.process)) {
+    if let Some(own) = stage.running_processes().iter().find(|own| is_stuck(&own.process)) {
         let (process, seconds) = (&own.process, quiet.as_secs());
         let detail = format!(
             "{process} has published nothing for {seconds} s without an active fault; its client \
@@ -266,9 +270,11 @@ fn give_up_on_stuck_producer(stage: &Stage, spec: &ChaosSpec, quiet: Duration) {
 }
 
 /// Events whose publish failed, so that the consumer will not reach them.
-fn unsent(stage: &Stage) -> u32 {
-    let producers =
-        stage.all().into_iter().filter(|own| stage.role(&own.process) == Some(Role::Producer));
+fn unsent(stage: &UnitContext) -> u32 {
+    let producers = stage
+        .started_processes()
+        .into_iter()
+        .filter(|own| stage.role(&own.process) == Some(Role::Producer));
     let results = producers.map(|own| stage.board.publish_results(&own.process)).max().unwrap_or(0);
     let counters = stage.board.counters();
     let arrived = counters.confirmed.max(counters.received);
@@ -293,14 +299,17 @@ fn kept(spec: &ChaosSpec, events: u32, progress: u32, next: Option<u32>, moved: 
 }
 
 /// Whether the producers have finished. A fault may have made some of their publishes fail.
-pub(super) fn has_published(stage: &Stage) -> bool {
+pub(super) fn has_published(stage: &UnitContext) -> bool {
     stage.board.chaos.has_started()
         && stage.board.feed.is_over()
-        && stage.alive().iter().all(|own| !stage.role(&own.process).is_some_and(Role::has_workload))
+        && stage
+            .running_processes()
+            .iter()
+            .all(|own| !stage.role(&own.process).is_some_and(Role::has_workload))
 }
 
 /// Publishes the events that a fault left unconfirmed, because the `state` check needs them all.
-async fn resend(stage: Arc<Stage>) {
+async fn resend(stage: Arc<UnitContext>) {
     // They arrive late, which would be blamed on the service where the order is guaranteed.
     if crate::verdict::state::is_ordered(&stage.unit) {
         return stage.board.halt("a fault made a publish fail, and `state` needs every event");
@@ -329,12 +338,12 @@ fn effects_owed(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
 
 /// A consumer may leave a lost offset commit or cumulative ACK to its next one. After the last
 /// event there is none, so the backlog of a correct consumer would never drain.
-async fn may_have_lost_last_ack(stage: &Stage, references: &[History]) -> bool {
+async fn may_have_lost_last_ack(stage: &UnitContext, references: &[History]) -> bool {
     stage.unit.broker.semantics().assigns_partitions
         || quiescence::has_written_all(stage, references).await
 }
 
-fn restart_idle(stage: &Arc<Stage>, spec: &ChaosSpec, ready: Vec<Process>) {
+fn restart_idle(stage: &Arc<UnitContext>, spec: &ChaosSpec, ready: Vec<Process>) {
     stage.board.chaos.close();
     for process in ready {
         let id = format!("{}-{}", spec.final_restart(), process.worker);
@@ -344,14 +353,14 @@ fn restart_idle(stage: &Arc<Stage>, spec: &ChaosSpec, ready: Vec<Process>) {
 }
 
 /// Samples each process once it is ready: most do not live until the final sample.
-async fn sample_sockets(stage: &Arc<Stage>) {
+async fn sample_sockets(stage: &Arc<UnitContext>) {
     let mut sampled = BTreeSet::new();
     loop {
-        let mut new = stage.alive();
+        let mut new = stage.running_processes();
         new.retain(|own| stage.board.is_ready(&own.process) && sampled.insert(own.process.clone()));
         if !new.is_empty() {
             let stage = Arc::clone(stage);
-            tokio::task::spawn_blocking(move || stage.sample_sockets_of(&new, "chaos"));
+            tokio::task::spawn_blocking(move || stage.record_sockets_of(&new, "chaos"));
         }
         wait::late(Instant::now() + SAMPLE_EVERY / 4).await;
     }

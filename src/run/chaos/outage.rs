@@ -6,7 +6,7 @@ use super::inject::{Healing, Injection};
 use crate::brokers::kafka::leader::{self, Leader};
 use crate::env::EnvError;
 use crate::evidence::event::FaultStage;
-use crate::faults::ground::Machine;
+use crate::faults::ground::ServerControl;
 use crate::faults::restart::READY;
 use crate::names::TopicRole;
 use crate::run::node::Node;

@@ -9,7 +9,7 @@ use crate::env::link::{Does, Strike};
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::{ServerKind, goes_by};
-use crate::run::stage::Stage;
+use crate::run::context::UnitContext;
 use crate::spec::chaos::{Aim, ChaosSpec, Kind};
 use crate::wire::{self, Frame};
 
@@ -29,12 +29,12 @@ pub(in crate::run) fn wants(spec: &ChaosSpec, server: ServerKind, kind: &str) ->
     sign(server, kind).is_some() || errors.any(|error| error.requests().contains(&kind))
 }
 
-fn ordinals(stage: &Stage, frame: &Frame) -> Vec<u32> {
+fn ordinals(stage: &UnitContext, frame: &Frame) -> Vec<u32> {
     let ordinals = frame.events.iter().filter_map(|event| ordinal_of(event));
     ordinals.filter(|ordinal| *ordinal <= stage.unit.workload.events).collect()
 }
 
-fn receipt(stage: &Stage, process: &Process, frame: &Frame, passed: u32) -> FaultStage {
+fn receipt(stage: &UnitContext, process: &Process, frame: &Frame, passed: u32) -> FaultStage {
     FaultStage::FrameStruck {
         process: process.clone(),
         frame: frame.kind.clone(),
@@ -46,7 +46,7 @@ fn receipt(stage: &Stage, process: &Process, frame: &Frame, passed: u32) -> Faul
 }
 
 pub(in crate::run) fn strike(
-    stage: &Arc<Stage>,
+    stage: &Arc<UnitContext>,
     server: ServerKind,
     from: &Process,
     frame: &Frame,
@@ -57,8 +57,9 @@ pub(in crate::run) fn strike(
         return Some(Strike { fault, does: Does::Error(error) });
     }
     let sign = sign(server, &frame.kind)?;
-    let is_target = stage.spec_name(from) == spec.worker && stage.board.ended(from).is_none();
-    if !is_target || !stage.board.has_begun(&spec.in_phase) {
+    let is_target =
+        stage.worker_name(from) == spec.worker && stage.board.exit_status(from).is_none();
+    if !is_target || !stage.board.has_phase_begun(&spec.in_phase) {
         return None;
     }
     let (ordinals, received) = (ordinals(stage, frame), stage.board.events_received());
@@ -73,14 +74,14 @@ pub(in crate::run) fn strike(
     Some(strike)
 }
 
-pub(in crate::run) async fn hold(stage: &Stage, strike: &Strike) {
+pub(in crate::run) async fn hold(stage: &UnitContext, strike: &Strike) {
     let mut released = stage.board.chaos.released.subscribe();
     // The sender lives as long as the stage.
     let _ = released.wait_for(|all| all.contains(&strike.fault)).await;
 }
 
 pub(in crate::run) fn struck(
-    stage: &Stage,
+    stage: &UnitContext,
     strike: Strike,
     process: &Process,
     frame: &Frame,

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::places::Places;
+use super::positions::Places;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{At, Process};
 use crate::names::event_id::{event_id, ordinal_of};
@@ -246,7 +246,7 @@ impl Events {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::board::Board;
+    use crate::run::progress::UnitProgress;
 
     fn process(incarnation: u32) -> Process {
         Process { worker: String::from("consumer"), incarnation }
@@ -254,33 +254,33 @@ mod tests {
 
     #[test]
     fn deliveries_are_kept_by_event_and_process() {
-        let board = Board::default();
+        let board = UnitProgress::default();
         let long = [1, 2, 1, 3, 2].map(|n| ("e-10000", n));
         for (event, n) in long.into_iter().chain([("e-1000-r1-1", 1), ("e-9999", 1)]) {
             board.note_received(event, process(n));
         }
         assert_eq!(board.events_received(), 3);
-        assert_eq!(board.received_after("e-10000", &process(1)), [process(3), process(2)]);
+        assert_eq!(board.later_receivers("e-10000", &process(1)), [process(3), process(2)]);
         assert!(!board.has_received(&process(1), "e-1000"));
         let all = board.delivered_to(&process(1));
         let counts: Vec<_> = all.iter().map(|at| (at.event.as_str(), at.delivery)).collect();
         assert_eq!(counts, [("e-9999", 1), ("e-10000", 2), ("e-1000-r1-1", 1)]);
-        assert!(board.note_at(&all[0]) && board.note_at(&all[1]));
-        assert!(!board.note_at(&At { process: process(2), ..all[0].clone() }));
-        all.iter().for_each(|at| board.note_acknowledged(at));
-        board.note_acked(&process(1), "e-10000");
+        assert!(board.note_failpoint(&all[0]) && board.note_failpoint(&all[1]));
+        assert!(!board.note_failpoint(&At { process: process(2), ..all[0].clone() }));
+        all.iter().for_each(|at| board.note_ack_returned(at));
+        board.note_ack_succeeded(&process(1), "e-10000");
         assert_eq!(board.acknowledged_by(&process(1)), &all[1..2]);
     }
 
     #[test]
     fn the_last_publish_of_an_event_counts() {
-        let board = Board::default();
+        let board = UnitProgress::default();
         board.note_confirmed("e-0001", "t/0@0".parse().ok().as_ref());
         board.note_confirmed("e-0002", "t/0@1".parse().ok().as_ref());
         board.note_phase("again");
         board.note_confirmed("e-0001", "t/0@2".parse().ok().as_ref());
-        assert_eq!((board.confirmed(), board.confirmations("e-0001")), (2, 2));
+        assert_eq!((board.confirmed_events(), board.confirmations("e-0001")), (2, 2));
         assert_eq!(board.confirmed_in_phase(), ["e-0001"]);
-        assert_eq!(board.acknowledged(&Cursor::Committed(vec![(0, 2)])), 1);
+        assert_eq!(board.count_acknowledged(&Cursor::Committed(vec![(0, 2)])), 1);
     }
 }

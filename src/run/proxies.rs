@@ -8,9 +8,9 @@ use std::sync::{Arc, Weak};
 use async_trait::async_trait;
 
 use super::chaos::proxy;
-use super::frames::Frames;
+use super::context::{LOOK_EVERY, UnitContext};
+use super::frame_buffer::Frames;
 use super::servers::Server;
-use super::stage::{LOOK_EVERY, Stage};
 use super::{consumption, handover, nemesis, workload};
 use crate::checks::Need;
 use crate::env::Traffic;
@@ -29,15 +29,15 @@ use crate::wire::{self, Frame, Glimpse, Resource, Way};
 
 /// The unit's lanes on the links to its two servers.
 #[derive(Debug)]
-pub struct Lanes {
+pub struct UnitProxies {
     broker: Arc<Lane>,
     database: Arc<Lane>,
     frames: Frames,
 }
 
-impl Lanes {
+impl UnitProxies {
     /// Takes a lane on both links, if there are faults to be seen there, or a check needs one.
-    pub fn open(stage: &Arc<Stage>) {
+    pub fn open(stage: &Arc<UnitContext>) {
         let has_program = stage.unit.workers.values().any(|spec| spec.program.is_some());
         let is_followed =
             has_program || stage.unit.records.is_some() || stage.unit.needs(Need::Statements);
@@ -78,7 +78,7 @@ impl Lanes {
     }
 
     /// Makes them whole again.
-    pub fn mend(&self, link: Behind, process: Option<&Process>) {
+    pub fn heal(&self, link: Behind, process: Option<&Process>) {
         self.of(link).set(whose(process), Condition::Whole);
     }
 
@@ -114,7 +114,7 @@ fn is_fetch(kind: &str) -> bool {
 }
 
 /// What a frame that goes on tells of a program.
-fn tells(stage: &Stage, process: &Process, frame: &Frame) {
+fn tells(stage: &UnitContext, process: &Process, frame: &Frame) {
     consumption::observe(stage, process, frame);
     if is_fetch(&frame.kind) {
         note_ready(stage, process);
@@ -131,7 +131,7 @@ fn tells(stage: &Stage, process: &Process, frame: &Frame) {
     }
 }
 
-fn note_ready(stage: &Stage, process: &Process) {
+fn note_ready(stage: &UnitContext, process: &Process) {
     if !stage.board.is_ready(process) {
         stage.recorder.record(Event::Subscribed { process: process.clone() });
         stage.board.note_ready(process.clone());
@@ -140,18 +140,18 @@ fn note_ready(stage: &Stage, process: &Process) {
 }
 
 /// A program can connect before its start has returned, so it is identified by its mark.
-fn marked_program(stage: &Stage, holder: &Holder) -> Option<Process> {
+fn marked_program(stage: &UnitContext, holder: &Holder) -> Option<Process> {
     let own = holder.mark.as_ref()?.strip_prefix(&stage.mark)?.strip_prefix('/')?;
     let (worker, incarnation) = own.rsplit_once('/')?;
     let process = Process { worker: worker.to_owned(), incarnation: incarnation.parse().ok()? };
-    (!stage.speaks(&process) && process.is_of(stage.spec_name(&process))).then_some(process)
+    (!stage.speaks(&process) && process.is_of(stage.worker_name(&process))).then_some(process)
 }
 
 /// Waits until a process that has sent a frame can be signalled.
-pub(super) async fn registered(stage: &Stage, process: &Process) {
+pub(super) async fn registered(stage: &UnitContext, process: &Process) {
     // If it never can, the fault reports that.
     let _ = wait::until("the start of a program", stage.deadline(), LOOK_EVERY, || async {
-        stage.worker(process).map_or(Seen::NotYet(String::new()), |_| Seen::Done(()))
+        stage.started_process(process).map_or(Seen::NotYet(String::new()), |_| Seen::Done(()))
     })
     .await;
 }
@@ -161,13 +161,13 @@ fn whose(process: Option<&Process>) -> Whose {
 }
 
 /// The unit behind its lanes. It does not keep the unit alive.
-struct Wire(Weak<Stage>);
+struct Wire(Weak<UnitContext>);
 
 #[async_trait]
 impl Owner for Wire {
     fn process_of(&self, holder: &Holder) -> Option<Process> {
         let stage = self.0.upgrade()?;
-        let live = stage.alive().into_iter().find(|worker| worker.has(holder));
+        let live = stage.running_processes().into_iter().find(|worker| worker.has(holder));
         let process =
             live.map(|own| own.process.clone()).or_else(|| marked_program(&stage, holder))?;
         if !stage.speaks(&process) && stage.role(&process) != Some(Role::Consumer) {
@@ -210,12 +210,12 @@ impl Owner for Wire {
 
     fn asked_for(&self, process: &Process, resource: Resource) {
         if let Some(stage) = self.0.upgrade().filter(|stage| !stage.speaks(process)) {
-            stage.board.programs.note_asked(stage.spec_name(process), resource);
+            stage.board.programs.note_asked(stage.worker_name(process), resource);
         }
     }
 
     fn watches(&self, server: ServerKind) -> bool {
-        let has_faults = |stage: Arc<Stage>| !stage.unit.faults.is_empty();
+        let has_faults = |stage: Arc<UnitContext>| !stage.unit.faults.is_empty();
         server != ServerKind::Postgres && self.0.upgrade().is_some_and(has_faults)
     }
 
@@ -223,7 +223,7 @@ impl Owner for Wire {
         let Some(stage) = self.0.upgrade().filter(|_| server != ServerKind::Postgres) else {
             return;
         };
-        let Some(Lanes { frames: kept, .. }) = stage.lanes.get() else { return };
+        let Some(UnitProxies { frames: kept, .. }) = stage.lanes.get() else { return };
         for Glimpse { kind, mut events, bytes } in frames {
             events.retain(|event| workload::is_planned(event, stage.unit.workload.events));
             if events.is_empty() {
@@ -244,7 +244,7 @@ impl Owner for Wire {
         if let Some(strike) = proxy::strike(&stage, server, from, frame) {
             return Some(strike);
         }
-        let worker = stage.spec_name(from);
+        let worker = stage.worker_name(from);
         if stage.unit.records.as_deref() == Some(worker) {
             record_passed(&stage, server, from, frame);
         }
@@ -258,10 +258,10 @@ impl Owner for Wire {
             return None;
         };
         // Now, while the connection is there: a process may end with what this frame tells it.
-        if !stage.board.is_done(due.id()) {
+        if !stage.board.is_fault_finished(due.id()) {
             stage.sample_sockets(due.id());
         }
-        stage.board.note_struck(due.id(), from);
+        stage.board.note_affected_process(due.id(), from);
         let does = does(due, stage.unit.scope.ack_timeout_ms);
         Some(Strike { fault: due.id().to_owned(), does })
     }
@@ -301,7 +301,7 @@ impl Owner for Wire {
         let hands_over = wire::is_delivery(&frame.kind);
         let events = if hands_over { Vec::new() } else { events };
         let process = process.clone();
-        stage.beside(|stage| async move {
+        stage.spawn(|stage| async move {
             let Some(fault) = fault_of(&stage, &strike) else { return };
             registered(&stage, &process).await;
             let follows = fault.action().frame_struck(&process, &events, stage.as_ref());
@@ -311,16 +311,16 @@ impl Owner for Wire {
             if let Some(lanes) = stage.lanes.get().filter(|_| is_parted) {
                 lanes.bury(&process);
             }
-            if !stage.board.is_done(fault.id()) {
+            if !stage.board.is_fault_finished(fault.id()) {
                 let (unit, id) = (stage.unit.id.clone(), fault.id().to_owned());
                 let _ = stage.notices.send(ProgressEvent::FaultStruck { unit, fault: id });
-                stage.board.note_done(fault.id());
+                stage.board.note_fault_finished(fault.id());
             }
         });
     }
 }
 
-fn fault_of<'a>(stage: &'a Stage, strike: &Strike) -> Option<&'a FaultSpec> {
+fn fault_of<'a>(stage: &'a UnitContext, strike: &Strike) -> Option<&'a FaultSpec> {
     stage.unit.faults.iter().find(|fault| fault.id() == strike.fault)
 }
 
@@ -349,24 +349,24 @@ fn parts(fault: &FaultSpec) -> bool {
 }
 
 /// Whether the fault strikes now, and not over an earlier frame.
-fn fires(stage: &Stage, fault: &FaultSpec) -> bool {
-    let is_first = stage.board.fire(fault.id());
+fn fires(stage: &UnitContext, fault: &FaultSpec) -> bool {
+    let is_first = stage.board.mark_triggered(fault.id());
     is_first || matches!(fault.awaited_frame(), Some((_, Which::Every)))
 }
 
 /// Whether this is a frame that the fault waits for.
-fn is_due(stage: &Stage, fault: &FaultSpec, server: ServerKind, frame: &Frame) -> bool {
+fn is_due(stage: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &Frame) -> bool {
     let Some((names, which)) = fault.awaited_frame() else { return false };
     let id = fault.id();
     let is_about = |ordinal| frame.events.contains(&workload::event_id(ordinal));
     if let Which::Since(Since { event, .. }) = which
         && is_about(event)
     {
-        stage.board.begin_exchange(id);
+        stage.board.start_counting_frames(id);
     }
     if let Which::During(Since { event, .. }) = which {
         let (event, events) = (workload::event_id(event), planned(stage, frame));
-        if !stage.board.handling(id, |own| own.includes(&event, server, &frame.kind, &events)) {
+        if !stage.board.filter_frame(id, |own| own.includes(&event, server, &frame.kind, &events)) {
             return false;
         }
     }
@@ -375,7 +375,7 @@ fn is_due(stage: &Stage, fault: &FaultSpec, server: ServerKind, frame: &Frame) -
     if is_alias && frame.events.is_empty() {
         return false;
     }
-    let is_early = fault.goes_down().is_some_and(|(phase, _)| !stage.board.has_begun(phase));
+    let is_early = fault.goes_down().is_some_and(|(phase, _)| !stage.board.has_phase_begun(phase));
     if !names.get(&server).is_some_and(|name| goes_by(&frame.kind, name)) || is_early {
         return false;
     }
@@ -385,7 +385,7 @@ fn is_due(stage: &Stage, fault: &FaultSpec, server: ServerKind, frame: &Frame) -
     match which {
         Which::Event(ordinal) => is_about(ordinal),
         Which::Since(Since { nth, .. }) => {
-            stage.board.has_begun_exchange(id) && stage.board.count_arrival(id) >= nth
+            stage.board.is_counting_frames(id) && stage.board.count_arrival(id) >= nth
         }
         Which::Nth(n) | Which::During(Since { nth: n, .. }) => stage.board.count_arrival(id) >= n,
         Which::Every => true,
@@ -393,13 +393,13 @@ fn is_due(stage: &Stage, fault: &FaultSpec, server: ServerKind, frame: &Frame) -
 }
 
 /// The events of the workload that a frame is about.
-fn planned(stage: &Stage, frame: &Frame) -> Vec<String> {
+fn planned(stage: &UnitContext, frame: &Frame) -> Vec<String> {
     let is_planned = |event: &&String| workload::is_planned(event, stage.unit.workload.events);
     frame.events.iter().filter(is_planned).cloned().collect()
 }
 
 /// A frame that goes on, unless it is background and hands over nothing.
-fn record_passed(stage: &Stage, server: ServerKind, process: &Process, frame: &Frame) {
+fn record_passed(stage: &UnitContext, server: ServerKind, process: &Process, frame: &Frame) {
     let events = planned(stage, frame);
     if events.is_empty() && wire::is_background(server, &frame.kind) {
         return;
@@ -410,7 +410,7 @@ fn record_passed(stage: &Stage, server: ServerKind, process: &Process, frame: &F
 
 /// One trigger for each event of the workload that the frame is about, and its receipt.
 fn record(
-    stage: &Stage,
+    stage: &UnitContext,
     fault: &str,
     process: &Process,
     frame: &Frame,

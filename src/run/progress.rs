@@ -3,7 +3,7 @@
 //! It must never be evidence: histories are written elsewhere, this only steers.
 
 mod events;
-mod places;
+mod positions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -17,7 +17,7 @@ use crate::wire::Handling;
 
 /// What a handler finds that comes to a barrier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum BarrierArrival {
     /// Nobody was there.
     First,
     /// Others are there.
@@ -38,7 +38,7 @@ pub(crate) struct Counters {
 
 /// Shared by the tasks of one unit.
 #[derive(Debug, Default)]
-pub struct Board {
+pub struct UnitProgress {
     pub(super) feed: super::feed::Feed,
     state: Mutex<State>,
     pub(super) programs: super::programs::Programs,
@@ -83,7 +83,7 @@ struct State {
     halt: Option<String>,
 }
 
-impl Board {
+impl UnitProgress {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -100,7 +100,7 @@ impl Board {
     }
 
     /// A process was reaped.
-    pub fn note_ended(&self, process: Process, exit: Exit) {
+    pub fn note_exited(&self, process: Process, exit: Exit) {
         let mut state = self.lock();
         state.silent.remove(&process);
         state.ended.insert(process, exit);
@@ -117,17 +117,17 @@ impl Board {
     }
 
     /// The signal that the runner sent to a process, if any: the last one, or SIGKILL.
-    pub fn signalled(&self, process: &Process) -> Option<i32> {
+    pub fn signal_sent(&self, process: &Process) -> Option<i32> {
         self.lock().signalled.get(process).copied()
     }
 
     /// How a process ended, once it was reaped.
-    pub fn ended(&self, process: &Process) -> Option<Exit> {
+    pub fn exit_status(&self, process: &Process) -> Option<Exit> {
         self.lock().ended.get(process).copied()
     }
 
     /// A process was started and has to say hello.
-    pub fn note_started(&self, process: Process) {
+    pub fn expect_hello(&self, process: Process) {
         self.lock().silent.insert(process, Instant::now());
     }
 
@@ -137,29 +137,29 @@ impl Board {
     }
 
     /// Whether a process that lives has not said hello yet.
-    pub fn is_silent(&self, process: &Process) -> bool {
+    pub fn awaits_hello(&self, process: &Process) -> bool {
         self.lock().silent.contains_key(process)
     }
 
     /// Whether a process was told to end before it had said hello. What it says then are the last
     /// words of its runtime (a JVM writes them to standard output), and no message.
-    pub fn ended_unheard(&self, process: &Process) -> bool {
+    pub fn was_signalled_before_hello(&self, process: &Process) -> bool {
         let state = self.lock();
         state.silent.contains_key(process) && state.signalled.contains_key(process)
     }
 
     /// A process said bye: it has nothing more to say.
-    pub fn note_parted(&self, process: Process, error: Option<String>) {
+    pub fn note_bye(&self, process: Process, error: Option<String>) {
         self.lock().parted.insert(process, error);
     }
 
     /// Whether a process said bye.
-    pub fn has_parted(&self, process: &Process) -> bool {
+    pub fn has_sent_bye(&self, process: &Process) -> bool {
         self.lock().parted.contains_key(process)
     }
 
     /// Why a process gave up, if it said so in its bye.
-    pub fn gave_up(&self, process: &Process) -> Option<String> {
+    pub fn fatal_error(&self, process: &Process) -> Option<String> {
         self.lock().parted.get(process).cloned().flatten()
     }
 
@@ -189,7 +189,7 @@ impl Board {
     }
 
     /// A process that was started so long ago and has not said hello.
-    pub fn silent_for(&self, patience: Duration) -> Option<Process> {
+    pub fn overdue_hello(&self, patience: Duration) -> Option<Process> {
         let state = self.lock();
         let mut late = state.silent.iter().filter(|(_, since)| since.elapsed() > patience);
         late.next().map(|(process, _)| process.clone())
@@ -201,14 +201,14 @@ impl Board {
     }
 
     /// A handler has passed a point; whether its worker has never come so far with this event.
-    pub fn note_at(&self, at: &At) -> bool {
+    pub fn note_failpoint(&self, at: &At) -> bool {
         let mut state = self.lock();
         state.last.insert(at.process.clone(), at.clone());
         state.events.note_at(at)
     }
 
     /// The last point that a process has passed, with the event that it has in hand.
-    pub fn last_at(&self, process: &Process) -> Option<At> {
+    pub fn last_failpoint(&self, process: &Process) -> Option<At> {
         self.lock().last.get(process).cloned()
     }
 
@@ -218,7 +218,7 @@ impl Board {
     }
 
     /// Processes that received the event after this one did.
-    pub fn received_after(&self, event: &str, process: &Process) -> Vec<Process> {
+    pub fn later_receivers(&self, event: &str, process: &Process) -> Vec<Process> {
         let state = self.lock();
         let later = state.events.receivers(event).take_while(|own| *own != process);
         let mut later: Vec<Process> = later.cloned().collect();
@@ -241,17 +241,17 @@ impl Board {
     }
 
     /// The number of confirmed events that this cursor acknowledges.
-    pub(super) fn acknowledged(&self, cursor: &Cursor) -> u64 {
+    pub(super) fn count_acknowledged(&self, cursor: &Cursor) -> u64 {
         self.lock().events.acknowledged(cursor)
     }
 
     /// An ACK call of a worker came back.
-    pub fn note_acknowledged(&self, at: &At) {
+    pub fn note_ack_returned(&self, at: &At) {
         self.lock().events.note_ack_call(at);
     }
 
     /// Counts a publish result, and returns whether it is the first of its process.
-    pub fn is_first_of(&self, process: &Process) -> bool {
+    pub fn count_publish_result(&self, process: &Process) -> bool {
         let mut state = self.lock();
         let results = state.publish_results.entry(process.clone()).or_default();
         *results += 1;
@@ -263,7 +263,7 @@ impl Board {
     }
 
     /// A worker says that its ACK call returned well.
-    pub fn note_acked(&self, process: &Process, event: &str) {
+    pub fn note_ack_succeeded(&self, process: &Process, event: &str) {
         self.lock().events.note_acked(process, event);
     }
 
@@ -273,16 +273,16 @@ impl Board {
     }
 
     /// A handler came to a barrier, where it stays unless that is closed.
-    pub fn come_to_barrier(&self, fault: &str, at: &At) -> Place {
+    pub fn arrive_at_barrier(&self, fault: &str, at: &At) -> BarrierArrival {
         let mut state = self.lock();
         let barrier = state.barriers.entry(fault.to_owned()).or_insert_with(|| Some(Vec::new()));
-        let Some(held) = barrier else { return Place::Closed };
+        let Some(held) = barrier else { return BarrierArrival::Closed };
         held.push(at.clone());
-        if held.len() == 1 { Place::First } else { Place::Later }
+        if held.len() == 1 { BarrierArrival::First } else { BarrierArrival::Later }
     }
 
     /// Who is held at a barrier.
-    pub fn at_barrier(&self, fault: &str) -> Vec<At> {
+    pub fn paused_at_barrier(&self, fault: &str) -> Vec<At> {
         self.lock().barriers.get(fault).cloned().flatten().unwrap_or_default()
     }
 
@@ -317,17 +317,17 @@ impl Board {
     }
 
     /// Distinct events whose publication was confirmed.
-    pub fn confirmed(&self) -> usize {
+    pub fn confirmed_events(&self) -> usize {
         self.lock().events.confirmed as usize
     }
 
     /// The publication of a dead letter failed.
-    pub fn note_dead_letter_refused(&self, event: &str) {
+    pub fn note_dlq_publish_failed(&self, event: &str) {
         self.lock().dead_letter_refused.insert(event.to_owned());
     }
 
     /// Whether any dead letter was refused.
-    pub fn dead_letter_refused(&self) -> bool {
+    pub fn has_dlq_publish_failed(&self) -> bool {
         !self.lock().dead_letter_refused.is_empty()
     }
 
@@ -339,7 +339,7 @@ impl Board {
     }
 
     /// Whether a phase has begun.
-    pub fn has_begun(&self, name: &str) -> bool {
+    pub fn has_phase_begun(&self, name: &str) -> bool {
         self.lock().phases.contains(name)
     }
 
@@ -352,42 +352,46 @@ impl Board {
     }
 
     /// The event was handed over since whose frames a fault counts.
-    pub fn begin_exchange(&self, fault: &str) {
+    pub fn start_counting_frames(&self, fault: &str) {
         self.lock().exchanges.insert(fault.to_owned());
     }
 
     /// Whether it was.
-    pub fn has_begun_exchange(&self, fault: &str) -> bool {
+    pub fn is_counting_frames(&self, fault: &str) -> bool {
         self.lock().exchanges.contains(fault)
     }
 
     /// Runs `next` on the frame filter of a fault.
-    pub(super) fn handling(&self, fault: &str, next: impl FnOnce(&mut Handling) -> bool) -> bool {
+    pub(super) fn filter_frame(
+        &self,
+        fault: &str,
+        next: impl FnOnce(&mut Handling) -> bool,
+    ) -> bool {
         next(self.lock().handlings.entry(fault.to_owned()).or_default())
     }
 
     /// Where the last publication of an event stands.
-    pub(super) fn place(&self, event: &str) -> Option<Position> {
+    pub(super) fn published_position(&self, event: &str) -> Option<Position> {
         self.lock().events.position(event)
     }
 
     /// Marks a fault as fired; false if it had fired before.
-    pub fn fire(&self, fault: &str) -> bool {
+    pub fn mark_triggered(&self, fault: &str) -> bool {
         self.lock().fired.insert(fault.to_owned())
     }
 
     /// A fault strikes a frame of this process.
-    pub fn note_struck(&self, fault: &str, process: &Process) {
+    pub fn note_affected_process(&self, fault: &str, process: &Process) {
         self.lock().struck.insert(fault.to_owned(), process.clone());
     }
 
     /// The process of whose frames a fault struck the last one.
-    pub fn struck(&self, fault: &str) -> Option<Process> {
+    pub fn affected_process(&self, fault: &str) -> Option<Process> {
         self.lock().struck.get(fault).cloned()
     }
 
     /// Whether a fault has fired.
-    pub fn has_fired(&self, fault: &str) -> bool {
+    pub fn is_triggered(&self, fault: &str) -> bool {
         self.lock().fired.contains(fault)
     }
 
@@ -403,12 +407,12 @@ impl Board {
     }
 
     /// A fault has done what it does.
-    pub fn note_done(&self, fault: &str) {
+    pub fn note_fault_finished(&self, fault: &str) {
         self.lock().done.insert(fault.to_owned());
     }
 
     /// Whether a fault has done what it does.
-    pub fn is_done(&self, fault: &str) -> bool {
+    pub fn is_fault_finished(&self, fault: &str) -> bool {
         self.lock().done.contains(fault)
     }
 
@@ -418,7 +422,7 @@ impl Board {
     }
 
     /// Why the story is to be stopped, if it is.
-    pub fn halted(&self) -> Option<String> {
+    pub fn halt_reason(&self) -> Option<String> {
         self.lock().halt.clone()
     }
 }
@@ -430,7 +434,7 @@ mod tests {
 
     #[test]
     fn a_barrier_holds_until_it_is_closed() {
-        let board = Board::default();
+        let board = UnitProgress::default();
         let at = |worker: &str| At {
             process: Process { worker: String::from(worker), incarnation: 1 },
             point: Point::InTransaction,
@@ -441,17 +445,17 @@ mod tests {
             fingerprint: None,
             held: true,
         };
-        assert_eq!(board.come_to_barrier("b", &at("a")), Place::First);
-        assert_eq!(board.come_to_barrier("b", &at("b")), Place::Later);
-        assert_eq!(board.at_barrier("b").len(), 2);
+        assert_eq!(board.arrive_at_barrier("b", &at("a")), BarrierArrival::First);
+        assert_eq!(board.arrive_at_barrier("b", &at("b")), BarrierArrival::Later);
+        assert_eq!(board.paused_at_barrier("b").len(), 2);
         assert_eq!(board.close_barrier("b").len(), 2);
-        assert_eq!(board.come_to_barrier("b", &at("c")), Place::Closed);
-        assert!(board.at_barrier("b").is_empty() && board.close_barrier("b").is_empty());
+        assert_eq!(board.arrive_at_barrier("b", &at("c")), BarrierArrival::Closed);
+        assert!(board.paused_at_barrier("b").is_empty() && board.close_barrier("b").is_empty());
     }
 
     #[test]
     fn partitions_are_a_process_s_until_they_are_taken() {
-        let board = Board::default();
+        let board = UnitProgress::default();
         let process = Process { worker: String::from("consumer"), incarnation: 1 };
         let both = [String::from("t/0"), String::from("t/1")];
         assert!(!board.has_partitions(&process));
@@ -464,9 +468,9 @@ mod tests {
 
     #[test]
     fn a_frame_is_held_from_the_trigger_to_the_release() {
-        let board = Board::default();
+        let board = UnitProgress::default();
         assert!(!board.is_frame_held("f"));
-        assert!(board.fire("f"));
+        assert!(board.mark_triggered("f"));
         assert!(board.is_frame_held("f"));
         board.release_frame("f");
         assert!(!board.is_frame_held("f"));
@@ -474,24 +478,24 @@ mod tests {
 
     #[test]
     fn who_has_said_hello_is_heard_to_its_end() {
-        let board = Board::default();
+        let board = UnitProgress::default();
         let process = Process { worker: String::from("consumer"), incarnation: 1 };
-        board.note_started(process.clone());
-        assert!(!board.ended_unheard(&process));
+        board.expect_hello(process.clone());
+        assert!(!board.was_signalled_before_hello(&process));
         board.note_signalled(process.clone(), 15);
-        assert!(board.ended_unheard(&process));
+        assert!(board.was_signalled_before_hello(&process));
         board.note_hello(&process);
-        assert!(!board.ended_unheard(&process));
+        assert!(!board.was_signalled_before_hello(&process));
     }
 
     #[test]
     fn no_signal_counts_after_a_kill() {
-        let board = Board::default();
+        let board = UnitProgress::default();
         let process = Process { worker: String::from("consumer"), incarnation: 1 };
-        assert_eq!(board.signalled(&process), None);
+        assert_eq!(board.signal_sent(&process), None);
         for (sent, counts) in [(15, 15), (9, 9), (15, 9)] {
             board.note_signalled(process.clone(), sent);
-            assert_eq!(board.signalled(&process), Some(counts));
+            assert_eq!(board.signal_sent(&process), Some(counts));
         }
     }
 }

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::JoinSet;
 
-use super::Notices;
-use super::board::Board;
-use super::links::Lanes;
+use super::ProgressSender;
+use super::progress::UnitProgress;
+use super::proxies::UnitProxies;
 use super::servers::Server;
 use crate::brokers::{Broker, UnitNames};
 use crate::checks::Pin;
@@ -36,13 +36,13 @@ const SERVER_PORTS: [u16; 3] = [5432, 6650, 9092];
 
 /// A program to start, and what its manifest says that its client can do.
 #[derive(Debug, Clone)]
-pub struct Hired {
+pub struct WorkerBuild {
     pub program: Program,
     pub capabilities: BTreeSet<String>,
 }
 
 /// One unit while it runs.
-pub struct Stage {
+pub struct UnitContext {
     pub unit: Unit,
     /// Unique in the run, safe in every name, for example `u03`.
     pub short: String,
@@ -57,24 +57,24 @@ pub struct Stage {
     /// Where the story has one.
     pub provider: Option<Provider>,
     /// What its processes are, by the name of their manifest.
-    pub hired: BTreeMap<String, Hired>,
+    pub hired: BTreeMap<String, WorkerBuild>,
     pub spawner: Spawner,
-    pub board: Board,
+    pub board: UnitProgress,
     pub logs: PathBuf,
     /// What people see while it runs.
-    pub notices: Notices,
+    pub notices: ProgressSender,
     pub said: UnboundedSender<Said>,
     pub deadline: Deadline,
     pub live: Mutex<BTreeMap<Process, Arc<LiveWorker>>>,
     /// Set before the first worker starts, where there are faults.
-    pub lanes: OnceLock<Lanes>,
+    pub lanes: OnceLock<UnitProxies>,
     /// Strikes that go on beside the phases.
     pub strikes: Mutex<JoinSet<()>>,
 }
 
-impl Stage {
+impl UnitContext {
     /// Does this beside the phases, and no longer than the unit goes on.
-    pub fn beside<F>(self: &Arc<Self>, strike: impl FnOnce(Arc<Self>) -> F)
+    pub fn spawn<F>(self: &Arc<Self>, strike: impl FnOnce(Arc<Self>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
@@ -92,12 +92,12 @@ impl Stage {
     }
 
     /// Ends all strikes: they hold the stage, and would wait for what no longer comes.
-    pub fn end_strikes(&self) {
+    pub fn abort_tasks(&self) {
         drop(std::mem::take(&mut *self.strikes.lock().unwrap_or_else(PoisonError::into_inner)));
     }
 
     /// Writes down where these workers are connected to.
-    pub fn sample_sockets_of(&self, workers: &[Arc<LiveWorker>], why: &str) {
+    pub fn record_sockets_of(&self, workers: &[Arc<LiveWorker>], why: &str) {
         let nodes = self.server.nodes.iter().chain(&self.database.nodes);
         let mut links: Vec<u16> = nodes.clone().flat_map(|node| node.link_ports()).collect();
         links.extend(self.unit.programs().flat_map(|p| [p.broker_port, p.database_port]).flatten());
@@ -116,7 +116,7 @@ impl Stage {
             let (linked, mut direct): (Vec<_>, Vec<_>) =
                 remotes.partition(|remote| remote.ip().is_loopback() && through(remote.port()));
             // A program may use other services, such as a cache.
-            if self.spec(&worker.process).is_some_and(|spec| spec.program.is_some()) {
+            if self.worker_spec(&worker.process).is_some_and(|spec| spec.program.is_some()) {
                 direct.retain(is_server);
             }
             self.recorder.record(Event::Sockets {
@@ -129,21 +129,21 @@ impl Stage {
     }
 
     /// A worker process that was started, dead or alive.
-    pub fn worker(&self, process: &Process) -> Option<Arc<LiveWorker>> {
+    pub fn started_process(&self, process: &Process) -> Option<Arc<LiveWorker>> {
         self.live.lock().unwrap_or_else(PoisonError::into_inner).get(process).cloned()
     }
 
     /// All worker processes that were ever started.
-    pub fn all(&self) -> Vec<Arc<LiveWorker>> {
+    pub fn started_processes(&self) -> Vec<Arc<LiveWorker>> {
         let live = self.live.lock().unwrap_or_else(PoisonError::into_inner);
         live.values().cloned().collect()
     }
 
     /// All worker processes that are not reaped yet.
-    pub fn alive(&self) -> Vec<Arc<LiveWorker>> {
+    pub fn running_processes(&self) -> Vec<Arc<LiveWorker>> {
         let live = self.live.lock().unwrap_or_else(PoisonError::into_inner);
         live.values()
-            .filter(|worker| self.board.ended(&worker.process).is_none())
+            .filter(|worker| self.board.exit_status(&worker.process).is_none())
             .cloned()
             .collect()
     }
@@ -158,7 +158,7 @@ impl Stage {
     }
 
     /// Name in the scenario of the worker that a process belongs to.
-    pub fn spec_name<'a>(&'a self, process: &'a Process) -> &'a str {
+    pub fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str {
         if self.unit.workers.contains_key(&process.worker) {
             return &process.worker;
         }
@@ -168,7 +168,7 @@ impl Stage {
     /// Whether any process of a worker was started.
     pub fn was_started(&self, name: &str) -> bool {
         let live = self.live.lock().unwrap_or_else(PoisonError::into_inner);
-        live.keys().any(|process| self.spec_name(process) == name)
+        live.keys().any(|process| self.worker_name(process) == name)
     }
 
     /// The version that a process has to have loaded.
@@ -178,18 +178,18 @@ impl Stage {
     }
 
     /// What the processes of a worker are.
-    pub fn hired(&self, worker: &WorkerSpec) -> &Hired {
+    pub fn worker_build(&self, worker: &WorkerSpec) -> &WorkerBuild {
         &self.hired[self.unit.manifest_of(worker)]
     }
 
     /// The worker of the scenario that a process belongs to.
-    pub fn spec(&self, process: &Process) -> Option<&WorkerSpec> {
-        self.unit.workers.get(self.spec_name(process))
+    pub fn worker_spec(&self, process: &Process) -> Option<&WorkerSpec> {
+        self.unit.workers.get(self.worker_name(process))
     }
 
     /// Role of the worker that a process belongs to.
     pub fn role(&self, process: &Process) -> Option<Role> {
-        self.spec(process).map(|spec| spec.role)
+        self.worker_spec(process).map(|spec| spec.role)
     }
 
     /// The topics that belong to the story, in the order in which they are read.
@@ -200,7 +200,7 @@ impl Stage {
     }
 
     /// The destination whose consumers put events off, with its physical group.
-    pub fn put_off(&self) -> Option<(String, String)> {
+    pub fn retry_destination(&self) -> Option<(String, String)> {
         let own = self.names.destinations.get_key_value(self.unit.puts_off()?);
         own.map(|(destination, group)| (destination.clone(), group.clone()))
     }
@@ -209,10 +209,14 @@ impl Stage {
     ///
     /// # Errors
     /// When it is not reaped by then.
-    pub async fn reaped(&self, process: &Process, deadline: Instant) -> Result<Exit, EnvError> {
+    pub async fn wait_for_exit(
+        &self,
+        process: &Process,
+        deadline: Instant,
+    ) -> Result<Exit, EnvError> {
         let what = format!("{process} to exit");
         wait::until(&what, deadline, LOOK_EVERY, || async {
-            match self.board.ended(process) {
+            match self.board.exit_status(process) {
                 Some(exit) => Seen::Done(exit),
                 None => Seen::NotYet(String::from("the process is still running")),
             }

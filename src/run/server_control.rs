@@ -11,11 +11,11 @@ use crate::brokers::Attestation;
 use crate::env::EnvError;
 use crate::env::ledger::moving;
 use crate::evidence::event::ContainerState;
-use crate::faults::ground::Machine;
+use crate::faults::ground::ServerControl;
 use crate::faults::restart::HowDown;
 
 #[async_trait]
-impl Machine for Node {
+impl ServerControl for Node {
     async fn state(&self) -> Result<ContainerState, EnvError> {
         self.container().state().await
     }

@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
-use super::stage::{LOOK_EVERY, Stage};
+use super::context::{LOOK_EVERY, UnitContext};
 use super::{outbox, staff};
 use crate::brokers::{Broker, UnitNames};
 use crate::env::{BlockedPair, EnvError, Traffic};
 use crate::evidence::Recorder;
 use crate::evidence::event::{At, Event, Exit, Probe, ProbeWhen, Process};
 use crate::faults::cut::{HowCut, Server as Behind};
-use crate::faults::ground::{Ground, Machine};
+use crate::faults::ground::{Ground, ServerControl};
 use crate::faults::swap::PathSpec;
 use crate::names::{Role, TopicRole};
 use crate::spec::terminate::SIGTERM;
@@ -24,23 +24,23 @@ use crate::workers::protocol::ToWorker;
 /// How long a process may take to be reaped after SIGKILL: the kernel's time, not the worker's.
 const REAP: Duration = Duration::from_secs(10);
 
-impl Stage {
+impl UnitContext {
     /// Whether a consumer is at work.
     fn has_consumers(&self) -> bool {
         let consumes = |live: &Arc<LiveWorker>| self.role(&live.process) == Some(Role::Consumer);
-        self.alive().iter().any(consumes)
+        self.running_processes().iter().any(consumes)
     }
 
     /// A worker that is to be told something.
     fn told(&self, process: &Process, what: &str) -> Result<Arc<LiveWorker>, EnvError> {
         let error =
             || EnvError::new(format!("cannot {what} {process}"), "the process was never started");
-        self.worker(process).ok_or_else(error)
+        self.started_process(process).ok_or_else(error)
     }
 
     /// The topic that a process receives from, and its physical group there.
     fn receives_from(&self, process: &Process) -> (TopicRole, String, String) {
-        let spec = self.unit.workers.get(self.spec_name(process));
+        let spec = self.unit.workers.get(self.worker_name(process));
         let destination = spec
             .and_then(|spec| spec.destination.clone())
             .or_else(|| self.unit.topology.destinations.keys().next().cloned())
@@ -58,7 +58,7 @@ impl Stage {
 }
 
 #[async_trait]
-impl Ground for Stage {
+impl Ground for UnitContext {
     fn recorder(&self) -> &Recorder {
         &self.recorder
     }
@@ -86,7 +86,7 @@ impl Ground for Stage {
     async fn probe(&self, fault: &str, when: ProbeWhen, held: &At) -> Result<Probe, EnvError> {
         let (topic, group, destination) = self.receives_from(&held.process);
         let role = self.role(&held.process);
-        let effects = match (role, outbox::of(self, self.spec_name(&held.process))) {
+        let effects = match (role, outbox::of(self, self.worker_name(&held.process))) {
             (Some(Role::Relay), Some(outbox)) => self.ledger.published(outbox, &held.event).await?,
             (_, Some(_)) => self.ledger.orders(&held.event).await?,
             (_, None) => self.ledger.effects(&held.event, &destination).await?,
@@ -128,20 +128,20 @@ impl Ground for Stage {
     }
 
     fn sample_sockets(&self, why: &str) {
-        self.sample_sockets_of(&self.alive(), why);
+        self.record_sockets_of(&self.running_processes(), why);
     }
 
     async fn kill(&self, process: &Process) -> Result<Exit, EnvError> {
         let worker = self.told(process, "kill")?;
-        let was_terminated = self.board.signalled(process) == Some(SIGTERM);
+        let was_terminated = self.board.signal_sent(process) == Some(SIGTERM);
         self.board.note_signalled(process.clone(), 9);
         // After SIGTERM, children can outlive their launcher.
-        if let Some(exit) = self.board.ended(process).filter(|_| was_terminated) {
+        if let Some(exit) = self.board.exit_status(process).filter(|_| was_terminated) {
             worker.end_family();
             return Ok(exit);
         }
         worker.kill().map_err(|e| EnvError::new(format!("cannot kill {process}"), e))?;
-        self.reaped(process, Instant::now() + REAP).await
+        self.wait_for_exit(process, Instant::now() + REAP).await
     }
 
     fn terminate(&self, process: &Process) -> Result<(), EnvError> {
@@ -152,12 +152,12 @@ impl Ground for Stage {
     }
 
     async fn exit_within(&self, process: &Process, grace: Duration) -> Option<Exit> {
-        let worker = self.worker(process)?;
+        let worker = self.started_process(process)?;
         let what = format!("{process} to exit");
         wait::until(&what, Instant::now() + grace, LOOK_EVERY, || async {
             // Using the grace period is not a stall.
             self.deadline.went_forward();
-            match self.board.ended(process).filter(|_| worker.family().is_empty()) {
+            match self.board.exit_status(process).filter(|_| worker.family().is_empty()) {
                 Some(exit) => Seen::Done(exit),
                 None => Seen::NotYet(String::from("the process is still running")),
             }
@@ -182,11 +182,11 @@ impl Ground for Stage {
         let next = Process { worker: process.worker.clone(), incarnation: process.incarnation + 1 };
         // The lock excludes a restart by the supervisor, and a phase that stops the worker.
         let supervised = self.board.programs.supervised.lock().await;
-        if !supervised.contains(self.spec_name(process)) {
+        if !supervised.contains(self.worker_name(process)) {
             return Ok(());
         }
-        if self.worker(&next).is_none() {
-            staff::start_process(self, self.spec_name(process), next.clone()).await?;
+        if self.started_process(&next).is_none() {
+            staff::start_process(self, self.worker_name(process), next.clone()).await?;
         }
         drop(supervised);
         // Nothing may be left for it, and the story would end before it is back. Where it never is,
@@ -198,7 +198,8 @@ impl Ground for Stage {
                     && own.process >= next
                     && self.board.is_ready(&own.process)
             };
-            match self.all().iter().any(is_back) || self.board.halted().is_some() {
+            match self.started_processes().iter().any(is_back) || self.board.halt_reason().is_some()
+            {
                 true => Seen::Done(()),
                 false => Seen::NotYet(String::from("the worker has not subscribed")),
             }
@@ -208,7 +209,7 @@ impl Ground for Stage {
     }
 
     fn proceed(&self, held: &At) {
-        if let Some(worker) = self.worker(&held.process) {
+        if let Some(worker) = self.started_process(&held.process) {
             worker.send(&ToWorker::Proceed {
                 point: held.point,
                 event: held.event.clone(),
@@ -219,11 +220,11 @@ impl Ground for Stage {
 
     fn received_elsewhere(&self, held: &At) -> bool {
         let destination = |process: &Process| {
-            let spec = self.unit.workers.get(self.spec_name(process));
+            let spec = self.unit.workers.get(self.worker_name(process));
             spec.and_then(|spec| spec.destination.as_ref())
         };
         // Another destination has each event anyway.
-        let receivers = self.board.received_after(&held.event, &held.process);
+        let receivers = self.board.later_receivers(&held.event, &held.process);
         receivers.iter().any(|other| destination(other) == destination(&held.process))
     }
 
@@ -232,7 +233,7 @@ impl Ground for Stage {
     }
 
     fn speaks(&self, process: &Process) -> bool {
-        let spec = self.unit.workers.get(self.spec_name(process));
+        let spec = self.unit.workers.get(self.worker_name(process));
         spec.is_none_or(|spec| spec.program.is_none())
     }
 
@@ -244,7 +245,7 @@ impl Ground for Stage {
     }
 
     fn worker_of<'a>(&'a self, process: &'a Process) -> &'a str {
-        self.spec_name(process)
+        self.worker_name(process)
     }
 
     fn processes_of(&self, worker: &str) -> u32 {
@@ -252,11 +253,11 @@ impl Ground for Stage {
     }
 
     fn last_at(&self, process: &Process) -> Option<At> {
-        self.board.last_at(process)
+        self.board.last_failpoint(process)
     }
 
     fn has_begun(&self, phase: &str) -> bool {
-        self.board.has_begun(phase)
+        self.board.has_phase_begun(phase)
     }
 
     fn events(&self) -> u32 {
@@ -266,7 +267,7 @@ impl Ground for Stage {
     fn events_passed(&self) -> u32 {
         match self.has_consumers() {
             true => self.board.events_received(),
-            false => u32::try_from(self.board.confirmed()).unwrap_or(u32::MAX),
+            false => u32::try_from(self.board.confirmed_events()).unwrap_or(u32::MAX),
         }
     }
 
@@ -275,7 +276,7 @@ impl Ground for Stage {
         passed + if self.has_consumers() { left.div_ceil(2) } else { left.min(1) }
     }
 
-    fn machine(&self, server: Behind) -> &dyn Machine {
+    fn machine(&self, server: Behind) -> &dyn ServerControl {
         match server {
             Behind::Broker => self.server.first(),
             Behind::Database => self.database.first(),
@@ -286,8 +287,8 @@ impl Ground for Stage {
         self.unit.scope.path.as_ref()
     }
 
-    fn followers(&self) -> Vec<&dyn Machine> {
-        self.server.nodes.iter().skip(1).map(|node| node as &dyn Machine).collect()
+    fn followers(&self) -> Vec<&dyn ServerControl> {
+        self.server.nodes.iter().skip(1).map(|node| node as &dyn ServerControl).collect()
     }
 
     fn confirmed_in_phase(&self) -> Vec<String> {
@@ -310,7 +311,7 @@ impl Ground for Stage {
 
     fn mend(&self, link: Behind, process: Option<&Process>) {
         if let Some(lanes) = self.lanes.get() {
-            lanes.mend(link, process);
+            lanes.heal(link, process);
         }
     }
 
@@ -319,7 +320,7 @@ impl Ground for Stage {
     }
 
     fn at_barrier(&self, fault: &str) -> Vec<At> {
-        self.board.at_barrier(fault)
+        self.board.paused_at_barrier(fault)
     }
 
     fn close_barrier(&self, fault: &str) -> Vec<At> {

@@ -6,21 +6,21 @@ use super::{ReadyWorker, Setup};
 use crate::env::EnvError;
 use crate::names::{BrokerKind, Cause};
 use crate::plan::Unit;
-use crate::run::stage::Hired;
+use crate::run::context::WorkerBuild;
 
 pub(super) fn workers(
     setup: &Setup,
     unit: &Unit,
-) -> Result<BTreeMap<String, Hired>, (Cause, EnvError)> {
+) -> Result<BTreeMap<String, WorkerBuild>, (Cause, EnvError)> {
     let named = |name: &String| match setup.workers.get(name) {
-        Some(Ok(worker)) => Ok(Hired::of(worker, unit.broker)),
+        Some(Ok(worker)) => Ok(WorkerBuild::of(worker, unit.broker)),
         Some(Err(error)) => Err((Cause::Toolchain, error.clone())),
         None => Err((Cause::Toolchain, EnvError::new(name, "this worker is not in the plan"))),
     };
     unit.manifests().map(|name| Ok((name.clone(), named(name)?))).collect()
 }
 
-impl Hired {
+impl WorkerBuild {
     fn of(worker: &ReadyWorker, broker: BrokerKind) -> Self {
         let capabilities = worker.capabilities.get(&broker).cloned().unwrap_or_default();
         Self { program: worker.program.clone(), capabilities }
