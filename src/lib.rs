@@ -63,6 +63,10 @@ pub mod faults;
 
 #[cfg(feature = "servers")]
 #[doc(hidden)]
+pub mod effects;
+
+#[cfg(feature = "servers")]
+#[doc(hidden)]
 pub mod run;
 
 #[doc(hidden)]

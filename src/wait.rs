@@ -63,6 +63,13 @@ pub enum Seen<T> {
     NotYet(String),
 }
 
+impl Seen<()> {
+    /// `Done` if the condition is met, and otherwise `NotYet` with the observation.
+    pub(crate) fn when<S: Into<String>>(is_met: bool, observation: impl FnOnce() -> S) -> Self {
+        if is_met { Self::Done(()) } else { Self::NotYet(observation().into()) }
+    }
+}
+
 /// A condition that did not become true in time.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("waited {} ms for {what}; last seen: {last_seen}", waited.as_millis())]

@@ -1,43 +1,43 @@
-//! Admin: an administrative action on a topic after a phase, with the broker's answer as receipt.
-//! An ended phase comes in; the action is done once, and the broker's own words are recorded.
-//! It must never act on a topic that the unit does not own.
+//! The `admin` fault: runs an administrative action on one of the unit's topics.
 
 use async_trait::async_trait;
 
-use super::ground::Ground;
-use super::{Fault, record};
+use super::Injector;
+use super::injection::Injection;
+use super::target::Target;
+use crate::brokers::BrokerError;
 use crate::env::EnvError;
-use crate::evidence::event::FaultStage;
-use crate::names::wire_name;
+use crate::names::{TopicRole, wire_name};
 pub use crate::spec::admin::{AdminAction, AdminSpec};
 
+/// Runs the action, and records the broker's response as the receipt.
+pub(crate) async fn inject(
+    injection: Injection<'_>,
+    action: AdminAction,
+    topic: TopicRole,
+) -> Result<(), BrokerError> {
+    let unit = injection.unit;
+    let response = unit.broker().administer(unit.names(), topic, action).await?;
+    let outcome = if response.holds { Ok(response.text) } else { Err(response.text) };
+    injection.record_action(&label(action, topic), outcome);
+    Ok(())
+}
+
+pub(crate) fn label(action: AdminAction, topic: TopicRole) -> String {
+    match action {
+        AdminAction::RaiseFeatures => wire_name(&action),
+        _ => format!("{} of {topic}", wire_name(&action)),
+    }
+}
+
 #[async_trait]
-impl Fault for AdminSpec {
-    async fn phase_ended(&self, phase: &str, ground: &dyn Ground) -> Result<(), EnvError> {
+impl Injector for AdminSpec {
+    async fn after_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
         if self.after != phase {
             return Ok(());
         }
-        record(ground, &self.id, FaultStage::Triggered { process: None, point: None, event: None });
-        let answer = ground
-            .broker()
-            .administer(ground.names(), self.topic, self.action)
-            .await
-            .map_err(|e| EnvError::new(format!("fault {}", self.id), e))?;
-        let stage = FaultStage::Administered {
-            action: match self.action {
-                AdminAction::UnloadAndTrim
-                | AdminAction::Compact
-                | AdminAction::AddPartition
-                | AdminAction::DeleteRecords
-                | AdminAction::TerminateTopic => {
-                    format!("{} of {}", wire_name(&self.action), self.topic)
-                }
-                AdminAction::RaiseFeatures => wire_name(&self.action),
-            },
-            answer: answer.text,
-            took_effect: answer.holds,
-        };
-        record(ground, &self.id, stage);
-        Ok(())
+        let injection = Injection::new(&self.id, unit);
+        injection.record_trigger(None);
+        inject(injection, self.action, self.topic).await.map_err(|error| injection.error(error))
     }
 }

@@ -1,90 +1,106 @@
-//! Cut: a unit's connections to a server end, fall silent or are slow for a time, then are whole.
-//! A held worker or a phase comes in; how many connections were met, and their return, go out.
-//! It must never touch another unit's connections, nor call a link healed that stays silent.
+//! The `cut` fault: resets, blocks or throttles a unit's connections to a server for a time.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use async_trait::async_trait;
 
-use super::ground::Ground;
-use super::{Fault, length, middle, record, record_trigger};
+use super::Injector;
+use super::injection::Injection;
+use super::target::Target;
 use crate::env::{EnvError, Traffic};
 use crate::evidence::event::{At, FaultStage, Process};
 use crate::names::wire_name;
-pub use crate::spec::cut::{Begin, CutSpec, HowCut, Pace, Server};
+pub use crate::spec::cut::{Begin, CutSpec, HowCut, Server};
 use crate::wait::{self, Seen};
 
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+/// Disrupts the connections of one process, or of all, while `active` runs. Returns the traffic
+/// counters at the moment of healing.
+pub(crate) async fn inject(
+    injection: Injection<'_>,
+    server: Server,
+    process: Option<&Process>,
+    how: HowCut,
+    active: impl Future<Output = ()>,
+) -> Traffic {
+    let unit = injection.unit;
+    let before = unit.traffic(server);
+    unit.cut(server, process, how);
+    let started = Instant::now();
+    active.await;
+    let lasted_ms = wait::millis(started.elapsed());
+    let after = unit.traffic(server);
+    unit.heal(server, process);
+    let connections = after.met - before.met;
+    injection.record(match how {
+        HowCut::Slow(_) => {
+            FaultStage::Slowed { connections, bytes: after.slowed - before.slowed, lasted_ms }
+        }
+        _ => FaultStage::Cut { connections, lasted_ms },
+    });
+    after
+}
 
 #[async_trait]
-impl Fault for CutSpec {
-    async fn strike(&self, held: &At, ground: &dyn Ground) -> Result<(), EnvError> {
-        if let Begin::At(when) = &self.begins {
-            record_trigger(ground, &self.id, when, held).await?;
+impl Injector for CutSpec {
+    async fn on_failpoint(&self, paused: &At, unit: &dyn Target) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
+        if let Begin::At(trigger) = &self.begins {
+            injection.record_failpoint(trigger, paused).await?;
         }
-        let process = Some(&held.process);
-        let earlier = ground.traffic(self.link);
-        ground.cut(self.link, process, self.how);
-        // It goes on while its connections are gone: that is the story.
-        ground.proceed(held);
-        self.last_and_heal(process, earlier, ground).await
+        self.inject_and_heal(injection, Some(paused)).await
     }
 
-    async fn phase_runs(&self, phase: &str, ground: &dyn Ground) -> Result<(), EnvError> {
-        let is_it = matches!(&self.begins, Begin::InPhase(name) if name == phase);
-        if !is_it || !middle(&self.id, ground).await {
+    async fn during_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
+        let is_its_phase = matches!(&self.begins, Begin::InPhase(name) if name == phase);
+        if !is_its_phase || !injection.reaches_midpoint().await {
             return Ok(());
         }
-        record(ground, &self.id, FaultStage::Triggered { process: None, point: None, event: None });
-        ground.sample_sockets(&self.id);
-        let earlier = ground.traffic(self.link);
-        ground.cut(self.link, None, self.how);
-        self.last_and_heal(None, earlier, ground).await
+        injection.record_trigger(None);
+        unit.record_sockets(&self.id);
+        self.inject_and_heal(injection, None).await
     }
 }
 
 impl CutSpec {
-    /// `earlier` is what was seen before the link was cut.
-    async fn last_and_heal(
+    /// A paused handler is resumed as soon as its connections are disrupted.
+    async fn inject_and_heal(
         &self,
-        process: Option<&Process>,
-        earlier: Traffic,
-        ground: &dyn Ground,
+        injection: Injection<'_>,
+        paused: Option<&At>,
     ) -> Result<(), EnvError> {
-        let (began, lasts) = (Instant::now(), length(&self.id, self.lasts, ground)?);
-        wait::late((began + lasts).min(ground.deadline().at())).await;
-        let lasted_ms = wait::millis(began.elapsed());
-        let before = ground.traffic(self.link);
-        ground.mend(self.link, process);
-        let connections = before.met - earlier.met;
-        let stage = match self.how {
-            HowCut::Slow(_) => {
-                let bytes = before.slowed - earlier.slowed;
-                FaultStage::Slowed { connections, bytes, lasted_ms }
+        let unit = injection.unit;
+        let duration = injection.duration(self.lasts)?;
+        let active = async {
+            if let Some(paused) = paused {
+                unit.resume(paused);
             }
-            _ => FaultStage::Cut { connections, lasted_ms },
+            wait::late((Instant::now() + duration).min(unit.deadline().at())).await;
         };
-        record(ground, &self.id, stage);
-        let what = format!("traffic from the {} to resume", wire_name(&self.link));
-        let heard = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
-            match ground.traffic(self.link).to_workers - before.to_workers {
+        let process = paused.map(|paused| &paused.process);
+        let at_healing = inject(injection, self.link, process, self.how, active).await;
+        // Only traffic proves that the connections work again.
+        let condition = format!("traffic from the {} to resume", wire_name(&self.link));
+        let resumed = injection.wait_for(&condition, || async {
+            match unit.traffic(self.link).to_workers - at_healing.to_workers {
                 0 => Seen::NotYet(String::from("no bytes received")),
-                bytes => Seen::Done(bytes),
+                bytes => {
+                    Seen::Done(format!("traffic resumed: {bytes} bytes passed through the proxy"))
+                }
             }
         });
-        let (proof, verified) = match heard.await {
-            Ok(bytes) => (format!("traffic resumed: {bytes} bytes passed through the proxy"), true),
-            Err(error) => (error.to_string(), false),
-        };
-        record(ground, &self.id, FaultStage::Healed { proof, verified });
+        injection.record_healing(resumed.await);
         Ok(())
     }
 }
 
+#[cfg(not(test))]
+pub use crate::compat::faults::cut::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::scripted::{Scripted, held, when};
+    use crate::faults::fake::{FakeUnit, failpoint, paused};
     use crate::names::Point;
     use crate::spec::time::Time;
 
@@ -95,19 +111,19 @@ mod tests {
 
     #[tokio::test]
     async fn the_handler_goes_on_while_its_links_are_cut() {
-        let ground = Scripted::of(&[("e-1", &[(0, false)])], &[]);
-        let cut = spec(Begin::At(when(Point::InTransaction)));
-        cut.strike(&held(Point::InTransaction, "e-1"), &ground).await.expect("a receipt");
-        assert_eq!(ground.calls(), ["look e-1: 0, false", "cut", "proceed", "mend"]);
+        let unit = FakeUnit::new(&[("e-1", &[(0, false)])], &[]);
+        let cut = spec(Begin::At(failpoint(Point::InTransaction)));
+        cut.on_failpoint(&paused(Point::InTransaction, "e-1"), &unit).await.expect("a receipt");
+        assert_eq!(unit.calls(), ["probe e-1: 0, false", "cut", "resume", "heal"]);
     }
 
     #[tokio::test]
     async fn a_cut_in_a_phase_is_in_that_phase_alone() {
-        let ground = Scripted::of(&[], &[]);
+        let unit = FakeUnit::new(&[], &[]);
         let cut = spec(Begin::InPhase(String::from("flow")));
-        cut.phase_runs("publish", &ground).await.expect("nothing");
-        assert!(ground.calls().is_empty());
-        cut.phase_runs("flow", &ground).await.expect("a receipt");
-        assert_eq!(ground.calls(), ["cut", "mend"]);
+        cut.during_phase("publish", &unit).await.expect("nothing");
+        assert!(unit.calls().is_empty());
+        cut.during_phase("flow", &unit).await.expect("a receipt");
+        assert_eq!(unit.calls(), ["cut", "heal"]);
     }
 }

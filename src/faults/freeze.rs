@@ -1,40 +1,49 @@
-//! Freeze: a worker process is stopped with an event in its hands, and thawed when its end is seen.
-//! A held worker comes in; the same worker goes on, later, with everything in it as old as then.
-//! It must never leave a process stopped, nor count the signal as proof that it took effect.
+//! The `freeze` fault: suspends a whole process with SIGSTOP, and resumes it later.
+
+use std::time::Instant;
 
 use async_trait::async_trait;
 
-use super::ground::Ground;
-use super::stall::{until, was_held};
-use super::{Fault, record, record_look, record_trigger};
+use super::injection::Injection;
+use super::target::{Outcome, Target};
+use super::{Injector, stall};
 use crate::env::EnvError;
-use crate::evidence::event::{At, FaultStage, ProbeWhen};
+use crate::evidence::event::{At, FaultStage, ProbeWhen, Process};
 pub use crate::spec::freeze::FreezeSpec;
 
-#[async_trait]
-impl Fault for FreezeSpec {
-    async fn strike(&self, held: &At, ground: &dyn Ground) -> Result<(), EnvError> {
-        let first = record_trigger(ground, &self.id, &self.when, held).await?;
-        let (proof, stopped) = shown(ground.freeze(&held.process).await);
-        let process = held.process.clone();
-        record(ground, &self.id, FaultStage::Frozen { process, proof, stopped });
-        let held_until = until(&first, &self.until, held, ground).await;
-        // Whatever came of it: what is stopped is thawed.
-        let thawed = ground.thaw(&held.process).await;
-        let (held_us, ended) = held_until?;
-        record(ground, &self.id, was_held(held, held_us, ended));
-        let (proof, verified) = shown(thawed);
-        record(ground, &self.id, FaultStage::Healed { proof, verified });
-        record_look(ground, &self.id, ProbeWhen::After, held).await?;
-        ground.proceed(held);
-        Ok(())
-    }
+/// The states of the processes after SIGCONT, or why they are not running.
+pub(crate) type Thawed = Result<String, EnvError>;
+
+/// Suspends the process while `frozen` runs. It is thawed even if `frozen` fails.
+pub(crate) async fn inject(
+    injection: Injection<'_>,
+    process: &Process,
+    frozen: impl Future<Output = Result<Outcome, EnvError>>,
+) -> Result<Thawed, EnvError> {
+    let states = injection.unit.freeze(process).await;
+    injection.record(FaultStage::Frozen {
+        process: process.clone(),
+        stopped: states.is_ok(),
+        proof: states.unwrap_or_else(|error| error.to_string()),
+    });
+    let started = Instant::now();
+    let outcome = frozen.await;
+    let duration = started.elapsed();
+    let thawed = injection.unit.thaw(process).await;
+    injection.record_hold(process, duration, outcome?);
+    Ok(thawed)
 }
 
-/// What the kernel showed, and whether it is what was asked for.
-fn shown(states: Result<String, EnvError>) -> (String, bool) {
-    match states {
-        Ok(proof) => (proof, true),
-        Err(error) => (error.to_string(), false),
+#[async_trait]
+impl Injector for FreezeSpec {
+    async fn on_failpoint(&self, paused: &At, unit: &dyn Target) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
+        let before = injection.record_failpoint(&self.when, paused).await?;
+        let frozen = stall::wait_for_end(injection, &self.until, paused, &before);
+        let thawed = inject(injection, &paused.process, frozen).await?;
+        injection.record_healing(thawed);
+        injection.record_probe(ProbeWhen::After, paused).await?;
+        unit.resume(paused);
+        Ok(())
     }
 }

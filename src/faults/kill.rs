@@ -1,73 +1,74 @@
-//! Kill: a signal through the pidfd of a worker that is held at a point, bracketed by two reads.
-//! A held worker comes in; a dead one and a bracket receipt (read, kill, reap, read) come out.
-//! It must never signal a worker that is not held, nor report a death that it did not reap.
+//! The `kill` fault: sends SIGKILL to a process, and probes its event before and after.
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 
-use super::ground::Ground;
-use super::{Fault, record, record_look, record_trigger};
+use super::Injector;
+use super::injection::Injection;
+use super::target::Target;
 use crate::env::EnvError;
-use crate::evidence::event::{At, FaultStage, ProbeWhen};
+use crate::evidence::event::{At, FaultStage, ProbeWhen, Process};
 use crate::names::Point;
 pub use crate::spec::kill::{AfterKill, EarlierAcks, KillSpec};
 use crate::wait::{self, Seen};
 
-/// Signal number of SIGKILL on every Linux architecture.
-pub(super) const SIGKILL: i32 = 9;
-/// How often the broker is asked whether it shows the ACK.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// The signal number on every Linux architecture.
+pub(crate) const SIGKILL: i32 = 9;
+const ACK_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Kills the process, and records its exit status.
+pub(crate) async fn inject(injection: Injection<'_>, process: &Process) -> Result<(), EnvError> {
+    let exit = injection.unit.kill(process).await?;
+    injection.record(FaultStage::Killed { process: process.clone(), signal: SIGKILL, exit });
+    Ok(())
+}
 
 #[async_trait]
-impl Fault for KillSpec {
-    async fn strike(&self, held: &At, ground: &dyn Ground) -> Result<(), EnvError> {
+impl Injector for KillSpec {
+    async fn on_failpoint(&self, paused: &At, unit: &dyn Target) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
         if self.earlier_acks == Some(EarlierAcks::Visible) {
-            for earlier in ground.acknowledged_by(&held.process) {
-                ack_visible(&self.id, &earlier, ground).await?;
+            for earlier in unit.acknowledged_by(&paused.process) {
+                wait_for_ack(injection, &earlier).await?;
             }
         }
         if self.when.point == Point::AckVisible {
-            ack_visible(&self.id, held, ground).await?;
+            wait_for_ack(injection, paused).await?;
         }
-        record_trigger(ground, &self.id, &self.when, held).await?;
-        let exit = ground.kill(&held.process).await?;
-        let process = held.process.clone();
-        record(ground, &self.id, FaultStage::Killed { process, signal: SIGKILL, exit });
-        record_look(ground, &self.id, ProbeWhen::After, held).await?;
+        injection.record_failpoint(&self.when, paused).await?;
+        inject(injection, &paused.process).await?;
+        injection.record_probe(ProbeWhen::After, paused).await?;
         match self.then {
-            AfterKill::Restart => ground.start_again(&held.process).await,
+            AfterKill::Restart => unit.restart(&paused.process).await,
             AfterKill::StayDead => Ok(()),
         }
     }
 }
 
-/// The gate `ack_visible`: the worker stays at `ack_returned` until the broker shows its ACK.
-pub(super) async fn ack_visible(
-    fault: &str,
-    held: &At,
-    ground: &dyn Ground,
-) -> Result<(), EnvError> {
-    let what = format!("the broker to show the ACK of {}", held.event);
-    wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
-        match ground.probe(fault, ProbeWhen::Before, held).await {
-            Ok(probe) if probe.acked == Some(true) => Seen::Done(()),
-            Ok(probe) if probe.acked.is_none() => Seen::NotYet(String::from("ACK state unknown")),
-            Ok(_) => Seen::NotYet(String::from("not acknowledged")),
+/// Waits until the broker shows an ACK. For the failpoint `ack_visible`, the worker stays paused at
+/// `ack_returned` meanwhile.
+pub(super) async fn wait_for_ack(injection: Injection<'_>, ack: &At) -> Result<(), EnvError> {
+    let unit = injection.unit;
+    let condition = format!("the broker to show the ACK of {}", ack.event);
+    let visible = wait::until(&condition, unit.deadline(), ACK_POLL_INTERVAL, || async {
+        match unit.probe(injection.id, ProbeWhen::Before, ack).await.map(|probe| probe.acked) {
+            Ok(Some(true)) => Seen::Done(()),
+            Ok(Some(false)) => Seen::NotYet(String::from("not acknowledged")),
+            Ok(None) => Seen::NotYet(String::from("ACK state unknown")),
             Err(error) => Seen::NotYet(error.to_string()),
         }
-    })
-    .await
-    .map_err(|e| EnvError::new(format!("fault {fault}"), e))
+    });
+    visible.await.map_err(|error| injection.error(error))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::scripted::{Scripted, held, when};
+    use crate::faults::fake::{FakeUnit, failpoint, paused};
 
     async fn calls(earlier_acks: Option<EarlierAcks>) -> Vec<String> {
-        let ground = Scripted::of(
+        let unit = FakeUnit::new(
             &[
                 ("e-1", &[(1, false), (1, true)]),
                 ("e-2", &[(1, false), (1, false), (1, true)]),
@@ -75,17 +76,17 @@ mod tests {
             ],
             &["e-1", "e-2"],
         );
-        let (when, then) = (when(Point::BeforeAck), AfterKill::StayDead);
+        let (when, then) = (failpoint(Point::BeforeAck), AfterKill::StayDead);
         let spec = KillSpec { id: String::from("kill"), when, then, earlier_acks };
-        spec.strike(&held(Point::BeforeAck, "e-3"), &ground).await.expect("a receipt");
-        ground.calls()
+        spec.on_failpoint(&paused(Point::BeforeAck, "e-3"), &unit).await.expect("a receipt");
+        unit.calls()
     }
 
     #[tokio::test]
     async fn a_kill_waits_until_the_broker_shows_what_was_acknowledged_before() {
-        let seen = ["look e-1: 1, false", "look e-1: 1, true"];
-        let seen = [&seen[..], &["look e-2: 1, false"; 2], &["look e-2: 1, true"]].concat();
-        let bracket = ["look e-3: 1, false", "kill", "look e-3: 1, false"];
+        let seen = ["probe e-1: 1, false", "probe e-1: 1, true"];
+        let seen = [&seen[..], &["probe e-2: 1, false"; 2], &["probe e-2: 1, true"]].concat();
+        let bracket = ["probe e-3: 1, false", "kill", "probe e-3: 1, false"];
         assert_eq!(calls(Some(EarlierAcks::Visible)).await, [&seen[..], &bracket].concat());
         assert_eq!(calls(None).await, bracket);
     }

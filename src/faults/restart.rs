@@ -1,190 +1,111 @@
-//! Restart: a server goes down in a phase or over a frame, and comes back on its own data.
-//! A running phase comes in; what engine and observer saw of the server meanwhile goes out.
-//! It must never call a server healed because its container runs: its readiness probe decides.
+//! The `restart` fault: takes a server down during a phase, and brings it back on the same data.
 
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
-use super::frame::FrameTrigger;
-use super::ground::{Ground, ServerControl};
-use super::{Fault, LOOK_EVERY, length, middle, record};
+use super::Injector;
+use super::injection::{Injection, POLL_INTERVAL, last_for};
+use super::outage::{self, Outage, READY_TIMEOUT};
+use super::target::Target;
 use crate::env::EnvError;
-use crate::evidence::event::{ContainerState, FaultStage, Process};
+use crate::evidence::event::{FaultStage, Process};
 pub use crate::spec::restart::{HowDown, RestartSpec};
 use crate::wait::{self, Seen};
 
-/// Time in which a server has to answer its readiness probe again, whatever is left of the unit's
-/// own: who comes after it finds no other server.
-pub(crate) const READY: Duration = Duration::from_secs(120);
-
-/// Time in which a broker answers its followers, also with nothing (`replica.fetch.wait.max.ms` is
-/// 500 ms). After that they have asked for nothing that could still reach them.
-const ANSWERED: Duration = Duration::from_millis(750);
+/// Longer than `replica.fetch.wait.max.ms` (500 ms). After this time, a paused follower has no open
+/// fetch that could still replicate a message.
+const LAST_REPLICA_FETCH: Duration = Duration::from_millis(750);
 
 #[async_trait]
-impl Fault for RestartSpec {
-    async fn phase_begins(&self, phase: &str, ground: &dyn Ground) -> Result<(), EnvError> {
+impl Injector for RestartSpec {
+    async fn before_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
         if self.in_phase != phase || self.alone_for.is_none() {
             return Ok(());
         }
-        for follower in ground.followers() {
+        for follower in unit.followers() {
             follower.take_down(HowDown::Paused).await?;
         }
-        wait::late(Instant::now() + ANSWERED).await;
-        self.record_followers(ground).await
+        last_for(LAST_REPLICA_FETCH).await;
+        record_followers(Injection::new(&self.id, unit)).await
     }
 
-    async fn phase_runs(&self, phase: &str, ground: &dyn Ground) -> Result<(), EnvError> {
-        if self.in_phase != phase || !self.is_due(ground).await? {
+    async fn during_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
+        if self.in_phase != phase || !self.reaches_trigger(injection).await? {
             return Ok(());
         }
-        let lasts = length(&self.id, self.down_for, ground)?;
-        record(ground, &self.id, FaultStage::Triggered { process: None, point: None, event: None });
-        ground.sample_sockets(&self.id);
-        let machine = ground.machine(self.target);
-        let before = machine.state().await?;
-        let then = machine.take_down(self.how).await?;
-        let down =
-            went_down(&self.id, self.at.as_ref(), FaultStage::ServerDown { before, then }, ground);
-        if self.alone_for.is_some() {
-            self.thaw_followers(ground).await?;
+        let downtime = injection.duration(self.down_for)?;
+        injection.record_trigger(None);
+        unit.record_sockets(&self.id);
+        let server = unit.container(self.target);
+        let outage = Outage::begin(injection, server, self.how).await?;
+        if self.at.is_some() {
+            unit.release_frame(&self.id);
         }
-        let answer = unanswered(machine, down + lasts).await;
-        let now = machine.bring_back(self.how).await?;
-        came_back(&self.id, now, down, answer, ground);
+        if self.alone_for.is_some() {
+            resume_followers(injection).await?;
+        }
+        let response = outage.probe_during(wait::late(outage.since + downtime)).await;
+        outage.end(response).await?;
+        // A running container does not prove that the server works.
         let started = Instant::now();
-        let (proof, verified) = match machine.ready(READY).await {
-            Ok(()) => (
-                format!("the readiness probe succeeded {} ms later", started.elapsed().as_millis()),
-                true,
-            ),
-            Err(error) => (error.to_string(), false),
-        };
-        record(ground, &self.id, FaultStage::Healed { proof, verified });
+        let ready = server.ready(READY_TIMEOUT).await;
+        let took_ms = started.elapsed().as_millis();
+        injection.record_healing(
+            ready.map(|()| format!("the readiness probe succeeded {took_ms} ms later")),
+        );
         Ok(())
     }
 
-    async fn frame_held(
+    async fn on_frame_held(
         &self,
         _process: &Process,
         _events: &[String],
-        ground: &dyn Ground,
+        unit: &dyn Target,
     ) -> Result<(), EnvError> {
-        until_down(&self.id, ground).await;
+        outage::hold_frame(Injection::new(&self.id, unit)).await;
         Ok(())
     }
 }
 
-/// Holds the frame over which a server goes down until it is down.
-pub(super) async fn until_down(fault: &str, ground: &dyn Ground) {
-    let what = format!("fault {fault} to take the server down");
-    // Where it never is, the history has no receipt of that.
-    let _ = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
-        match ground.is_frame_held(fault) {
-            true => Seen::NotYet(String::from("the server is still up")),
-            false => Seen::Done(()),
-        }
-    })
-    .await;
-}
-
-/// Waits until the frame over which a server goes down is held on its link.
-pub(super) async fn meets_frame(fault: &str, ground: &dyn Ground) -> bool {
-    let what = format!("the frame that triggers fault {fault}");
-    let held = wait::until(&what, ground.deadline(), LOOK_EVERY, || async {
-        match ground.is_frame_held(fault) {
-            true => Seen::Done(()),
-            false => Seen::NotYet(String::from("no matching frame")),
-        }
-    });
-    held.await.is_ok()
-}
-
-/// Records that a server is down, and lets go of the frame over which that was to happen; gives
-/// the moment.
-pub(super) fn went_down(
-    fault: &str,
-    over: Option<&FrameTrigger>,
-    stage: FaultStage,
-    ground: &dyn Ground,
-) -> Instant {
-    let down = Instant::now();
-    record(ground, fault, stage);
-    if over.is_some() {
-        ground.release_frame(fault);
-    }
-    down
-}
-
-/// Records that its container runs again, and what the observer was told when it asked meanwhile.
-pub(super) fn came_back(
-    fault: &str,
-    now: ContainerState,
-    down: Instant,
-    answer: Result<String, String>,
-    ground: &dyn Ground,
-) {
-    let (down_ms, answered) = (wait::millis(down.elapsed()), answer.is_ok());
-    let told = answer.unwrap_or_else(|why| why);
-    record(ground, fault, FaultStage::ServerBack { now, down_ms, told, answered });
-}
-
-/// Leaves a server down until then, and gives what the observer is told when it asks meanwhile.
-pub(super) async fn unanswered(
-    machine: &dyn ServerControl,
-    end: Instant,
-) -> Result<String, String> {
-    let answer = tokio::select! {
-        biased;
-        answer = machine.ask() => answer,
-        () = wait::late(end) => Err(String::from("no response")),
-    };
-    wait::late(end).await;
-    answer
-}
-
 impl RestartSpec {
-    /// Waits until the server is to go down; `false` says that it did not come to that.
-    async fn is_due(&self, ground: &dyn Ground) -> Result<bool, EnvError> {
+    async fn reaches_trigger(&self, injection: Injection<'_>) -> Result<bool, EnvError> {
         if self.at.is_some() {
-            return Ok(meets_frame(&self.id, ground).await);
+            return Ok(outage::reaches_frame(injection).await);
         }
-        let Some(alone_for) = self.alone_for else { return Ok(middle(&self.id, ground).await) };
-        let end = Instant::now() + length(&self.id, alone_for, ground)?;
-        let what = format!("the broker to acknowledge every publish before fault {}", self.id);
-        // Where the broker needs the others to confirm anything, the time decides.
-        let _ = wait::until(&what, end, LOOK_EVERY, || async {
-            match ground.events_passed() {
-                passed if passed >= ground.events() => Seen::Done(()),
-                passed => Seen::NotYet(format!("{passed} events")),
-            }
+        let Some(alone_for) = self.alone_for else { return Ok(injection.reaches_midpoint().await) };
+        let deadline = Instant::now() + injection.duration(alone_for)?;
+        let condition = format!("the broker to acknowledge every publish before fault {}", self.id);
+        // A leader that needs its followers acknowledges nothing, and goes down at the deadline.
+        let _ = wait::until(&condition, deadline, POLL_INTERVAL, || async {
+            let events = injection.unit.events_reached();
+            Seen::when(events >= injection.unit.workload_events(), || format!("{events} events"))
         })
         .await;
         Ok(true)
     }
+}
 
-    /// Strikes what the broker alone had confirmed, and lets the others go on without it.
-    async fn thaw_followers(&self, ground: &dyn Ground) -> Result<(), EnvError> {
-        for event in ground.confirmed_in_phase() {
-            let event = Some(event);
-            record(ground, &self.id, FaultStage::Triggered { process: None, point: None, event });
-        }
-        self.record_followers(ground).await?;
-        for follower in ground.followers() {
-            follower.bring_back(HowDown::Paused).await?;
-        }
-        Ok(())
+/// Marks the events that only the leader has as affected, and resumes the followers without it.
+async fn resume_followers(injection: Injection<'_>) -> Result<(), EnvError> {
+    for event in injection.unit.published_in_phase() {
+        injection.record_trigger(Some(event));
     }
+    record_followers(injection).await?;
+    for follower in injection.unit.followers() {
+        follower.bring_back(HowDown::Paused).await?;
+    }
+    Ok(())
+}
 
-    async fn record_followers(&self, ground: &dyn Ground) -> Result<(), EnvError> {
-        let mut followers = Vec::new();
-        for follower in ground.followers() {
-            followers.push(follower.state().await?);
-        }
-        record(ground, &self.id, FaultStage::FollowersFrozen { followers });
-        Ok(())
+async fn record_followers(injection: Injection<'_>) -> Result<(), EnvError> {
+    let mut followers = Vec::new();
+    for follower in injection.unit.followers() {
+        followers.push(follower.state().await?);
     }
+    injection.record(FaultStage::FollowersFrozen { followers });
+    Ok(())
 }
 
 #[cfg(test)]
@@ -192,10 +113,10 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::faults::frame::Which;
-    use crate::faults::scripted::{Scripted, held};
+    use crate::faults::fake::{FakeUnit, paused};
     use crate::names::{Point, ServerKind};
     use crate::spec::cut::Server;
+    use crate::spec::frame::{FrameTrigger, Which};
     use crate::spec::time::Time;
 
     fn restart(how: HowDown, alone_for: Option<Time>) -> RestartSpec {
@@ -206,41 +127,41 @@ mod tests {
 
     #[tokio::test]
     async fn a_leader_goes_down_before_the_others_go_on() {
-        let ground = Scripted::of(&[], &[]);
+        let unit = FakeUnit::new(&[], &[]);
         let restart = restart(HowDown::Killed, Some(Time::Ms(1)));
-        restart.phase_begins("publish", &ground).await.expect("nothing");
-        assert!(ground.calls().is_empty());
-        restart.phase_begins("flow", &ground).await.expect("frozen");
-        assert_eq!(ground.calls(), ["down Paused", "state"]);
-        restart.phase_runs("flow", &ground).await.expect("a receipt");
+        restart.before_phase("publish", &unit).await.expect("nothing");
+        assert!(unit.calls().is_empty());
+        restart.before_phase("flow", &unit).await.expect("frozen");
+        assert_eq!(unit.calls(), ["down Paused", "state"]);
+        restart.during_phase("flow", &unit).await.expect("a receipt");
         let then = ["state", "down Killed", "state", "back Paused", "ask", "back Killed", "probe"];
-        assert_eq!(ground.calls()[2..], then);
+        assert_eq!(unit.calls()[2..], then);
     }
 
     #[tokio::test]
     async fn a_server_comes_back_as_it_went_and_is_probed() {
-        let ground = Scripted::of(&[], &[]);
+        let unit = FakeUnit::new(&[], &[]);
         let restart = restart(HowDown::Paused, None);
-        restart.phase_runs("publish", &ground).await.expect("nothing");
-        assert!(ground.calls().is_empty());
-        restart.phase_runs("flow", &ground).await.expect("a receipt");
-        assert_eq!(ground.calls(), ["state", "down Paused", "ask", "back Paused", "probe"]);
+        restart.during_phase("publish", &unit).await.expect("nothing");
+        assert!(unit.calls().is_empty());
+        restart.during_phase("flow", &unit).await.expect("a receipt");
+        assert_eq!(unit.calls(), ["state", "down Paused", "ask", "back Paused", "probe"]);
     }
 
     #[tokio::test]
     async fn a_frame_waits_until_its_server_is_down() {
-        let ground = Scripted::of(&[], &[]);
+        let unit = FakeUnit::new(&[], &[]);
         let at = FrameTrigger {
             worker: String::from("producer"),
             frame: BTreeMap::from([(ServerKind::Pulsar, String::from("SendReceipt"))]),
             which: Which::Event(1),
         };
         let restart = RestartSpec { at: Some(at), ..restart(HowDown::Killed, None) };
-        let process = held(Point::Received, "e-1").process;
-        let waits = restart.frame_held(&process, &[], &ground);
-        let (down, gone) = tokio::join!(restart.phase_runs("flow", &ground), waits);
+        let process = paused(Point::Received, "e-1").process;
+        let waits = restart.on_frame_held(&process, &[], &unit);
+        let (down, gone) = tokio::join!(restart.during_phase("flow", &unit), waits);
         down.and(gone).expect("a receipt");
         let then = ["state", "down Killed", "release", "ask", "back Killed", "probe"];
-        assert_eq!(ground.calls(), then);
+        assert_eq!(unit.calls(), then);
     }
 }

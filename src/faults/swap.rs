@@ -1,152 +1,125 @@
-//! Swap: a server goes down in a phase, and another version of it comes back on the same data.
-//! A running phase and the path of versions come in; what the servers said of themselves goes out.
-//! It must never leave a server down: where a version refuses the data, the one before it is back.
-
-use std::time::Instant;
+//! The `swap` fault: upgrades or rolls back a server on the same data.
 
 use async_trait::async_trait;
 
-use super::cut::Server;
-use super::ground::{Ground, ServerControl};
-use super::restart::{READY, came_back, meets_frame, unanswered, until_down, went_down};
-use super::{Fault, length, middle, record};
+use super::Injector;
+use super::injection::Injection;
+use super::outage::{self, Outage, READY_TIMEOUT};
+use super::target::{ServerControl, Target};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
-pub use crate::spec::swap::{End, Ending, PathSpec, SwapSpec};
+use crate::spec::cut::Server;
+pub use crate::spec::swap::{End, PathSpec, SwapSpec};
+use crate::wait;
 
 #[async_trait]
-impl Fault for SwapSpec {
-    async fn phase_runs(&self, phase: &str, ground: &dyn Ground) -> Result<(), EnvError> {
-        if self.in_phase != phase || !self.is_due(ground).await {
+impl Injector for SwapSpec {
+    async fn during_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
+        if self.in_phase != phase || !self.reaches_trigger(injection).await {
             return Ok(());
         }
-        let unknown = || {
-            EnvError::new(
-                format!("fault {}", self.id),
-                "the plan has no upgrade path: add one under `paths` in the pins file",
-            )
-        };
-        let path = ground.path().ok_or_else(unknown)?;
-        record(ground, &self.id, FaultStage::Triggered { process: None, point: None, event: None });
-        ground.sample_sockets(&self.id);
-        let followers = match self.target {
-            Server::Broker => ground.followers(),
-            Server::Database => Vec::new(),
-        };
-        for machine in std::iter::once(ground.machine(self.target)).chain(followers) {
-            self.exchange(machine, path, ground).await?;
+        let path = unit.upgrade_path().ok_or_else(|| {
+            injection.error("the plan has no upgrade path: add one under `paths` in the pins file")
+        })?;
+        injection.record_trigger(None);
+        unit.record_sockets(&self.id);
+        let mut servers = vec![unit.container(self.target)];
+        if self.target == Server::Broker {
+            servers.extend(unit.followers());
+        }
+        for server in servers {
+            self.change_version(injection, server, path).await?;
         }
         Ok(())
     }
 
-    async fn frame_held(
+    async fn on_frame_held(
         &self,
         _process: &Process,
         _events: &[String],
-        ground: &dyn Ground,
+        unit: &dyn Target,
     ) -> Result<(), EnvError> {
-        until_down(&self.id, ground).await;
+        outage::hold_frame(Injection::new(&self.id, unit)).await;
         Ok(())
     }
 }
 
 impl SwapSpec {
-    /// Waits until the server is to go down; `false` says that it did not come to that.
-    async fn is_due(&self, ground: &dyn Ground) -> bool {
+    async fn reaches_trigger(&self, injection: Injection<'_>) -> bool {
         match self.at {
-            Some(_) => meets_frame(&self.id, ground).await,
-            None => middle(&self.id, ground).await,
+            Some(_) => outage::reaches_frame(injection).await,
+            None => injection.reaches_midpoint().await,
         }
     }
 
-    async fn exchange(
+    /// If the new version rejects the data, the previous one is started again.
+    async fn change_version(
         &self,
-        machine: &dyn ServerControl,
+        injection: Injection<'_>,
+        server: &dyn ServerControl,
         path: &PathSpec,
-        ground: &dyn Ground,
     ) -> Result<(), EnvError> {
-        let lasts = length(&self.id, self.down_for, ground)?;
-        let before = machine.state().await?;
-        self.attest(machine, ground).await?;
-        let data = machine.write_down().await?;
-        let then = machine.take_down(self.how).await?;
-        let down =
-            went_down(&self.id, self.at.as_ref(), FaultStage::ServerDown { before, then }, ground);
-        let answer = unanswered(machine, down + lasts).await;
+        let downtime = injection.duration(self.down_for)?;
+        record_version(injection, server).await?;
+        let dump = server.write_down().await?;
+        let outage = Outage::begin(injection, server, self.how).await?;
+        if self.at.is_some() {
+            injection.unit.release_frame(&self.id);
+        }
+        let response = outage.probe_during(wait::late(outage.since + downtime)).await;
         let pin = path.version(self.to);
-        let now = machine.come_back_as(pin).await?;
-        came_back(&self.id, now, down, answer, ground);
-        let ready = match (machine.ready(READY).await, &data) {
-            (Ok(()), Some(data)) => {
-                machine.take_in(data).await?;
-                record(ground, &self.id, FaultStage::Restored { bytes: data.len() as u64 });
-                Ok(())
+        outage.end_as(pin, response).await?;
+        let mut ready = server.ready(READY_TIMEOUT).await;
+        match (&ready, &dump) {
+            (Ok(()), Some(dump)) => {
+                server.take_in(dump).await?;
+                injection.record(FaultStage::Restored { bytes: dump.len() as u64 });
             }
-            (Err(error), _) if !machine.state().await?.running => {
-                let refused = FaultStage::Refused {
+            (Err(error), _) if !server.state().await?.running => {
+                injection.record(FaultStage::Refused {
                     pin: pin.to_owned(),
-                    now: machine.state().await?,
-                    said: error.detail,
-                };
-                record(ground, &self.id, refused);
-                self.go_back(machine, path, down, ground).await?;
-                let ready = machine.ready(READY).await;
-                if ready.is_ok() && data.is_some() {
-                    // Its own files are there, and closed to workers.
-                    machine.take_in("").await?;
+                    now: server.state().await?,
+                    said: error.detail.clone(),
+                });
+                let previous = if self.to == End::New { End::Old } else { End::New };
+                outage.end_as(path.version(previous), Err(String::new())).await?;
+                ready = server.ready(READY_TIMEOUT).await;
+                if ready.is_ok() && dump.is_some() {
+                    // The old files are intact, so workers only need to be let in again.
+                    server.take_in("").await?;
                 }
-                ready
             }
-            (ready, _) => ready,
-        };
-        let down_ms = down.elapsed().as_millis();
-        let (proof, verified) = match ready {
-            Ok(()) => {
-                self.attest(machine, ground).await?;
-                (
-                    format!(
-                        "the readiness probe succeeded {down_ms} ms after the server went down"
-                    ),
-                    true,
-                )
-            }
-            Err(error) => (error.to_string(), false),
-        };
-        record(ground, &self.id, FaultStage::Healed { proof, verified });
-        Ok(())
-    }
-
-    /// Starts the version again that it was before.
-    async fn go_back(
-        &self,
-        machine: &dyn ServerControl,
-        path: &PathSpec,
-        down: Instant,
-        ground: &dyn Ground,
-    ) -> Result<(), EnvError> {
-        let before = if self.to == End::New { End::Old } else { End::New };
-        let now = machine.come_back_as(path.version(before)).await?;
-        came_back(&self.id, now, down, Err(String::new()), ground);
-        Ok(())
-    }
-
-    /// Records which version answers.
-    async fn attest(
-        &self,
-        machine: &dyn ServerControl,
-        ground: &dyn Ground,
-    ) -> Result<(), EnvError> {
-        let attested = machine.attested().await?;
-        let (version, artifact) = (attested.version, attested.artifact);
-        record(ground, &self.id, FaultStage::Attested { version, artifact });
+            _ => {}
+        }
+        let down_ms = outage.since.elapsed().as_millis();
+        if ready.is_ok() {
+            record_version(injection, server).await?;
+        }
+        injection.record_healing(ready.map(|()| {
+            format!("the readiness probe succeeded {down_ms} ms after the server went down")
+        }));
         Ok(())
     }
 }
 
+async fn record_version(
+    injection: Injection<'_>,
+    server: &dyn ServerControl,
+) -> Result<(), EnvError> {
+    let reported = server.attested().await?;
+    injection
+        .record(FaultStage::Attested { version: reported.version, artifact: reported.artifact });
+    Ok(())
+}
+
+#[cfg(not(test))]
+pub use crate::compat::faults::swap::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::scripted::Scripted;
+    use crate::faults::fake::FakeUnit;
     use crate::spec::restart::HowDown;
     use crate::spec::time::Time;
 
@@ -165,21 +138,21 @@ mod tests {
 
     #[tokio::test]
     async fn a_server_says_who_it_is_before_it_goes_and_when_it_is_back() {
-        let ground = Scripted::of(&[], &[]);
-        swap(End::New).phase_runs("publish", &ground).await.expect("nothing");
-        assert!(ground.calls().is_empty());
-        swap(End::New).phase_runs("flow", &ground).await.expect("a receipt");
-        let then = ["state", "attest", "down Stopped", "ask", "back as 2", "probe", "attest"];
-        assert_eq!(ground.calls(), then);
+        let unit = FakeUnit::new(&[], &[]);
+        swap(End::New).during_phase("publish", &unit).await.expect("nothing");
+        assert!(unit.calls().is_empty());
+        swap(End::New).during_phase("flow", &unit).await.expect("a receipt");
+        let then = ["attest", "state", "down Stopped", "ask", "back as 2", "probe", "attest"];
+        assert_eq!(unit.calls(), then);
     }
 
     #[tokio::test]
     async fn of_a_cluster_one_broker_goes_after_the_other() {
-        let ground = Scripted::of(&[], &[]);
+        let unit = FakeUnit::new(&[], &[]);
         let rolling = SwapSpec { target: Server::Broker, ..swap(End::Old) };
-        rolling.phase_runs("flow", &ground).await.expect("a receipt");
-        let calls = ground.calls();
-        let each = ["state", "attest", "down Stopped", "ask", "back as 1", "probe", "attest"];
+        rolling.during_phase("flow", &unit).await.expect("a receipt");
+        let calls = unit.calls();
+        let each = ["attest", "state", "down Stopped", "ask", "back as 1", "probe", "attest"];
         assert_eq!(calls, [each, each].concat());
     }
 }

@@ -1,67 +1,64 @@
-//! Sends SIGTERM to a worker, and SIGKILL when its grace period ends.
+//! The `terminate` fault: sends SIGTERM to a process, and SIGKILL when its grace period ends.
 
 use async_trait::async_trait;
 
-use super::ground::Ground;
-use super::kill::{AfterKill, SIGKILL};
-use super::{Fault, record, record_look, record_trigger};
+use super::injection::Injection;
+use super::target::Target;
+use super::{Injector, kill};
 use crate::env::EnvError;
 use crate::evidence::event::{At, FaultStage, ProbeWhen, Process};
 use crate::names::Point;
+use crate::spec::kill::AfterKill;
 use crate::spec::terminate::{GRACE, SIGTERM, TerminateSpec};
 
+/// Sends SIGTERM. The trigger then releases the process, so that it can shut down.
+pub(crate) fn signal(injection: Injection<'_>, process: &Process) -> Result<(), EnvError> {
+    injection.unit.terminate(process)?;
+    injection.record(FaultStage::Signalled { process: process.clone(), signal: SIGTERM });
+    Ok(())
+}
+
+/// Waits for the process to exit, and records the last signal that it needed.
+pub(crate) async fn reap(injection: Injection<'_>, process: &Process) -> Result<(), EnvError> {
+    let Some(exit) = injection.unit.exit_within(process, GRACE).await else {
+        return kill::inject(injection, process).await;
+    };
+    injection.record(FaultStage::Killed { process: process.clone(), signal: SIGTERM, exit });
+    Ok(())
+}
+
 #[async_trait]
-impl Fault for TerminateSpec {
-    async fn strike(&self, held: &At, ground: &dyn Ground) -> Result<(), EnvError> {
+impl Injector for TerminateSpec {
+    async fn on_failpoint(&self, paused: &At, unit: &dyn Target) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
         if self.when.point == Point::AckVisible {
-            super::kill::ack_visible(&self.id, held, ground).await?;
+            kill::wait_for_ack(injection, paused).await?;
         }
-        record_trigger(ground, &self.id, &self.when, held).await?;
-        signal(&self.id, &held.process, ground)?;
-        ground.proceed(held);
-        reap(&self.id, &held.process, ground).await?;
-        record_look(ground, &self.id, ProbeWhen::After, held).await?;
+        injection.record_failpoint(&self.when, paused).await?;
+        signal(injection, &paused.process)?;
+        unit.resume(paused);
+        reap(injection, &paused.process).await?;
+        injection.record_probe(ProbeWhen::After, paused).await?;
         match self.then {
-            AfterKill::Restart => ground.start_again(&held.process).await,
+            AfterKill::Restart => unit.restart(&paused.process).await,
             AfterKill::StayDead => Ok(()),
         }
     }
 }
 
-/// Sends SIGTERM and records it.
-pub(crate) fn signal(fault: &str, process: &Process, ground: &dyn Ground) -> Result<(), EnvError> {
-    ground.terminate(process)?;
-    record(ground, fault, FaultStage::Signalled { process: process.clone(), signal: SIGTERM });
-    Ok(())
-}
-
-/// Waits for the process to exit, and records the last signal that it needed.
-pub(crate) async fn reap(
-    fault: &str,
-    process: &Process,
-    ground: &dyn Ground,
-) -> Result<(), EnvError> {
-    let (signal, exit) = match ground.exit_within(process, GRACE).await {
-        Some(exit) => (SIGTERM, exit),
-        None => (SIGKILL, ground.kill(process).await?),
-    };
-    record(ground, fault, FaultStage::Killed { process: process.clone(), signal, exit });
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::scripted::{Scripted, held, when};
+    use crate::faults::fake::{FakeUnit, failpoint, paused};
 
     #[tokio::test]
     async fn a_worker_that_ignores_sigterm_is_killed_after_the_grace_period() {
-        let ground = Scripted::of(&[("e-1", &[(1, false)])], &[]);
-        let (when, then) = (when(Point::BeforeAck), AfterKill::Restart);
+        let unit = FakeUnit::new(&[("e-1", &[(1, false)])], &[]);
+        let (when, then) = (failpoint(Point::BeforeAck), AfterKill::Restart);
         let spec = TerminateSpec { id: String::from("stop"), when, then };
-        spec.strike(&held(Point::BeforeAck, "e-1"), &ground).await.expect("a receipt");
-        let look = "look e-1: 1, false";
-        let expected = [look, "terminate", "proceed", "wait 30 s", "kill", look, "start again"];
-        assert_eq!(ground.calls(), expected);
+        spec.on_failpoint(&paused(Point::BeforeAck, "e-1"), &unit).await.expect("a receipt");
+        let look = "probe e-1: 1, false";
+        let expected = [look, "terminate", "resume", "wait 30 s", "kill", look, "restart"];
+        assert_eq!(unit.calls(), expected);
     }
 }

@@ -1,11 +1,10 @@
-//! Withhold: a piece of topology is not there, by the broker's own answer, until a phase makes it.
-//! A provisioned unit comes in; proof of absence, and after the heal proof of presence, come out.
-//! It must never create the piece in order to look for it.
+//! The `withhold` fault: leaves a topic or subscription uncreated, and proves that it is absent.
 
 use async_trait::async_trait;
 
-use super::ground::Ground;
-use super::{Fault, record};
+use super::Injector;
+use super::injection::Injection;
+use super::target::Target;
 use crate::brokers::BrokerError;
 use crate::env::EnvError;
 use crate::evidence::event::FaultStage;
@@ -13,54 +12,49 @@ use crate::names::wire_name;
 pub use crate::spec::withhold::{Piece, WithholdSpec};
 
 #[async_trait]
-impl Fault for WithholdSpec {
-    async fn stand(&self, ground: &dyn Ground) -> Result<(), EnvError> {
-        self.record_absence(ground).await
+impl Injector for WithholdSpec {
+    async fn on_start(&self, unit: &dyn Target) -> Result<(), EnvError> {
+        self.record_absence(unit).await
     }
 
-    async fn phase_begins(&self, phase: &str, ground: &dyn Ground) -> Result<(), EnvError> {
+    async fn before_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
         if self.heal_in.as_deref() != Some(phase) {
             return Ok(());
         }
-        // It must have been absent to the end, or the phase before proved nothing.
-        self.record_absence(ground).await?;
-        let created = ground
-            .broker()
-            .create(ground.names(), ground.topology(), self.piece)
-            .await
-            .map_err(port)?;
-        let now = ground.broker().absent(ground.names(), self.piece).await.map_err(port)?;
-        let stage = FaultStage::Healed {
-            proof: format!("{}; then: {}", created.text, now.text),
-            verified: created.holds && !now.holds,
-        };
-        record(ground, &self.id, stage);
+        // The earlier phases prove nothing unless it stayed absent until now.
+        self.record_absence(unit).await?;
+        let broker = unit.broker();
+        let creation =
+            broker.create(unit.names(), unit.topology(), self.piece).await.map_err(failed)?;
+        let absence = broker.absent(unit.names(), self.piece).await.map_err(failed)?;
+        Injection::new(&self.id, unit).record(FaultStage::Healed {
+            proof: format!("{}; then: {}", creation.text, absence.text),
+            verified: creation.holds && !absence.holds,
+        });
         Ok(())
     }
 
-    async fn phase_ended(&self, _phase: &str, ground: &dyn Ground) -> Result<(), EnvError> {
-        match self.heal_in {
-            // From its healing phase on it is there; before, the heal itself looks once more.
-            Some(_) => Ok(()),
-            None if self.piece == Piece::Subscription => Ok(()),
-            None => self.record_absence(ground).await,
+    async fn after_phase(&self, _phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
+        // Healing has its own check, and the first consumer creates a source subscription.
+        if self.heal_in.is_some() || self.piece == Piece::Subscription {
+            return Ok(());
         }
+        self.record_absence(unit).await
     }
 }
 
 impl WithholdSpec {
-    async fn record_absence(&self, ground: &dyn Ground) -> Result<(), EnvError> {
-        let answer = ground.broker().absent(ground.names(), self.piece).await.map_err(port)?;
-        let stage = FaultStage::Withheld {
+    async fn record_absence(&self, unit: &dyn Target) -> Result<(), EnvError> {
+        let absence = unit.broker().absent(unit.names(), self.piece).await.map_err(failed)?;
+        Injection::new(&self.id, unit).record(FaultStage::Withheld {
             piece: wire_name(&self.piece),
-            proof: answer.text,
-            absent: answer.holds,
-        };
-        record(ground, &self.id, stage);
+            proof: absence.text,
+            absent: absence.holds,
+        });
         Ok(())
     }
 }
 
-fn port(error: BrokerError) -> EnvError {
+fn failed(error: BrokerError) -> EnvError {
     EnvError::new("withhold", error)
 }

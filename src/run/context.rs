@@ -10,23 +10,27 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::JoinSet;
 
-use super::ProgressSender;
 use super::progress::UnitProgress;
 use super::proxies::UnitProxies;
 use super::servers::Server;
+use super::{ProgressSender, admission, workload};
 use crate::brokers::{Broker, UnitNames};
 use crate::checks::Pin;
+use crate::effects::EffectSource;
+use crate::effects::postgres_source::PostgresTables;
+use crate::effects::topics::Topics;
 use crate::env::EnvError;
 use crate::env::ledger::UnitLedger;
 use crate::env::process::{Program, Spawner};
 use crate::env::provider::Provider;
 use crate::env::sockets::Connected;
-use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Exit, Process};
-use crate::names::{Role, TopicRole};
+use crate::evidence::{History, Recorder};
+use crate::names::{BrokerKind, Cause, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
 use crate::wait::{self, Deadline, Seen};
+use crate::wire::Frame;
 use crate::workers::live::{LiveWorker, Said};
 
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(5);
@@ -73,6 +77,70 @@ pub struct UnitContext {
 }
 
 impl UnitContext {
+    pub(super) fn progress(&self) -> &UnitProgress {
+        &self.board
+    }
+
+    /// The runner's own connection to the unit's schema or database.
+    pub(super) fn postgres(&self) -> &UnitLedger {
+        &self.ledger
+    }
+
+    /// `None` if nothing needs to see or disrupt the unit's connections.
+    pub(super) fn proxies(&self) -> Option<&UnitProxies> {
+        self.lanes.get()
+    }
+
+    pub(super) fn effect_sources(&self) -> Vec<Box<dyn EffectSource + '_>> {
+        let unit = &self.unit;
+        vec![
+            Box::new(PostgresTables { unit, database: self.postgres(), migrator: self }),
+            Box::new(Topics { unit, broker: self.broker.as_ref(), names: &self.names }),
+        ]
+    }
+
+    /// The global records of the fault-free runs that the unit is compared with.
+    pub(super) fn fault_free_runs(&self) -> Vec<History> {
+        let out = self.logs.ancestors().nth(2).unwrap_or(&self.logs);
+        admission::references(&self.unit, out)
+    }
+
+    /// The address of the broker's proxy.
+    pub(super) fn broker_url(&self) -> String {
+        let port = self.server.first().link.port();
+        match self.unit.broker {
+            BrokerKind::Kafka => format!("127.0.0.1:{port}"),
+            BrokerKind::Pulsar => format!("pulsar://127.0.0.1:{port}"),
+        }
+    }
+
+    /// The file with the redacted stderr of a process.
+    pub(super) fn log_of(&self, process: &Process) -> PathBuf {
+        self.logs.join(format!("{}-{}.stderr", process.worker, process.incarnation))
+    }
+
+    /// The workload events that a frame refers to.
+    pub(super) fn planned_events(&self, frame: &Frame) -> Vec<String> {
+        let is_planned = |event: &&String| workload::is_planned(event, self.unit.workload.events);
+        frame.events.iter().filter(is_planned).cloned().collect()
+    }
+
+    /// The running processes of one worker.
+    pub(super) fn running_instances(&self, worker: &str) -> Vec<Process> {
+        let running = self.running_processes().into_iter().map(|running| running.process.clone());
+        running.filter(|process| self.worker_name(process) == worker).collect()
+    }
+
+    /// Waits until a process can be signalled. It can send frames before its start has returned.
+    pub(super) async fn wait_until_registered(&self, process: &Process) {
+        // After a timeout, the fault reports that it cannot signal the process.
+        let _ =
+            wait::until("the start of a program", self.deadline.clone(), LOOK_EVERY, || async {
+                Seen::when(self.started_process(process).is_some(), String::new)
+            })
+            .await;
+    }
+
     /// Does this beside the phases, and no longer than the unit goes on.
     pub fn spawn<F>(self: &Arc<Self>, strike: impl FnOnce(Arc<Self>) -> F)
     where
@@ -91,7 +159,7 @@ impl UnitContext {
         Duration::from_millis(if is_long { 200 } else { 20 })
     }
 
-    /// Ends all strikes: they hold the stage, and would wait for what no longer comes.
+    /// Ends all strikes: they hold the context, and would wait for what no longer comes.
     pub fn abort_tasks(&self) {
         drop(std::mem::take(&mut *self.strikes.lock().unwrap_or_else(PoisonError::into_inner)));
     }
@@ -223,5 +291,21 @@ impl UnitContext {
         })
         .await
         .map_err(|e| EnvError::new("worker", e))
+    }
+}
+
+/// Records that the evidence is not complete, and ends the story early.
+pub fn abort(context: &UnitContext, cause: Cause, place: &str, detail: String) {
+    context.board.halt(format!("{place}: {detail}"));
+    context.recorder.record(Event::Trouble { cause, place: place.to_owned(), detail });
+}
+
+/// A process was handed an event: ends a unit that is told the same thing without end.
+pub fn count_delivery(context: &UnitContext, process: Process, event: &str) {
+    let deliveries = context.board.note_received(event, process);
+    let cap = context.unit.limits.deliveries;
+    if deliveries > cap && context.board.halt_reason().is_none() {
+        context.recorder.record(Event::CapReached { deliveries, cap });
+        context.board.halt("the delivery cap was reached");
     }
 }

@@ -19,7 +19,11 @@ use super::admission::Admission;
 use super::context::UnitContext;
 use super::proxies::UnitProxies;
 use super::servers::{BootFailure, BootSetup, Lease, Server, Servers};
-use super::{ProgressSender, chaos, nemesis, provision, scenario, settle, state, workload};
+use super::subjects::service::provision;
+use super::subjects::worker::messages;
+use super::triggers::chaos;
+use super::{ProgressSender, reads, runtime, workload};
+use crate::effects::postgres_source;
 use crate::env::EnvError;
 use crate::env::health::{self, HealthTrack};
 use crate::env::process::{Program, Spawner};
@@ -216,7 +220,7 @@ fn longest_first(units: &[Unit]) -> Vec<Unit> {
 }
 
 async fn run_unit(shared: Arc<Shared>, mut unit: Unit, turn: Turn) {
-    state::scope_ids(&mut unit, &shared.setup.boot.run, turn.index);
+    provision::scope_ids(&mut unit, &shared.setup.boot.run, turn.index);
     let _admitted = shared.admission.admit(&unit, &shared.setup.out).await;
     // Before the permit: whoever waits for a server of its own must not hold up the others.
     let _turn = shared.servers.turn(&unit).await;
@@ -348,10 +352,10 @@ async fn run_on_servers(
     let short = format!("u{index:03}");
     let schema = format!("{short}_{}", shared.setup.boot.run.replace('-', "_"));
     let ledger = database.ledger().map_err(environment)?;
-    let made = provision::ledger(ledger, &unit, &schema, &format!("{short}.")).await;
+    let made = postgres_source::create_for_unit(ledger, &unit, &schema, &format!("{short}.")).await;
     if made.is_err() {
         // It may explain the error; where the log says nothing, the error stands for itself.
-        let _ = settle::full_disk(recorder, database.first()).await;
+        let _ = reads::full_disk(recorder, database.first()).await;
     }
     let ledger = made.map_err(environment)?;
     let logs = shared.setup.out.join("logs").join(&unit.id);
@@ -360,7 +364,7 @@ async fn run_on_servers(
     let (said, hearing) = mpsc::unbounded_channel();
     let prefix = format!("ap-{}-{short}", shared.setup.boot.run);
     let names = broker.names(&server.prefix_or(&short, &prefix), &unit.topology, unit.puts_off());
-    let stage = Arc::new(UnitContext {
+    let context = Arc::new(UnitContext {
         names: provision::names(&unit, names),
         deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
         provider: provider(&unit, recorder).await.map_err(environment)?,
@@ -382,27 +386,31 @@ async fn run_on_servers(
         lanes: Default::default(),
         strikes: Default::default(),
     });
-    UnitProxies::open(&stage);
-    chaos::prepare(&stage, shared.setup.cancel.clone());
-    let _guard = KillOnDrop(Arc::clone(&stage));
-    let hearing = AbortOnDrop(tokio::spawn(nemesis::hear(Arc::clone(&stage), hearing)));
-    stage.server.watching(scenario::play(&stage, &shared.notices)).await.map_err(environment)?;
+    UnitProxies::open(&context);
+    chaos::prepare(&context, shared.setup.cancel.clone());
+    let _guard = KillOnDrop(Arc::clone(&context));
+    let hearing = AbortOnDrop(tokio::spawn(messages::dispatch(Arc::clone(&context), hearing)));
+    context
+        .server
+        .watching(runtime::run_unit(&context, &shared.notices))
+        .await
+        .map_err(environment)?;
     drop(hearing);
-    note_memory(shared, &stage);
-    clear_up(&stage).await;
+    note_memory(shared, &context);
+    clear_up(&context).await;
     Ok(())
 }
 
 /// Removes the unit's topics and schema from the servers that other units still use.
-async fn clear_up(stage: &UnitContext) {
-    let unit = &stage.unit;
+async fn clear_up(context: &UnitContext) {
+    let unit = &context.unit;
     if unit.lease != LeaseKind::Own
-        && let Err(error) = stage.broker.remove(&stage.names).await
+        && let Err(error) = context.broker.remove(&context.names).await
     {
         tracing::warn!(%error, unit = unit.id, "topic cleanup failed; deferred to server removal");
     }
     if unit.database_lease != LeaseKind::Own
-        && let Err(error) = stage.ledger.remove().await
+        && let Err(error) = context.postgres().remove().await
     {
         tracing::warn!(%error, unit = unit.id, "schema cleanup failed; deferred to server removal");
     }
@@ -420,11 +428,11 @@ async fn provider(unit: &Unit, recorder: &Recorder) -> Result<Option<Provider>, 
     Provider::open(recorder.clone(), first).await.map(Some)
 }
 
-fn note_memory(shared: &Shared, stage: &UnitContext) {
+fn note_memory(shared: &Shared, context: &UnitContext) {
     let mut peaks = shared.peaks.lock().unwrap_or_else(PoisonError::into_inner);
-    for worker in stage.started_processes() {
-        if let (Some(kib), Some(spec)) = (worker.peak_kib(), stage.worker_spec(&worker.process)) {
-            let peak = peaks.entry(stage.unit.manifest_of(spec).clone()).or_default();
+    for worker in context.started_processes() {
+        if let (Some(kib), Some(spec)) = (worker.peak_kib(), context.worker_spec(&worker.process)) {
+            let peak = peaks.entry(context.unit.manifest_of(spec).clone()).or_default();
             *peak = kib.max(*peak);
         }
     }
@@ -446,7 +454,7 @@ impl Drop for KillOnDrop {
     }
 }
 
-/// The hearing holds the stage, whose sender keeps the hearing's channel open: ended by hand.
+/// The hearing holds the context, whose sender keeps the hearing's channel open: ended by hand.
 struct AbortOnDrop(tokio::task::JoinHandle<()>);
 
 impl Drop for AbortOnDrop {

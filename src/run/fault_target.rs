@@ -6,15 +6,18 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 
 use super::context::{LOOK_EVERY, UnitContext};
-use super::{outbox, staff};
+use super::subjects::service::handover;
+use super::{outbox, subjects};
 use crate::brokers::{Broker, UnitNames};
 use crate::env::{BlockedPair, EnvError, Traffic};
 use crate::evidence::Recorder;
 use crate::evidence::event::{At, Event, Exit, Probe, ProbeWhen, Process};
-use crate::faults::cut::{HowCut, Server as Behind};
-use crate::faults::ground::{Ground, ServerControl};
-use crate::faults::swap::PathSpec;
+use crate::faults::target::{
+    Outcome, Probes, Processes, Progress, Proxy, ServerControl, Servers, Target,
+};
 use crate::names::{Role, TopicRole};
+use crate::spec::cut::{HowCut, Server};
+use crate::spec::swap::PathSpec;
 use crate::spec::terminate::SIGTERM;
 use crate::suite::model::Topology;
 use crate::wait::{self, Deadline, Seen};
@@ -57,22 +60,9 @@ impl UnitContext {
     }
 }
 
-#[async_trait]
-impl Ground for UnitContext {
+impl Target for UnitContext {
     fn recorder(&self) -> &Recorder {
         &self.recorder
-    }
-
-    fn broker(&self) -> &dyn Broker {
-        self.broker.as_ref()
-    }
-
-    fn topology(&self) -> &Topology {
-        &self.unit.topology
-    }
-
-    fn names(&self) -> &UnitNames {
-        &self.names
     }
 
     fn deadline(&self) -> Deadline {
@@ -82,61 +72,16 @@ impl Ground for UnitContext {
     fn ack_timeout_ms(&self) -> Option<u64> {
         self.unit.scope.ack_timeout_ms
     }
+}
 
-    async fn probe(&self, fault: &str, when: ProbeWhen, held: &At) -> Result<Probe, EnvError> {
-        let (topic, group, destination) = self.receives_from(&held.process);
-        let role = self.role(&held.process);
-        let effects = match (role, outbox::of(self, self.worker_name(&held.process))) {
-            (Some(Role::Relay), Some(outbox)) => self.ledger.published(outbox, &held.event).await?,
-            (_, Some(_)) => self.ledger.orders(&held.event).await?,
-            (_, None) => self.ledger.effects(&held.event, &destination).await?,
-        };
-        let position = match self.speaks(&held.process) {
-            true => held.position.clone(),
-            false => super::program::position(self, &held.event).await,
-        };
-        let acked = match &position {
-            // Who publishes acknowledges nothing.
-            Some(_) if role.is_some_and(Role::publishes) => None,
-            None => None,
-            Some(position) => {
-                let cursor =
-                    self.broker.cursor(&self.names, topic, &group).await.map_err(|e| {
-                        EnvError::new("cannot read the committed offset or cursor", e)
-                    })?;
-                Some(cursor.acknowledges(position))
-            }
-        };
-        let redriven = match role {
-            Some(Role::Redriver) => Some(self.ledger.redriven().await?),
-            _ => None,
-        };
-        Ok(Probe {
-            fault: fault.to_owned(),
-            when,
-            event: held.event.clone(),
-            destination,
-            effects,
-            acked,
-            position,
-            redriven,
-        })
-    }
-
-    async fn effects(&self) -> Result<u64, EnvError> {
-        self.ledger.effects_in_all().await
-    }
-
-    fn sample_sockets(&self, why: &str) {
-        self.record_sockets_of(&self.running_processes(), why);
-    }
-
+#[async_trait]
+impl Processes for UnitContext {
     async fn kill(&self, process: &Process) -> Result<Exit, EnvError> {
         let worker = self.told(process, "kill")?;
-        let was_terminated = self.board.signal_sent(process) == Some(SIGTERM);
-        self.board.note_signalled(process.clone(), 9);
+        let was_terminated = self.progress().signal_sent(process) == Some(SIGTERM);
+        self.progress().note_signalled(process.clone(), 9);
         // After SIGTERM, children can outlive their launcher.
-        if let Some(exit) = self.board.exit_status(process).filter(|_| was_terminated) {
+        if let Some(exit) = self.progress().exit_status(process).filter(|_| was_terminated) {
             worker.end_family();
             return Ok(exit);
         }
@@ -147,7 +92,7 @@ impl Ground for UnitContext {
     fn terminate(&self, process: &Process) -> Result<(), EnvError> {
         let worker = self.told(process, "terminate")?;
         // Noted first, so that the supervisor leaves the restart to the fault.
-        self.board.note_signalled(process.clone(), SIGTERM);
+        self.progress().note_signalled(process.clone(), SIGTERM);
         worker.terminate().map_err(|e| EnvError::new(format!("cannot terminate {process}"), e))
     }
 
@@ -157,7 +102,7 @@ impl Ground for UnitContext {
         wait::until(&what, Instant::now() + grace, LOOK_EVERY, || async {
             // Using the grace period is not a stall.
             self.deadline.went_forward();
-            match self.board.exit_status(process).filter(|_| worker.family().is_empty()) {
+            match self.progress().exit_status(process).filter(|_| worker.family().is_empty()) {
                 Some(exit) => Seen::Done(exit),
                 None => Seen::NotYet(String::from("the process is still running")),
             }
@@ -178,15 +123,15 @@ impl Ground for UnitContext {
         state_is(&worker, "running", |letter| letter != 'T').await
     }
 
-    async fn start_again(&self, process: &Process) -> Result<(), EnvError> {
+    async fn restart(&self, process: &Process) -> Result<(), EnvError> {
         let next = Process { worker: process.worker.clone(), incarnation: process.incarnation + 1 };
         // The lock excludes a restart by the supervisor, and a phase that stops the worker.
-        let supervised = self.board.programs.supervised.lock().await;
+        let supervised = self.progress().programs.supervised.lock().await;
         if !supervised.contains(self.worker_name(process)) {
             return Ok(());
         }
         if self.started_process(&next).is_none() {
-            staff::start_process(self, self.worker_name(process), next.clone()).await?;
+            subjects::start_process(self, self.worker_name(process), next.clone()).await?;
         }
         drop(supervised);
         // Nothing may be left for it, and the story would end before it is back. Where it never is,
@@ -196,9 +141,10 @@ impl Ground for UnitContext {
             let is_back = |own: &Arc<LiveWorker>| {
                 own.process.worker == next.worker
                     && own.process >= next
-                    && self.board.is_ready(&own.process)
+                    && self.progress().is_ready(&own.process)
             };
-            match self.started_processes().iter().any(is_back) || self.board.halt_reason().is_some()
+            match self.started_processes().iter().any(is_back)
+                || self.progress().halt_reason().is_some()
             {
                 true => Seen::Done(()),
                 false => Seen::NotYet(String::from("the worker has not subscribed")),
@@ -208,7 +154,11 @@ impl Ground for UnitContext {
         Ok(())
     }
 
-    fn proceed(&self, held: &At) {
+    async fn hand_over(&self, slow: &Process, event: &str) -> Result<Outcome, EnvError> {
+        handover::hand_over(self, slow, event).await
+    }
+
+    fn resume(&self, held: &At) {
         if let Some(worker) = self.started_process(&held.process) {
             worker.send(&ToWorker::Proceed {
                 point: held.point,
@@ -218,117 +168,117 @@ impl Ground for UnitContext {
         }
     }
 
-    fn received_elsewhere(&self, held: &At) -> bool {
-        let destination = |process: &Process| {
-            let spec = self.unit.workers.get(self.worker_name(process));
-            spec.and_then(|spec| spec.destination.as_ref())
-        };
-        // Another destination has each event anyway.
-        let receivers = self.board.later_receivers(&held.event, &held.process);
-        receivers.iter().any(|other| destination(other) == destination(&held.process))
+    fn paused_at_barrier(&self, fault: &str) -> Vec<At> {
+        self.progress().paused_at_barrier(fault)
     }
 
-    fn has_received(&self, process: &Process, event: &str) -> bool {
-        self.board.has_received(process, event)
+    fn close_barrier(&self, fault: &str) -> Vec<At> {
+        self.progress().close_barrier(fault)
     }
+}
 
-    fn speaks(&self, process: &Process) -> bool {
-        let spec = self.unit.workers.get(self.worker_name(process));
-        spec.is_none_or(|spec| spec.program.is_none())
-    }
-
-    fn acknowledged_by(&self, process: &Process) -> Vec<At> {
-        match self.speaks(process) {
-            true => self.board.acknowledged_by(process),
-            false => self.board.delivered_to(process),
+impl Proxy for UnitContext {
+    fn cut(&self, link: Server, process: Option<&Process>, how: HowCut) {
+        if let Some(lanes) = self.proxies() {
+            lanes.cut(link, process, how);
         }
     }
 
-    fn worker_of<'a>(&'a self, process: &'a Process) -> &'a str {
-        self.worker_name(process)
-    }
-
-    fn processes_of(&self, worker: &str) -> u32 {
-        self.unit.workers.get(worker).map_or(0, |spec| spec.count)
-    }
-
-    fn last_at(&self, process: &Process) -> Option<At> {
-        self.board.last_failpoint(process)
-    }
-
-    fn has_begun(&self, phase: &str) -> bool {
-        self.board.has_phase_begun(phase)
-    }
-
-    fn events(&self) -> u32 {
-        self.unit.workload.events
-    }
-
-    fn events_passed(&self) -> u32 {
-        match self.has_consumers() {
-            true => self.board.events_received(),
-            false => u32::try_from(self.board.confirmed_events()).unwrap_or(u32::MAX),
+    fn heal(&self, link: Server, process: Option<&Process>) {
+        if let Some(lanes) = self.proxies() {
+            lanes.heal(link, process);
         }
     }
 
-    fn middle_from(&self, passed: u32) -> u32 {
-        let left = self.events().saturating_sub(passed);
-        passed + if self.has_consumers() { left.div_ceil(2) } else { left.min(1) }
+    fn traffic(&self, link: Server) -> Traffic {
+        self.proxies().map(|lanes| lanes.traffic(link)).unwrap_or_default()
     }
 
-    fn machine(&self, server: Behind) -> &dyn ServerControl {
+    fn is_frame_held(&self, fault: &str) -> bool {
+        self.progress().is_frame_held(fault)
+    }
+
+    fn release_frame(&self, fault: &str) {
+        self.progress().release_frame(fault);
+    }
+}
+
+impl Servers for UnitContext {
+    fn broker(&self) -> &dyn Broker {
+        self.broker.as_ref()
+    }
+
+    fn names(&self) -> &UnitNames {
+        &self.names
+    }
+
+    fn topology(&self) -> &Topology {
+        &self.unit.topology
+    }
+
+    fn container(&self, server: Server) -> &dyn ServerControl {
         match server {
-            Behind::Broker => self.server.first(),
-            Behind::Database => self.database.first(),
+            Server::Broker => self.server.first(),
+            Server::Database => self.database.first(),
         }
-    }
-
-    fn path(&self) -> Option<&PathSpec> {
-        self.unit.scope.path.as_ref()
     }
 
     fn followers(&self) -> Vec<&dyn ServerControl> {
         self.server.nodes.iter().skip(1).map(|node| node as &dyn ServerControl).collect()
     }
 
-    fn confirmed_in_phase(&self) -> Vec<String> {
-        self.board.confirmed_in_phase()
+    fn upgrade_path(&self) -> Option<&PathSpec> {
+        self.unit.scope.path.as_ref()
+    }
+}
+
+#[async_trait]
+impl Probes for UnitContext {
+    async fn probe(&self, fault: &str, when: ProbeWhen, held: &At) -> Result<Probe, EnvError> {
+        let (topic, group, destination) = self.receives_from(&held.process);
+        let role = self.role(&held.process);
+        let effects = match (role, outbox::of(self, self.worker_name(&held.process))) {
+            (Some(Role::Relay), Some(outbox)) => {
+                self.postgres().published(outbox, &held.event).await?
+            }
+            (_, Some(_)) => self.postgres().orders(&held.event).await?,
+            (_, None) => self.postgres().effects(&held.event, &destination).await?,
+        };
+        let position = subjects::of_process(self, &held.process).position(held).await;
+        let acked = match &position {
+            // Who publishes acknowledges nothing.
+            Some(_) if role.is_some_and(Role::publishes) => None,
+            None => None,
+            Some(position) => {
+                let cursor =
+                    self.broker.cursor(&self.names, topic, &group).await.map_err(|e| {
+                        EnvError::new("cannot read the committed offset or cursor", e)
+                    })?;
+                Some(cursor.acknowledges(position))
+            }
+        };
+        let redriven = match role {
+            Some(Role::Redriver) => Some(self.postgres().redriven().await?),
+            _ => None,
+        };
+        Ok(Probe {
+            fault: fault.to_owned(),
+            when,
+            event: held.event.clone(),
+            destination,
+            effects,
+            acked,
+            position,
+            redriven,
+        })
     }
 
-    fn is_frame_held(&self, fault: &str) -> bool {
-        self.board.is_frame_held(fault)
+    async fn count_effects(&self) -> Result<u64, EnvError> {
+        self.postgres().effects_in_all().await
     }
 
-    fn release_frame(&self, fault: &str) {
-        self.board.release_frame(fault);
-    }
-
-    fn cut(&self, link: Behind, process: Option<&Process>, how: HowCut) {
-        if let Some(lanes) = self.lanes.get() {
-            lanes.cut(link, process, how);
-        }
-    }
-
-    fn mend(&self, link: Behind, process: Option<&Process>) {
-        if let Some(lanes) = self.lanes.get() {
-            lanes.heal(link, process);
-        }
-    }
-
-    fn traffic(&self, link: Behind) -> Traffic {
-        self.lanes.get().map(|lanes| lanes.traffic(link)).unwrap_or_default()
-    }
-
-    fn at_barrier(&self, fault: &str) -> Vec<At> {
-        self.board.paused_at_barrier(fault)
-    }
-
-    fn close_barrier(&self, fault: &str) -> Vec<At> {
-        self.board.close_barrier(fault)
-    }
-
-    async fn record_blocked(&self, held: &At) -> Result<Vec<BlockedPair>, EnvError> {
-        let pairs = self.ledger.blocked().await?;
+    async fn record_lock_waits(&self, held: &At) -> Result<Vec<BlockedPair>, EnvError> {
+        let pairs = self.postgres().blocked().await?;
         for pair in &pairs {
             self.recorder.record(Event::Blocked {
                 event: held.event.clone(),
@@ -337,6 +287,70 @@ impl Ground for UnitContext {
             });
         }
         Ok(pairs)
+    }
+
+    fn record_sockets(&self, why: &str) {
+        self.record_sockets_of(&self.running_processes(), why);
+    }
+}
+
+impl Progress for UnitContext {
+    fn has_phase_begun(&self, phase: &str) -> bool {
+        self.progress().has_phase_begun(phase)
+    }
+
+    fn workload_events(&self) -> u32 {
+        self.unit.workload.events
+    }
+
+    fn events_reached(&self) -> u32 {
+        match self.has_consumers() {
+            true => self.progress().events_received(),
+            false => u32::try_from(self.progress().confirmed_events()).unwrap_or(u32::MAX),
+        }
+    }
+
+    fn phase_midpoint(&self, passed: u32) -> u32 {
+        let left = self.workload_events().saturating_sub(passed);
+        passed + if self.has_consumers() { left.div_ceil(2) } else { left.min(1) }
+    }
+
+    fn published_in_phase(&self) -> Vec<String> {
+        self.progress().confirmed_in_phase()
+    }
+
+    fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str {
+        UnitContext::worker_name(self, process)
+    }
+
+    fn process_count(&self, worker: &str) -> u32 {
+        self.unit.workers.get(worker).map_or(0, |spec| spec.count)
+    }
+
+    fn reports_progress(&self, process: &Process) -> bool {
+        subjects::of_process(self, process).reports_progress()
+    }
+
+    fn last_failpoint(&self, process: &Process) -> Option<At> {
+        self.progress().last_failpoint(process)
+    }
+
+    fn has_received(&self, process: &Process, event: &str) -> bool {
+        self.progress().has_received(process, event)
+    }
+
+    fn is_redelivered(&self, held: &At) -> bool {
+        let destination = |process: &Process| {
+            let spec = self.unit.workers.get(self.worker_name(process));
+            spec.and_then(|spec| spec.destination.as_ref())
+        };
+        // Another destination has each event anyway.
+        let receivers = self.progress().later_receivers(&held.event, &held.process);
+        receivers.iter().any(|other| destination(other) == destination(&held.process))
+    }
+
+    fn acknowledged_by(&self, process: &Process) -> Vec<At> {
+        subjects::of_process(self, process).acknowledged_by(process)
     }
 }
 

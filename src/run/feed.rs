@@ -16,7 +16,7 @@ use crate::suite::model::WorkerSpec;
 use crate::suite::workload::Attribute;
 use crate::wait;
 use crate::workers::live::LiveWorker;
-use crate::workers::protocol::{STREAMED_WORKLOAD, ToWorker};
+use crate::workers::protocol::{STREAMED_WORKLOAD, ToWorker, WorkItem};
 
 /// Limits on the events that a producer holds without a publish result.
 const WINDOW_EVENTS: u64 = 10_000;
@@ -121,33 +121,33 @@ pub(super) fn record_opening(unit: &Unit, recorder: &Recorder) {
     }
 }
 
-pub(super) fn streams_to(stage: &UnitContext, spec: &WorkerSpec) -> bool {
+pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
     spec.role == Role::Producer
         && spec.program.is_none()
-        && is_streamed(&stage.unit)
-        && stage.worker_build(spec).capabilities.contains(STREAMED_WORKLOAD)
-        && stage.unit.workload.attributes.iter().all(|rule| rule.has != Attribute::AbortedCopy)
+        && is_streamed(&context.unit)
+        && context.worker_build(spec).capabilities.contains(STREAMED_WORKLOAD)
+        && context.unit.workload.attributes.iter().all(|rule| rule.has != Attribute::AbortedCopy)
 }
 
 /// Serves each producer that joins, until the unit ends.
-pub(super) fn open(stage: &Arc<UnitContext>) {
-    if !plans_late(&stage.unit) {
-        stage.board.feed.lock().planned = stage.unit.workload.events;
+pub(super) fn open(context: &Arc<UnitContext>) {
+    if !plans_late(&context.unit) {
+        context.progress().feed.lock().planned = context.unit.workload.events;
     }
-    stage.spawn(|stage| async move {
+    context.spawn(|context| async move {
         loop {
-            stage.board.feed.joined.notified().await;
-            let waiting = std::mem::take(&mut stage.board.feed.lock().waiting);
+            context.progress().feed.joined.notified().await;
+            let waiting = std::mem::take(&mut context.progress().feed.lock().waiting);
             for producer in waiting {
-                stage.spawn(|stage| serve(stage, producer));
+                context.spawn(|context| serve(context, producer));
             }
         }
     });
 }
 
-async fn serve(stage: Arc<UnitContext>, producer: Arc<LiveWorker>) {
-    let (UnitContext { unit, board, .. }, process) = (stage.as_ref(), &producer.process);
-    let Some(spec) = stage.worker_spec(process) else { return };
+async fn serve(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
+    let (UnitContext { unit, board, .. }, process) = (context.as_ref(), &producer.process);
+    let Some(spec) = context.worker_spec(process) else { return };
     let window = window(unit, spec);
     let chunk = window.div_ceil(CHUNKS_PER_WINDOW);
     // Repeating a confirmed event would hide its loss.
@@ -162,7 +162,7 @@ async fn serve(stage: Arc<UnitContext>, producer: Arc<LiveWorker>) {
             && (items.len() as u64) < chunk
             && let Some((n, planned, item)) = next.take_if(|own| !board.feed.holds_back(own.0))
         {
-            if !plan(&stage, n, Some(planned)) {
+            if !plan(&context, n, Some(planned)) {
                 break;
             }
             items.push(item);
@@ -192,31 +192,38 @@ fn window(unit: &Unit, spec: &WorkerSpec) -> u64 {
 }
 
 /// `built` saves generating the event at `ordinal` again.
-fn plan(stage: &UnitContext, ordinal: u32, mut built: Option<PlannedEvent>) -> bool {
-    stage.board.feed.plan(ordinal, |n| {
+fn plan(context: &UnitContext, ordinal: u32, mut built: Option<PlannedEvent>) -> bool {
+    context.progress().feed.plan(ordinal, |n| {
         let planned = built.take_if(|_| n == ordinal);
-        let planned = planned.unwrap_or_else(|| workload::event(&stage.unit, n).0);
-        stage.recorder.record(Event::Planned(planned));
+        let planned = planned.unwrap_or_else(|| workload::event(&context.unit, n).0);
+        context.recorder.record(Event::Planned(planned));
     })
 }
 
 /// Records the remaining events as planned, unless the workload has ended. Returns the last one.
-pub(super) fn plan_rest(stage: &UnitContext) -> u32 {
-    plan(stage, stage.unit.workload.events, None);
-    stage.board.feed.lock().is_over = true;
-    stage.board.feed.planned()
+fn plan_rest(context: &UnitContext) -> u32 {
+    plan(context, context.unit.workload.events, None);
+    context.progress().feed.lock().is_over = true;
+    context.progress().feed.planned()
+}
+
+/// The rest of a producer's workload, for one that gets it all at once.
+pub(super) fn all_items(context: &UnitContext, spec: &WorkerSpec) -> Vec<WorkItem> {
+    let last = plan_rest(context);
+    let publishes = workload::publishes(&context.unit, spec.publishes.as_ref());
+    publishes.take_while(|(ordinal, ..)| *ordinal <= last).map(|(_, _, item)| item).collect()
 }
 
 /// Completes the history's list of planned events.
-pub(super) fn close(stage: &UnitContext) {
-    let events = plan_rest(stage);
-    if events == stage.unit.workload.events {
+pub(super) fn close(context: &UnitContext) {
+    let events = plan_rest(context);
+    if events == context.unit.workload.events {
         return;
     }
-    stage.recorder.record(Event::WorkloadEnded { events });
-    if stage.unit.state().is_some() {
+    context.recorder.record(Event::WorkloadEnded { events });
+    if context.unit.state().is_some() {
         let detail = format!("ended after {events} events, but the `state` check needs all");
-        super::nemesis::trouble(stage, Cause::Cancelled, "workload", detail);
+        super::context::abort(context, Cause::Cancelled, "workload", detail);
     }
 }
 

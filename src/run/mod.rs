@@ -1,38 +1,35 @@
-//! A run: boots servers, runs units side by side, and writes one sealed history for each.
-//! A plan and a setup come in; histories, logs and the run's own record come out.
-//! It must never decide what passes: nothing here reads a finding, and no unit is tried twice.
+//! Runs the units of a plan on real servers, and writes one sealed history for each.
+//!
+//! Start at `execute` for the whole run, and at `lifecycle` for one unit. This module only records:
+//! it reads no finding and never retries a unit.
 
 pub(crate) mod admission;
-mod chaos;
-pub(crate) mod consumption;
+mod conditions;
 pub mod context;
 pub mod execute;
 pub(crate) mod external;
 mod fault_target;
-mod feed;
+pub(crate) mod feed;
 mod frame_buffer;
-mod handover;
+mod lifecycle;
 mod monitor;
-pub mod nemesis;
 pub mod node;
 mod outbox;
-mod phase_reads;
-mod program;
 mod programs;
 pub mod progress;
-mod provision;
 pub mod proxies;
-mod quiescence;
-pub mod scenario;
+pub mod reads;
+pub mod runtime;
 mod server_control;
 pub mod servers;
-pub mod settle;
-pub mod staff;
-mod state;
+pub mod shutdown;
+pub mod subjects;
 mod supervisor;
+pub mod triggers;
+mod waiting;
 pub mod workload;
 
-/// Where progress goes.
+/// Receives progress events for display.
 pub type ProgressSender =
     tokio::sync::mpsc::UnboundedSender<crate::reports::progress::ProgressEvent>;
 

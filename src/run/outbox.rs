@@ -1,9 +1,9 @@
 //! Applications and their outboxes while a unit runs: who is asked for what, and what still waits.
-//! A stage comes in; requests of a process, and whether all that was ordered is out, come out.
+//! A context comes in; requests of a process, and whether all that was ordered is out, come out.
 //! It must never ask twice for an event: what a death has cut short stays undone.
 
 use super::context::UnitContext;
-use super::scenario::exited;
+use super::waiting::has_exited;
 use crate::evidence::event::Process;
 use crate::suite::outbox::{applications, outbox_of};
 use crate::wait::Seen;
@@ -12,34 +12,34 @@ use crate::workers::protocol::WorkItem;
 /// The part of the workload that one process of an application is asked for: the processes take
 /// turns, and a new incarnation goes on behind what the last one had in hand.
 pub(super) fn requests(
-    stage: &UnitContext,
+    context: &UnitContext,
     name: &str,
     process: &Process,
     all: Vec<WorkItem>,
 ) -> Vec<WorkItem> {
-    let count = stage.unit.workers.get(name).map_or(1, |spec| spec.count as usize);
+    let count = context.unit.workers.get(name).map_or(1, |spec| spec.count as usize);
     let ordinal = process.worker.strip_prefix(name).and_then(|rest| rest.strip_prefix('-'));
     let ordinal = ordinal.and_then(|rest| rest.parse().ok()).unwrap_or(1_usize);
     let own = all.into_iter().skip(ordinal - 1).step_by(count.max(1));
     let earlier = |incarnation| Process { worker: process.worker.clone(), incarnation };
     let mut earlier = (1..process.incarnation).rev().map(earlier);
-    match earlier.find_map(|process| stage.board.last_failpoint(&process)) {
+    match earlier.find_map(|process| context.progress().last_failpoint(&process)) {
         Some(last) => own.skip_while(|item| item.event != last.event).skip(1).collect(),
         None => own.collect(),
     }
 }
 
 /// The outbox that a worker of the scenario is at.
-pub(super) fn of<'a>(stage: &'a UnitContext, name: &'a str) -> Option<&'a str> {
-    let workers = &stage.unit.workers;
+pub(super) fn of<'a>(context: &'a UnitContext, name: &'a str) -> Option<&'a str> {
+    let workers = &context.unit.workers;
     outbox_of(name, workers.get(name)?, applications(workers))
 }
 
 /// Every application that was started has come to its end, and no row of an outbox waits.
-pub(super) async fn published(stage: &UnitContext) -> Seen<()> {
-    for application in applications(&stage.unit.workers) {
-        if stage.was_started(application)
-            && let Seen::NotYet(seen) = published_of(stage, application).await
+pub(super) async fn published(context: &UnitContext) -> Seen<()> {
+    for application in applications(&context.unit.workers) {
+        if context.was_started(application)
+            && let Seen::NotYet(seen) = published_of(context, application).await
         {
             return Seen::NotYet(seen);
         }
@@ -48,12 +48,12 @@ pub(super) async fn published(stage: &UnitContext) -> Seen<()> {
 }
 
 /// The same of one application.
-pub(super) async fn published_of(stage: &UnitContext, application: &str) -> Seen<()> {
-    if let Seen::NotYet(seen) = exited(stage, application) {
+pub(super) async fn published_of(context: &UnitContext, application: &str) -> Seen<()> {
+    if let Seen::NotYet(seen) = has_exited(context, application) {
         return Seen::NotYet(seen);
     }
-    let outbox = of(stage, application).unwrap_or(application);
-    match stage.ledger.waiting(outbox).await {
+    let outbox = of(context, application).unwrap_or(application);
+    match context.postgres().waiting(outbox).await {
         Ok(0) => Seen::Done(()),
         Ok(waiting) => {
             Seen::NotYet(format!("{waiting} rows are pending in the outbox of {outbox}"))

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Mutex as AsyncMutex;
 
-use super::consumption::Consumption;
+use super::subjects::service::consumption::Consumption;
 use crate::evidence::event::Process;
 use crate::wire::Resource;
 

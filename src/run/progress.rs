@@ -42,7 +42,7 @@ pub struct UnitProgress {
     pub(super) feed: super::feed::Feed,
     state: Mutex<State>,
     pub(super) programs: super::programs::Programs,
-    pub(super) chaos: super::chaos::Chaos,
+    pub(super) chaos: super::triggers::chaos::Chaos,
 }
 
 #[derive(Debug, Default)]

@@ -11,8 +11,8 @@ use crate::brokers::Attestation;
 use crate::env::EnvError;
 use crate::env::ledger::moving;
 use crate::evidence::event::ContainerState;
-use crate::faults::ground::ServerControl;
-use crate::faults::restart::HowDown;
+use crate::faults::target::ServerControl;
+use crate::spec::restart::HowDown;
 
 #[async_trait]
 impl ServerControl for Node {

@@ -168,6 +168,15 @@ impl FrameAction {
         }
     }
 
+    /// Whether the action makes requests of this kind fail.
+    #[cfg(feature = "servers")]
+    pub(crate) fn fails_requests(self, server: ServerKind, kind: &str) -> bool {
+        match self {
+            Self::Error(error) => error.server() == server && error.requests().contains(&kind),
+            _ => false,
+        }
+    }
+
     /// How many copies of the frame the proxy must have forwarded for the receipt to be valid.
     pub(crate) fn forwarded_copies(self) -> RangeInclusive<u32> {
         match self {

@@ -3,7 +3,8 @@
 /// Top-level modules, lowest first. A module may depend only on those before it.
 pub const LAYERS: &[&str] = &[
     "names", "wait", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict",
-    "reports", "saved", "env", "brokers", "workers", "faults", "run", "cli", "lib", "main",
+    "reports", "saved", "env", "brokers", "workers", "effects", "faults", "run", "cli", "lib",
+    "main",
 ];
 
 /// Modules that control servers or processes. No pure module may reach them.

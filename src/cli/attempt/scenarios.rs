@@ -9,7 +9,7 @@ use crate::evidence::event::Event;
 use crate::names::event_id::event_id;
 use crate::names::{BrokerKind, ServerKind, goes_by};
 use crate::run::admission::fixed_port;
-use crate::run::consumption::has_group;
+use crate::run::subjects::service::consumption::has_group;
 use crate::wire::{Handling, answer_to, is_acknowledgment};
 
 /// Longer than the usual auto-commit interval of 5 s.

@@ -8,7 +8,7 @@ use crate::evidence::event::{At, Exit, Process};
 use crate::run::context::{UnitContext, WorkerBuild};
 use crate::run::progress::{BarrierArrival, UnitProgress};
 use crate::run::proxies::UnitProxies;
-use crate::spec::cut::Server as Behind;
+use crate::spec::cut::Server;
 use crate::suite::model::WorkerSpec;
 use crate::workers::live::LiveWorker;
 
@@ -188,7 +188,7 @@ impl UnitProgress {
 }
 
 impl UnitProxies {
-    pub fn mend(&self, link: Behind, process: Option<&Process>) {
+    pub fn mend(&self, link: Server, process: Option<&Process>) {
         self.heal(link, process);
     }
 }

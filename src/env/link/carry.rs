@@ -14,30 +14,31 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::Mutex as AsyncMutex;
 
-use super::lane::{Condition, Does, Line, Pace, Strike};
+use super::action::Strike;
+use super::lane::{Condition, Line, Pace};
 use super::tape::Tape;
 use crate::wait;
-use crate::wire::{BrokerError, Conversation, Failing, Frame, Way};
+use crate::wire::{Conversation, Frame, Way};
 
 /// What is read at once.
 pub(super) const CHUNK: usize = 64 * 1024;
 
 /// A connection while it lasts.
-struct Connection {
+pub(super) struct Connection {
     line: Option<Line>,
     tape: Option<Tape>,
     /// Only where somebody wants to see frames.
-    conversation: Option<Mutex<Conversation>>,
+    pub conversation: Option<Mutex<Conversation>>,
     /// Taken while a frame is held: whatever ends the connection waits for it.
-    holding: AsyncMutex<()>,
+    pub holding: AsyncMutex<()>,
     /// Whether it was counted among those that a slow link has met.
     is_slowed: AtomicBool,
     /// Receipts that wait for their error response, by correlation id.
-    failing: AsyncMutex<BTreeMap<Option<u64>, (Strike, Frame, u32)>>,
+    pub failing: AsyncMutex<BTreeMap<Option<u64>, (Strike, Frame, u32)>>,
 }
 
 /// Where bytes go on. An answer in the place of the server comes from the other direction.
-struct Ends<'a> {
+pub(super) struct Ends<'a> {
     to_server: AsyncMutex<WriteHalf<'a>>,
     to_worker: AsyncMutex<WriteHalf<'a>>,
 }
@@ -225,98 +226,12 @@ impl Connection {
             };
             let does = strike.does;
             line.struck(strike, &frame, passed);
-            match does {
-                Does::SeverBefore | Does::HoldAndSever => {
-                    return Err(ErrorKind::ConnectionAborted.into());
-                }
-                // Closed in good order, or what has just passed could be lost with the reset.
-                Does::SeverAfter => return Err(ErrorKind::BrokenPipe.into()),
-                // Pulsar disconnects producers after a failed write, so none can overtake it.
-                Does::Error(BrokerError::PersistenceError) => {
-                    return Err(ErrorKind::BrokenPipe.into());
-                }
-                // The lane ends all connections of the worker, this one too.
-                Does::PartBefore | Does::PartAfter => return pending().await,
-                Does::Drop
-                | Does::Duplicate
-                | Does::Delay(_)
-                | Does::Hold
-                | Does::Forget
-                | Does::Error(_)
-                | Does::Pause => {}
-            }
+            does.end_connection().await?;
         }
         self.write(way, &together, ends).await
     }
 
-    /// Applies a fault to a frame. If its receipt is due, returns how often it was forwarded.
-    async fn strike(
-        &self,
-        way: Way,
-        line: &Line,
-        strike: &Strike,
-        frame: &Frame,
-        ends: &Ends<'_>,
-    ) -> Result<Option<u32>> {
-        let mut held = None;
-        let copies = match strike.does {
-            Does::Drop | Does::SeverBefore | Does::PartBefore => 0,
-            Does::SeverAfter | Does::PartAfter => 1,
-            Does::Duplicate => 2,
-            Does::Delay(time) => {
-                wait::late(Instant::now() + time).await;
-                1
-            }
-            Does::Hold | Does::HoldAndSever => {
-                held = Some(self.holding.lock().await);
-                line.hold(strike, frame).await;
-                u32::from(strike.does == Does::Hold && way == Way::ToServer)
-            }
-            Does::Pause => {
-                let _held = self.holding.lock().await;
-                line.hold(strike, frame).await;
-                // The worker may have exited by now, and the fault still needs its receipt.
-                return Ok(Some(u32::from(self.write(way, &frame.bytes, ends).await.is_ok())));
-            }
-            Does::Error(error) => match self.fail(frame, error) {
-                Some(Failing::Response(response)) => {
-                    self.write(Way::ToWorker, &response, ends).await?;
-                    0
-                }
-                Some(Failing::Request(request)) => {
-                    let receipt = (strike.clone(), frame.clone(), u32::from(error.is_applied()));
-                    self.failing.lock().await.insert(frame.id, receipt);
-                    return self.write(way, &request, ends).await.map(|()| None);
-                }
-                None => return self.write(way, &frame.bytes, ends).await.map(|()| None),
-            },
-            Does::Forget => match self.answer(frame) {
-                Some(answer) => {
-                    self.write(Way::ToWorker, &answer, ends).await?;
-                    0
-                }
-                None => 1,
-            },
-        };
-        for _ in 0..copies {
-            self.write(way, &frame.bytes, ends).await?;
-        }
-        drop(held);
-        Ok(Some(copies))
-    }
-
-    fn fail(&self, request: &Frame, error: BrokerError) -> Option<Failing> {
-        let conversation = self.conversation.as_ref()?;
-        conversation.lock().unwrap_or_else(PoisonError::into_inner).fail(request, error)
-    }
-
-    /// What the server would have said to a frame.
-    fn answer(&self, frame: &Frame) -> Option<Vec<u8>> {
-        let conversation = self.conversation.as_ref()?;
-        conversation.lock().unwrap_or_else(PoisonError::into_inner).answer(frame)
-    }
-
-    async fn write(&self, way: Way, bytes: &[u8], ends: &Ends<'_>) -> Result<()> {
+    pub(super) async fn write(&self, way: Way, bytes: &[u8], ends: &Ends<'_>) -> Result<()> {
         if bytes.is_empty() {
             return Ok(());
         }

@@ -5,17 +5,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
+use super::action::Strike;
 use crate::env::Traffic;
 use crate::env::sockets::Holder;
 use crate::evidence::event::Process;
 use crate::names::ServerKind;
-use crate::wire::{BrokerError, Frame, Glimpse, Known, Resource, Way};
+use crate::wire::{Frame, Glimpse, Known, Resource, Way};
 
 /// The unit behind a lane.
 #[async_trait]
@@ -39,43 +39,6 @@ pub trait Owner: Send + Sync {
     async fn hold(&self, _strike: &Strike, _process: &Process, _frame: &Frame) {}
     /// A strike was carried out: the frame went on so many times.
     fn struck(&self, strike: Strike, process: &Process, frame: &Frame, passed: u32);
-}
-
-/// A frame that a fault wants.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Strike {
-    pub fault: String,
-    pub does: Does,
-}
-
-/// What happens to a frame.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Does {
-    /// It does not arrive; what stands behind it does.
-    Drop,
-    /// It arrives twice.
-    Duplicate,
-    /// It arrives later, and so does all that stands behind it.
-    Delay(Duration),
-    /// The connection is reset in its place.
-    SeverBefore,
-    /// It arrives, and then the connection is reset.
-    SeverAfter,
-    /// It waits for its lane's owner, and so does all that stands behind it. What is for the worker
-    /// does not go on then: nobody is there any more.
-    Hold,
-    /// The same, and then the connection is reset in its place: the server is gone.
-    HoldAndSever,
-    /// The server does not get it, and the worker gets an answer as if it had.
-    Forget,
-    /// It is the first that no longer arrives: the owner parts the worker from its servers.
-    PartBefore,
-    /// It is the last that arrives.
-    PartAfter,
-    /// The frame waits for the fault, then is forwarded in either direction.
-    Pause,
-    /// The request gets this error response. The receipt follows once the response is sent.
-    Error(BrokerError),
 }
 
 /// In what state a link is.

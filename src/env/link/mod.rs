@@ -2,6 +2,7 @@
 //! Connections of workers come in; they go on, byte for byte, to the server behind it.
 //! It must never change, drop or reorder a byte unless a unit wants it, and then only its own.
 
+mod action;
 mod carry;
 mod lane;
 mod tape;
@@ -15,9 +16,10 @@ use tokio::io::copy_bidirectional_with_sizes;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
+pub use self::action::{Does, Strike};
 use self::carry::CHUNK;
 use self::lane::Line;
-pub use self::lane::{Condition, Does, Lane, Owner, Pace, Strike, Whose};
+pub use self::lane::{Condition, Lane, Owner, Pace, Whose};
 pub use self::tape::WIRE;
 use super::EnvError;
 use super::sockets::Holder;

@@ -1,6 +1,5 @@
-//! A ground for the tests of faults: looks that are written down before, and calls as they came.
-//! What the looks at each event show comes in; what a fault did, and in which order, comes out.
-//! It must never stand in for a broker: a fault that needs one is tested on a real one.
+//! A fake unit for the tests of injectors. It returns scripted probe results and logs each call.
+//! It has no broker: faults that need one are tested on a real one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Mutex, PoisonError};
@@ -9,28 +8,28 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use tempfile::TempDir;
 
-use super::cut::{HowCut, Server};
-use super::ground::{Ground, ServerControl};
-use super::restart::HowDown;
-use super::swap::{Ending, PathSpec};
-use super::{EventRef, PointTrigger};
+use super::target::{Outcome, Probes, Processes, Progress, Proxy, ServerControl, Servers, Target};
 use crate::brokers::{Attestation, Broker, UnitNames};
 use crate::env::{BlockedPair, EnvError, Traffic};
 use crate::evidence::Recorder;
 use crate::evidence::event::{At, ContainerState, Exit, Probe, ProbeWhen, Process};
 use crate::names::{Grade, Point, ServerKind};
+use crate::spec::cut::{HowCut, Server};
+use crate::spec::restart::HowDown;
+use crate::spec::swap::{Ending, PathSpec};
+use crate::spec::{EventRef, PointTrigger};
 use crate::suite::model::Topology;
 use crate::wait::Deadline;
 
 /// Effects of an event, and whether the broker shows its ACK.
-pub(super) type Look = (u64, bool);
+pub(crate) type ProbeResult = (u64, bool);
 
 /// One process and its events.
-pub(super) struct Scripted {
+pub(crate) struct FakeUnit {
     recorder: Recorder,
     deadline: Deadline,
     /// By event; the last look of each stays.
-    looks: Mutex<BTreeMap<String, VecDeque<Look>>>,
+    looks: Mutex<BTreeMap<String, VecDeque<ProbeResult>>>,
     acknowledged: Vec<At>,
     /// Events of which the worker's word comes late: after it was asked for once.
     late: Mutex<BTreeSet<String>>,
@@ -45,7 +44,7 @@ fn holder() -> Process {
 }
 
 /// The process held at a point with an event.
-pub(super) fn held(point: Point, event: &str) -> At {
+pub(crate) fn paused(point: Point, event: &str) -> At {
     At {
         process: holder(),
         point,
@@ -59,7 +58,7 @@ pub(super) fn held(point: Point, event: &str) -> At {
 }
 
 /// The trigger that holds it.
-pub(super) fn when(point: Point) -> PointTrigger {
+pub(crate) fn failpoint(point: Point) -> PointTrigger {
     PointTrigger {
         worker: String::from("consumer"),
         point,
@@ -68,14 +67,14 @@ pub(super) fn when(point: Point) -> PointTrigger {
     }
 }
 
-impl Scripted {
+impl FakeUnit {
     /// What the looks at each event show; ACKs of these events came back before.
-    pub(super) fn of(looks: &[(&str, &[Look])], acknowledged: &[&str]) -> Self {
+    pub(crate) fn new(looks: &[(&str, &[ProbeResult])], acknowledged: &[&str]) -> Self {
         let folder = TempDir::new().expect("a folder");
         let recorder = Recorder::create(&folder.path().join("h.ndjson"), Instant::now());
         let looks =
             looks.iter().map(|(event, looks)| (String::from(*event), looks.to_vec().into()));
-        let acknowledged = acknowledged.iter().map(|event| held(Point::AckReturned, event));
+        let acknowledged = acknowledged.iter().map(|event| paused(Point::AckReturned, event));
         Self {
             recorder: recorder.expect("a history"),
             deadline: (Instant::now() + Duration::from_secs(5)).into(),
@@ -95,37 +94,24 @@ impl Scripted {
     }
 
     /// The worker's word on this event comes late.
-    pub(super) fn late(self, event: &str) -> Self {
+    pub(crate) fn with_late_report(self, event: &str) -> Self {
         let late = Mutex::new(BTreeSet::from([event.to_owned()]));
         Self { late, ..self }
     }
 
     /// What the fault did, in order: `look e-1: 0, true`, `kill`, `proceed`.
-    pub(super) fn calls(&self) -> Vec<String> {
+    pub(crate) fn calls(&self) -> Vec<String> {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn note(&self, call: impl Into<String>) {
+    pub(crate) fn note(&self, call: impl Into<String>) {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner).push(call.into());
     }
 }
 
-#[async_trait]
-impl Ground for Scripted {
+impl Target for FakeUnit {
     fn recorder(&self) -> &Recorder {
         &self.recorder
-    }
-
-    fn broker(&self) -> &dyn Broker {
-        unreachable!("there is no broker here")
-    }
-
-    fn names(&self) -> &UnitNames {
-        unreachable!("there is no broker here")
-    }
-
-    fn topology(&self) -> &Topology {
-        unreachable!("there is no broker here")
     }
 
     fn deadline(&self) -> Deadline {
@@ -135,35 +121,10 @@ impl Ground for Scripted {
     fn ack_timeout_ms(&self) -> Option<u64> {
         None
     }
+}
 
-    async fn probe(&self, fault: &str, when: ProbeWhen, held: &At) -> Result<Probe, EnvError> {
-        let mut looks = self.looks.lock().unwrap_or_else(PoisonError::into_inner);
-        let looks = looks.get_mut(&held.event).expect("looks at this event");
-        let (effects, acked) = *looks.front().expect("a look");
-        if looks.len() > 1 {
-            looks.pop_front();
-        }
-        self.note(format!("look {}: {effects}, {acked}", held.event));
-        Ok(Probe {
-            fault: fault.to_owned(),
-            when,
-            event: held.event.clone(),
-            destination: String::from("shop"),
-            effects,
-            acked: Some(acked),
-            position: None,
-            redriven: None,
-        })
-    }
-
-    /// One more at each look.
-    async fn effects(&self) -> Result<u64, EnvError> {
-        self.note("count effects");
-        Ok(self.calls().len() as u64)
-    }
-
-    fn sample_sockets(&self, _why: &str) {}
-
+#[async_trait]
+impl Processes for FakeUnit {
     async fn kill(&self, _process: &Process) -> Result<Exit, EnvError> {
         self.note("kill");
         Ok(Exit::Signal(9))
@@ -189,21 +150,148 @@ impl Ground for Scripted {
         Ok(String::new())
     }
 
-    async fn start_again(&self, _process: &Process) -> Result<(), EnvError> {
-        self.note("start again");
+    async fn restart(&self, _process: &Process) -> Result<(), EnvError> {
+        self.note("restart");
         Ok(())
     }
 
-    fn proceed(&self, _held: &At) {
-        self.note("proceed");
+    async fn hand_over(&self, _slow: &Process, event: &str) -> Result<Outcome, EnvError> {
+        self.note(format!("hand over {event}"));
+        Ok(Ok(String::new()))
     }
 
-    fn received_elsewhere(&self, _held: &At) -> bool {
+    fn resume(&self, _held: &At) {
+        self.note("resume");
+    }
+
+    fn paused_at_barrier(&self, _fault: &str) -> Vec<At> {
+        Vec::new()
+    }
+
+    fn close_barrier(&self, _fault: &str) -> Vec<At> {
+        Vec::new()
+    }
+}
+
+impl Proxy for FakeUnit {
+    fn cut(&self, _link: Server, _process: Option<&Process>, _how: HowCut) {
+        self.note("cut");
+    }
+
+    fn heal(&self, _link: Server, _process: Option<&Process>) {
+        self.note("heal");
+    }
+
+    /// Something is heard after each call.
+    fn traffic(&self, _link: Server) -> Traffic {
+        Traffic { met: 1, to_workers: self.calls().len() as u64, slowed: 0 }
+    }
+
+    fn is_frame_held(&self, _fault: &str) -> bool {
+        !self.calls().iter().any(|call| call == "release")
+    }
+
+    fn release_frame(&self, _fault: &str) {
+        self.note("release");
+    }
+}
+
+impl Servers for FakeUnit {
+    fn broker(&self) -> &dyn Broker {
+        unreachable!("there is no broker here")
+    }
+
+    fn names(&self) -> &UnitNames {
+        unreachable!("there is no broker here")
+    }
+
+    fn topology(&self) -> &Topology {
+        unreachable!("there is no broker here")
+    }
+
+    fn container(&self, _server: Server) -> &dyn ServerControl {
+        self
+    }
+
+    fn followers(&self) -> Vec<&dyn ServerControl> {
+        vec![self]
+    }
+
+    fn upgrade_path(&self) -> Option<&PathSpec> {
+        Some(&self.path)
+    }
+}
+
+#[async_trait]
+impl Probes for FakeUnit {
+    async fn probe(&self, fault: &str, when: ProbeWhen, held: &At) -> Result<Probe, EnvError> {
+        let mut looks = self.looks.lock().unwrap_or_else(PoisonError::into_inner);
+        let looks = looks.get_mut(&held.event).expect("looks at this event");
+        let (effects, acked) = *looks.front().expect("a look");
+        if looks.len() > 1 {
+            looks.pop_front();
+        }
+        self.note(format!("probe {}: {effects}, {acked}", held.event));
+        Ok(Probe {
+            fault: fault.to_owned(),
+            when,
+            event: held.event.clone(),
+            destination: String::from("shop"),
+            effects,
+            acked: Some(acked),
+            position: None,
+            redriven: None,
+        })
+    }
+
+    /// One more at each look.
+    async fn count_effects(&self) -> Result<u64, EnvError> {
+        self.note("count effects");
+        Ok(self.calls().len() as u64)
+    }
+
+    async fn record_lock_waits(&self, _held: &At) -> Result<Vec<BlockedPair>, EnvError> {
+        Ok(Vec::new())
+    }
+
+    fn record_sockets(&self, _why: &str) {}
+}
+
+impl Progress for FakeUnit {
+    fn has_phase_begun(&self, _phase: &str) -> bool {
         true
     }
 
-    async fn record_blocked(&self, _held: &At) -> Result<Vec<BlockedPair>, EnvError> {
-        Ok(Vec::new())
+    fn workload_events(&self) -> u32 {
+        1
+    }
+
+    fn events_reached(&self) -> u32 {
+        1
+    }
+
+    fn phase_midpoint(&self, passed: u32) -> u32 {
+        passed
+    }
+
+    fn published_in_phase(&self) -> Vec<String> {
+        vec![String::from("e-0001")]
+    }
+
+    fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str {
+        &process.worker
+    }
+
+    fn process_count(&self, _worker: &str) -> u32 {
+        1
+    }
+
+    fn reports_progress(&self, _process: &Process) -> bool {
+        true
+    }
+
+    fn last_failpoint(&self, _process: &Process) -> Option<At> {
+        self.acknowledged.last().cloned()
     }
 
     fn has_received(&self, _process: &Process, event: &str) -> bool {
@@ -214,85 +302,12 @@ impl Ground for Scripted {
         !is_late
     }
 
-    fn speaks(&self, _process: &Process) -> bool {
+    fn is_redelivered(&self, _held: &At) -> bool {
         true
     }
 
     fn acknowledged_by(&self, process: &Process) -> Vec<At> {
         self.acknowledged.iter().filter(|at| at.process == *process).cloned().collect()
-    }
-
-    fn worker_of<'a>(&'a self, process: &'a Process) -> &'a str {
-        &process.worker
-    }
-
-    fn processes_of(&self, _worker: &str) -> u32 {
-        1
-    }
-
-    fn last_at(&self, _process: &Process) -> Option<At> {
-        self.acknowledged.last().cloned()
-    }
-
-    fn has_begun(&self, _phase: &str) -> bool {
-        true
-    }
-
-    fn events(&self) -> u32 {
-        1
-    }
-
-    fn events_passed(&self) -> u32 {
-        1
-    }
-
-    fn middle_from(&self, passed: u32) -> u32 {
-        passed
-    }
-
-    fn cut(&self, _link: Server, _process: Option<&Process>, _how: HowCut) {
-        self.note("cut");
-    }
-
-    fn mend(&self, _link: Server, _process: Option<&Process>) {
-        self.note("mend");
-    }
-
-    /// Something is heard after each call.
-    fn traffic(&self, _link: Server) -> Traffic {
-        Traffic { met: 1, to_workers: self.calls().len() as u64, slowed: 0 }
-    }
-
-    fn machine(&self, _server: Server) -> &dyn ServerControl {
-        self
-    }
-
-    fn path(&self) -> Option<&PathSpec> {
-        Some(&self.path)
-    }
-
-    fn followers(&self) -> Vec<&dyn ServerControl> {
-        vec![self]
-    }
-
-    fn confirmed_in_phase(&self) -> Vec<String> {
-        vec![String::from("e-0001")]
-    }
-
-    fn is_frame_held(&self, _fault: &str) -> bool {
-        !self.calls().iter().any(|call| call == "release")
-    }
-
-    fn release_frame(&self, _fault: &str) {
-        self.note("release");
-    }
-
-    fn at_barrier(&self, _fault: &str) -> Vec<At> {
-        Vec::new()
-    }
-
-    fn close_barrier(&self, _fault: &str) -> Vec<At> {
-        Vec::new()
     }
 }
 
@@ -310,7 +325,7 @@ fn shown() -> ContainerState {
 }
 
 #[async_trait]
-impl ServerControl for Scripted {
+impl ServerControl for FakeUnit {
     async fn state(&self) -> Result<ContainerState, EnvError> {
         self.note("state");
         Ok(shown())

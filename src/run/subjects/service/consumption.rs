@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::context::UnitContext;
-use super::{nemesis, program};
+use super::{consumers_of, starting};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{ACK, BrokerKind, Cause, goes_by};
+use crate::run::context::{UnitContext, abort};
 use crate::wait::Seen;
 use crate::wire::{self, Frame};
 
@@ -38,7 +38,7 @@ pub(super) enum Activity {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Consumption(Mutex<State>);
+pub(in crate::run) struct Consumption(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -71,38 +71,38 @@ pub(super) fn wants(kind: &str) -> bool {
     kind == OFFSET_FETCH || JOINED.contains(&kind) || goes_by(kind, ACK)
 }
 
-pub(super) fn observe(stage: &UnitContext, process: &Process, frame: &Frame) {
-    let consumption = &stage.board.programs.consumption;
+pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
+    let consumption = &context.progress().programs.consumption;
     let activity = match frame.kind.as_str() {
         kind if JOINED.contains(&kind) => {
             if consumption.lock().members.insert(process.clone()) {
-                stage.recorder.record(Event::Joined { process: process.clone() });
+                context.recorder.record(Event::Joined { process: process.clone() });
             }
             return;
         }
         OFFSET_FETCH => Activity::FetchesOffsets,
         kind if goes_by(kind, ACK) => Activity::Acknowledges,
-        _ if wire::changes_schema(frame) && stage.board.events_received() == 0 => {
+        _ if wire::changes_schema(frame) && context.progress().events_received() == 0 => {
             Activity::MigratesAtStart
         }
         _ => return,
     };
-    let worker = stage.worker_name(process).to_owned();
+    let worker = context.worker_name(process).to_owned();
     consumption.lock().by_worker.entry(worker).or_default().insert(activity);
 }
 
 /// Takes over what the fault-free runs have shown. Under a fault, a missing ACK proves nothing.
-pub(super) fn inherit(stage: &UnitContext, references: &[History]) {
+pub(super) fn inherit(context: &UnitContext, references: &[History]) {
     for destination in references.iter().flat_map(History::self_managed) {
-        note_self_managed(stage, destination);
-        let mut consumers = program::consumers_of(stage, destination);
-        let replicated = consumers.find(|name| stage.unit.workers[*name].count > 1);
-        if let Some(worker) = replicated.filter(|_| !has_group(references, stage.unit.broker)) {
+        note_self_managed(context, destination);
+        let mut consumers = consumers_of(context, destination);
+        let replicated = consumers.find(|name| context.unit.workers[*name].count > 1);
+        if let Some(worker) = replicated.filter(|_| !has_group(references, context.unit.broker)) {
             let detail = format!(
                 "`{worker}` joins no group, so each of its instances would handle every event: \
                  pass --single-instance, or set `count: 1`"
             );
-            return nemesis::trouble(stage, Cause::NothingExamined, "program", detail);
+            return abort(context, Cause::NothingExamined, "program", detail);
         }
     }
 }
@@ -116,24 +116,24 @@ pub(crate) fn has_group(references: &[History], broker: BrokerKind) -> bool {
     }
 }
 
-fn note_self_managed(stage: &UnitContext, destination: &str) {
-    if stage.board.programs.consumption.lock().self_managed.insert(destination.to_owned()) {
-        stage.recorder.record(Event::SelfManaged { destination: destination.to_owned() });
+fn note_self_managed(context: &UnitContext, destination: &str) {
+    if context.progress().programs.consumption.lock().self_managed.insert(destination.to_owned()) {
+        context.recorder.record(Event::SelfManaged { destination: destination.to_owned() });
     }
 }
 
 /// In the first fault-free run, notices a service that has done its work without any ACK.
-pub(super) fn detect_self_managed(stage: &UnitContext, destination: &str) {
-    let is_first_reference = stage.unit.state().is_some_and(|spec| spec.references.is_empty());
-    let counters = stage.board.counters();
+pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
+    let is_first_reference = context.unit.state().is_some_and(|spec| spec.references.is_empty());
+    let counters = context.progress().counters();
     let has_worked = counters.received > 0 && counters.received >= counters.confirmed;
-    let Some(worker) = program::consumers_of(stage, destination).next() else { return };
+    let Some(worker) = consumers_of(context, destination).next() else { return };
     if !is_first_reference || !has_worked {
         return;
     }
-    let programs = &stage.board.programs;
+    let programs = &context.progress().programs;
     let has_seen = |activity| programs.consumption.has_seen(worker, activity);
-    let patience = match stage.unit.broker {
+    let patience = match context.unit.broker {
         // A reader acknowledges on a non-durable subscription. On a durable one, a consumer that
         // never acknowledges makes the backlog grow for ever.
         BrokerKind::Pulsar if programs.groups(worker).is_empty() => Duration::ZERO,
@@ -143,20 +143,20 @@ pub(super) fn detect_self_managed(stage: &UnitContext, destination: &str) {
         BrokerKind::Kafka => FIRST_ACK_WITHOUT_OFFSET_FETCH,
     };
     if programs.idle_for() >= patience {
-        note_self_managed(stage, destination);
+        note_self_managed(context, destination);
     }
 }
 
 /// Whether a self-managed service runs, has been sent every event, and has been idle for `pause`.
 /// An event that it never fetches is left for the checks.
-pub(super) fn caught_up(stage: &UnitContext, pause: Duration) -> Seen<()> {
-    if let Some(worker) = program::starting(stage) {
+pub(super) fn caught_up(context: &UnitContext, pause: Duration) -> Seen<()> {
+    if let Some(worker) = starting(context) {
         return Seen::NotYet(format!("{worker} has not subscribed"));
     }
-    let counters = stage.board.counters();
+    let counters = context.progress().counters();
     let undelivered = counters.confirmed.saturating_sub(counters.received);
     let needed = if undelivered > 0 { pause.max(DELIVERY_WITHIN) } else { pause };
-    match stage.board.programs.idle_for() >= needed {
+    match context.progress().programs.idle_for() >= needed {
         true => Seen::Done(()),
         false => Seen::NotYet(format!("the service is active, with {undelivered} events to fetch")),
     }

@@ -147,7 +147,9 @@ impl Agenda {
         let step = &self.pending[index].step;
         let instance = process.map(|own| Resource::Instance(own.worker.clone()));
         let shared = match step.fault {
-            Kind::Cut | Kind::Stall | Kind::ErrorResponse => Some(Resource::Link(step.link())),
+            Kind::Cut | Kind::Stall => Some(Resource::Link(step.link())),
+            // Only one step at a time can wait for a request.
+            kind if kind.fails_request() => Some(Resource::Link(Server::Broker)),
             Kind::Unload => Some(Resource::Server(Server::Broker)),
             kind => kind.server().map(Resource::Server),
         };

@@ -1,9 +1,9 @@
 //! Runs a chaos schedule during a phase: paces the workload, starts steps and samples offsets.
 
 mod agenda;
-mod inject;
-mod outage;
-pub(super) mod proxy;
+pub(in crate::run) mod frames;
+mod server_steps;
+mod step;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,18 +12,19 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use self::agenda::{Agenda, Entry};
-use super::context::{LOOK_EVERY, UnitContext, WorkerBuild};
-use super::{feed, monitor, nemesis, program, quiescence, staff, state};
 use crate::checks::CheckSpec;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::faults::ground::Ground;
+use crate::faults::target::Progress;
 use crate::names::{Cause, EventSet, Role};
 use crate::plan::Unit;
+use crate::run::context::{LOOK_EVERY, UnitContext, WorkerBuild, abort};
+use crate::run::subjects::service::{self, quiescence};
+use crate::run::{feed, monitor, subjects};
 use crate::spec::chaos::{ChaosSpec, Kind, Step};
+use crate::spec::frame::FrameAction;
 use crate::spec::time::Time;
 use crate::wait::{self, Seen};
-use crate::wire::BrokerError;
 use crate::workers::protocol::STREAMED_WORKLOAD;
 
 const TICK: Duration = Duration::from_millis(10);
@@ -41,7 +42,7 @@ const STARTING: Duration = Duration::from_secs(60);
 
 /// The state of a unit's schedule.
 #[derive(Debug, Default)]
-pub(super) struct Chaos {
+pub(in crate::run) struct Chaos {
     state: Mutex<State>,
     /// Steps that no longer hold their frame.
     released: watch::Sender<BTreeSet<String>>,
@@ -51,10 +52,12 @@ pub(super) struct Chaos {
 #[derive(Debug, Default)]
 struct State {
     agenda: Agenda,
-    /// The step that waits for a request to answer with this error.
-    error: Option<(String, BrokerError)>,
-    /// What the proxy did, by step and by whether it was an error response.
-    struck: BTreeMap<(String, bool), FaultStage>,
+    /// The step that waits for a request to fail, and the proxy's action on that request.
+    awaiting_request: Option<(String, FrameAction)>,
+    /// By step: the receipt of the frame that triggered it.
+    trigger_receipts: BTreeMap<String, FaultStage>,
+    /// By step: the receipt of the request that it made fail.
+    request_receipts: BTreeMap<String, FaultStage>,
     added_instances: u32,
 }
 
@@ -63,11 +66,11 @@ impl Chaos {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn is_active(&self) -> bool {
+    pub(in crate::run) fn is_active(&self) -> bool {
         self.lock().agenda.is_active()
     }
 
-    pub(super) fn has_started(&self) -> bool {
+    pub(in crate::run) fn has_started(&self) -> bool {
         self.lock().agenda.started > 0
     }
 
@@ -106,7 +109,7 @@ async fn within(limit: Duration, is_met: impl Fn() -> bool) {
 }
 
 /// Makes a producer that gets its whole workload at once keep the schedule's pace by itself.
-pub(super) fn paced(mut unit: Unit, hired: &BTreeMap<String, WorkerBuild>) -> Unit {
+pub(in crate::run) fn paced(mut unit: Unit, hired: &BTreeMap<String, WorkerBuild>) -> Unit {
     let Some(duration) = unit.chaos().and_then(|spec| length(spec.duration)) else { return unit };
     let every_ms = (duration / unit.workload.events.max(1)).as_millis();
     let mut workers = unit.workers.clone();
@@ -122,77 +125,80 @@ pub(super) fn paced(mut unit: Unit, hired: &BTreeMap<String, WorkerBuild>) -> Un
 }
 
 /// Arms the schedule before any worker starts. A signal then ends it and the workload early.
-pub(super) fn prepare(stage: &Arc<UnitContext>, mut cancel: watch::Receiver<bool>) {
-    let Some(spec) = stage.unit.chaos() else { return };
-    stage.board.chaos.lock().agenda = Agenda::of(spec);
-    let phase = stage.unit.phases.iter().filter(|phase| phase.name == spec.in_phase);
+pub(in crate::run) fn prepare(context: &Arc<UnitContext>, mut cancel: watch::Receiver<bool>) {
+    let Some(spec) = context.unit.chaos() else { return };
+    context.progress().chaos.lock().agenda = Agenda::of(spec);
+    let phase = context.unit.phases.iter().filter(|phase| phase.name == spec.in_phase);
     let mut started =
-        phase.flat_map(|own| &own.start).filter_map(|own| stage.unit.workers.get(own));
+        phase.flat_map(|own| &own.start).filter_map(|own| context.unit.workers.get(own));
     if started.any(|worker| worker.role == Role::Producer) {
-        stage.board.feed.allow(1);
+        context.progress().feed.allow(1);
     }
-    stage.spawn(|stage| async move {
+    context.spawn(|context| async move {
         let _ = cancel.wait_for(|is_cancelled| *is_cancelled).await;
-        stage.recorder.record(Event::Interrupted {});
+        context.recorder.record(Event::Interrupted {});
         // The fault-free runs of a `state` check had the whole workload.
-        if stage.unit.state().is_none() {
-            stage.board.feed.end();
+        if context.unit.state().is_none() {
+            context.progress().feed.end();
         }
-        stage.board.chaos.close();
+        context.progress().chaos.close();
     });
 }
 
 /// Runs the schedule until `phase_ends`, then heals every fault.
-pub(super) async fn during(
-    stage: &Arc<UnitContext>,
+pub(in crate::run) async fn during(
+    context: &Arc<UnitContext>,
     phase: &str,
     phase_ends: impl Future<Output = ()>,
 ) {
-    let Some(spec) = stage.unit.chaos().filter(|spec| spec.in_phase == phase) else {
+    let Some(spec) = context.unit.chaos().filter(|spec| spec.in_phase == phase) else {
         return phase_ends.await;
     };
-    let (board, chaos) = (&stage.board, &stage.board.chaos);
+    let (board, chaos) = (context.progress(), &context.progress().chaos);
     let schedule = async {
         tokio::select! {
             () = phase_ends => {}
-            () = drive(stage, spec) => {}
+            () = drive(context, spec) => {}
         }
         chaos.close();
         board.feed.allow(u32::MAX);
         within(HEALING, || !chaos.is_active()).await;
         // A worker that is stopped while it starts has shown neither version nor connections.
-        let is_up = |own: &Process| !stage.speaks(own) || board.is_ready(own);
+        let is_up = |own: &Process| !context.reports_progress(own) || board.is_ready(own);
         within(STARTING, || {
             board.halt_reason().is_some()
                 || !board.programs.is_restarting(&spec.worker)
-                    && program::starting(stage).is_none()
-                    && stage.running_processes().iter().all(|own| is_up(&own.process))
+                    && service::starting(context).is_none()
+                    && context.running_processes().iter().all(|own| is_up(&own.process))
         })
         .await;
     };
     tokio::select! {
         () = schedule => {}
-        () = monitor::sample_offsets(stage, SAMPLE_EVERY) => {}
-        () = sample_sockets(stage) => {}
+        () = monitor::sample_offsets(context, SAMPLE_EVERY) => {}
+        () = sample_sockets(context) => {}
     }
 }
 
 /// The target's processes that can take a fault.
-fn ready(stage: &UnitContext, spec: &ChaosSpec) -> Vec<Process> {
-    let alive = stage.running_processes().into_iter().map(|own| own.process.clone());
-    alive.filter(|own| stage.worker_name(own) == spec.worker && stage.board.is_ready(own)).collect()
+fn ready(context: &UnitContext, spec: &ChaosSpec) -> Vec<Process> {
+    let alive = context.running_processes().into_iter().map(|own| own.process.clone());
+    alive
+        .filter(|own| context.worker_name(own) == spec.worker && context.progress().is_ready(own))
+        .collect()
 }
 
-async fn drive(stage: &Arc<UnitContext>, spec: &ChaosSpec) {
-    let (board, chaos, events) = (&stage.board, &stage.board.chaos, stage.unit.workload.events);
+async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
+    let (board, chaos, events) =
+        (context.progress(), &context.progress().chaos, context.unit.workload.events);
     // A service receives messages long before it handles them, so only its frames count.
-    let reports = stage.unit.workers.get(&spec.worker).is_some_and(|own| own.program.is_none());
-    let references = state::references(stage);
+    let reports = context.unit.workers.get(&spec.worker).is_some_and(|own| own.program.is_none());
+    let references = context.fault_free_runs();
     let (began, mut moved, mut last) = (Instant::now(), Instant::now(), None);
     let (mut allowed, mut nudged, mut has_resent, mut has_restarted) = (1, began, false, false);
     loop {
         let received = if reports { board.events_received() } else { 0 };
-        let (unsent, ready, counters) = (unsent(stage), ready(stage, spec), board.counters());
+        let (unsent, ready, counters) = (unsent(context), ready(context, spec), board.counters());
         let (progress, next) = {
             let agenda = &mut chaos.lock().agenda;
             (agenda.progress, agenda.unsent) = (agenda.progress.max(received), unsent);
@@ -201,12 +207,12 @@ async fn drive(stage: &Arc<UnitContext>, spec: &ChaosSpec) {
         let timed =
             (progress < events).then(|| chaos.lock().agenda.at_time(Instant::now(), &ready));
         if let Some((entry, process)) = timed.flatten() {
-            inject::start(stage, entry, process, None);
+            step::start(context, entry, process, None);
         }
         let now = Some((progress, counters.effects, counters.acknowledged));
         if now != last || chaos.is_active() {
             (last, moved) = (now, Instant::now());
-            stage.deadline.went_forward();
+            context.deadline.went_forward();
             board.programs.forgive_exits();
         }
         let limit = match chaos.has_ended() {
@@ -216,7 +222,7 @@ async fn drive(stage: &Arc<UnitContext>, spec: &ChaosSpec) {
             }
         };
         // An error response needs a request to answer.
-        if chaos.lock().error.is_some() && nudged.elapsed() > NUDGE_EVERY {
+        if chaos.lock().awaiting_request.is_some() && nudged.elapsed() > NUDGE_EVERY {
             (allowed, nudged) = (u32::saturating_add(allowed, 1), Instant::now());
         }
         allowed = limit.max(allowed);
@@ -224,24 +230,28 @@ async fn drive(stage: &Arc<UnitContext>, spec: &ChaosSpec) {
         // A consumer that has not caught up is for the checks to judge.
         let has_caught_up = u64::from(progress - unsent) >= counters.confirmed;
         if has_caught_up {
-            give_up_on_stuck_producer(stage, spec, moved.elapsed());
+            give_up_on_stuck_producer(context, spec, moved.elapsed());
         }
-        if !chaos.is_active() && has_published(stage) {
+        if !chaos.is_active() && has_published(context) {
             // A restart would hide a consumer that hangs on an event that it has received.
-            let poison = stage.unit.workload.poison.len() as u64;
-            let owed = effects_owed(&stage.unit.checks, counters.confirmed, poison);
+            let poison = context.unit.workload.poison.len() as u64;
+            let owed = effects_owed(&context.unit.checks, counters.confirmed, poison);
             let is_idle = moved.elapsed() > IDLE
                 && has_caught_up
-                && counters.effects >= owed * stage.names.destinations.len() as u64;
-            if !has_resent && stage.unit.state().is_some() && counters.confirmed < u64::from(events)
+                && counters.effects >= owed * context.names.destinations.len() as u64;
+            if !has_resent
+                && context.unit.state().is_some()
+                && counters.confirmed < u64::from(events)
             {
                 has_resent = true;
                 chaos.close();
-                stage.spawn(resend);
-            } else if !has_restarted && is_idle && may_have_lost_last_ack(stage, &references).await
+                context.spawn(resend);
+            } else if !has_restarted
+                && is_idle
+                && may_have_lost_last_ack(context, &references).await
             {
                 has_restarted = true;
-                restart_idle(stage, spec, ready);
+                restart_idle(context, spec, ready);
             }
         }
         wait::late(Instant::now() + TICK).await;
@@ -249,36 +259,37 @@ async fn drive(stage: &Arc<UnitContext>, spec: &ChaosSpec) {
 }
 
 /// The deadline of a large workload can be hours away, and the producer is not the subject.
-fn give_up_on_stuck_producer(stage: &UnitContext, spec: &ChaosSpec, quiet: Duration) {
-    let pace = length(spec.duration).unwrap_or_default() / stage.unit.workload.events.max(1);
-    if quiet < STUCK + pace || stage.board.halt_reason().is_some() {
+fn give_up_on_stuck_producer(context: &UnitContext, spec: &ChaosSpec, quiet: Duration) {
+    let pace = length(spec.duration).unwrap_or_default() / context.unit.workload.events.max(1);
+    if quiet < STUCK + pace || context.progress().halt_reason().is_some() {
         return;
     }
     let is_stuck = |own: &Process| {
-        stage.role(own) == Some(Role::Producer)
-            && stage.speaks(own)
-            && stage.board.publish_results(own) < stage.board.feed.planned().into()
+        context.role(own) == Some(Role::Producer)
+            && context.reports_progress(own)
+            && context.progress().publish_results(own) < context.progress().feed.planned().into()
     };
-    if let Some(own) = stage.running_processes().iter().find(|own| is_stuck(&own.process)) {
+    if let Some(own) = context.running_processes().iter().find(|own| is_stuck(&own.process)) {
         let (process, seconds) = (&own.process, quiet.as_secs());
         let detail = format!(
             "{process} has published nothing for {seconds} s without an active fault; its client \
              may not have reconnected, so check its log"
         );
-        nemesis::trouble(stage, Cause::Environment, "producer", detail);
+        abort(context, Cause::Environment, "producer", detail);
     }
 }
 
 /// Events whose publish failed, so that the consumer will not reach them.
-fn unsent(stage: &UnitContext) -> u32 {
-    let producers = stage
+fn unsent(context: &UnitContext) -> u32 {
+    let producers = context
         .started_processes()
         .into_iter()
-        .filter(|own| stage.role(&own.process) == Some(Role::Producer));
-    let results = producers.map(|own| stage.board.publish_results(&own.process)).max().unwrap_or(0);
-    let counters = stage.board.counters();
+        .filter(|own| context.role(&own.process) == Some(Role::Producer));
+    let results =
+        producers.map(|own| context.progress().publish_results(&own.process)).max().unwrap_or(0);
+    let counters = context.progress().counters();
     let arrived = counters.confirmed.max(counters.received);
-    u32::try_from(results.min(stage.board.feed.planned().into()).saturating_sub(arrived))
+    u32::try_from(results.min(context.progress().feed.planned().into()).saturating_sub(arrived))
         .unwrap_or(0)
 }
 
@@ -299,26 +310,28 @@ fn kept(spec: &ChaosSpec, events: u32, progress: u32, next: Option<u32>, moved: 
 }
 
 /// Whether the producers have finished. A fault may have made some of their publishes fail.
-pub(super) fn has_published(stage: &UnitContext) -> bool {
-    stage.board.chaos.has_started()
-        && stage.board.feed.is_over()
-        && stage
+pub(in crate::run) fn has_published(context: &UnitContext) -> bool {
+    context.progress().chaos.has_started()
+        && context.progress().feed.is_over()
+        && context
             .running_processes()
             .iter()
-            .all(|own| !stage.role(&own.process).is_some_and(Role::has_workload))
+            .all(|own| !context.role(&own.process).is_some_and(Role::has_workload))
 }
 
 /// Publishes the events that a fault left unconfirmed, because the `state` check needs them all.
-async fn resend(stage: Arc<UnitContext>) {
+async fn resend(context: Arc<UnitContext>) {
     // They arrive late, which would be blamed on the service where the order is guaranteed.
-    if crate::verdict::state::is_ordered(&stage.unit) {
-        return stage.board.halt("a fault made a publish fail, and `state` needs every event");
+    if crate::verdict::state::is_ordered(&context.unit) {
+        return context
+            .progress()
+            .halt("a fault made a publish fail, and `state` needs every event");
     }
-    for (name, spec) in &stage.unit.workers {
-        if feed::streams_to(&stage, spec)
-            && let Err(error) = staff::start_worker(&stage, name).await
+    for (name, spec) in &context.unit.workers {
+        if feed::streams_to(&context, spec)
+            && let Err(error) = subjects::start_worker(&context, name).await
         {
-            nemesis::trouble(&stage, Cause::Environment, &error.what, error.detail);
+            abort(&context, Cause::Environment, &error.what, error.detail);
         }
     }
 }
@@ -338,29 +351,31 @@ fn effects_owed(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
 
 /// A consumer may leave a lost offset commit or cumulative ACK to its next one. After the last
 /// event there is none, so the backlog of a correct consumer would never drain.
-async fn may_have_lost_last_ack(stage: &UnitContext, references: &[History]) -> bool {
-    stage.unit.broker.semantics().assigns_partitions
-        || quiescence::has_written_all(stage, references).await
+async fn may_have_lost_last_ack(context: &UnitContext, references: &[History]) -> bool {
+    context.unit.broker.semantics().assigns_partitions
+        || quiescence::has_written_all(context, references).await
 }
 
-fn restart_idle(stage: &Arc<UnitContext>, spec: &ChaosSpec, ready: Vec<Process>) {
-    stage.board.chaos.close();
+fn restart_idle(context: &Arc<UnitContext>, spec: &ChaosSpec, ready: Vec<Process>) {
+    context.progress().chaos.close();
     for process in ready {
         let id = format!("{}-{}", spec.final_restart(), process.worker);
-        stage.board.chaos.lock().agenda.reserve(&id, &process);
-        inject::start(stage, Entry::new(id, Step::new(Kind::Terminate, 1)), Some(process), None);
+        context.progress().chaos.lock().agenda.reserve(&id, &process);
+        step::start(context, Entry::new(id, Step::new(Kind::Terminate, 1)), Some(process), None);
     }
 }
 
 /// Samples each process once it is ready: most do not live until the final sample.
-async fn sample_sockets(stage: &Arc<UnitContext>) {
+async fn sample_sockets(context: &Arc<UnitContext>) {
     let mut sampled = BTreeSet::new();
     loop {
-        let mut new = stage.running_processes();
-        new.retain(|own| stage.board.is_ready(&own.process) && sampled.insert(own.process.clone()));
+        let mut new = context.running_processes();
+        new.retain(|own| {
+            context.progress().is_ready(&own.process) && sampled.insert(own.process.clone())
+        });
         if !new.is_empty() {
-            let stage = Arc::clone(stage);
-            tokio::task::spawn_blocking(move || stage.record_sockets_of(&new, "chaos"));
+            let context = Arc::clone(context);
+            tokio::task::spawn_blocking(move || context.record_sockets_of(&new, "chaos"));
         }
         wait::late(Instant::now() + SAMPLE_EVERY / 4).await;
     }

@@ -2,12 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use super::inject::{Healing, Injection};
+use futures_util::FutureExt;
+
+use super::step::{ActiveStep, Healing};
 use crate::brokers::kafka::leader::{self, Leader};
 use crate::env::EnvError;
-use crate::evidence::event::FaultStage;
-use crate::faults::ground::ServerControl;
-use crate::faults::restart::READY;
+use crate::faults::admin;
+use crate::faults::outage::{Outage, READY_TIMEOUT};
+use crate::faults::target::ServerControl;
 use crate::names::TopicRole;
 use crate::run::node::Node;
 use crate::spec::admin::AdminAction;
@@ -17,15 +19,15 @@ use crate::wait::{self, Seen};
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 const CLIENT_ACCESS_LIMIT: Duration = Duration::from_secs(15);
 
-impl Injection {
+impl ActiveStep {
     pub async fn restart_database(&self) -> Healing {
         // Starting a service creates its database login, so starts wait for the outage.
-        let _supervised = self.stage.board.programs.supervised.lock().await;
-        self.restart(self.stage.database.first(), None).await
+        let _supervised = self.context.progress().programs.supervised.lock().await;
+        self.restart(self.context.database.first(), None).await
     }
 
     pub async fn restart_broker(&self) -> Healing {
-        let nodes = &self.stage.server.nodes;
+        let nodes = &self.context.server.nodes;
         let leader = match self.step.fault {
             Kind::LeaderLoss => Some(self.leader(0, |own| own.is_replicated).await?),
             _ => None,
@@ -43,44 +45,31 @@ impl Injection {
     /// Waits until the runner's own clients have reconnected. If the workload drained during the
     /// fault, their next call is a read that must succeed.
     async fn reconnect(&self) -> Result<(), EnvError> {
-        let (broker, names) = (&self.stage.broker, &self.stage.names);
-        let read = wait::until("the backlog", Instant::now() + READY, LOOK_EVERY, || async {
-            for group in names.destinations.values() {
-                if let Err(error) = broker.backlog(names, TopicRole::Source, group).await {
-                    return Seen::NotYet(error.to_string());
+        let (broker, names) = (&self.context.broker, &self.context.names);
+        let read =
+            wait::until("the backlog", Instant::now() + READY_TIMEOUT, LOOK_EVERY, || async {
+                for group in names.destinations.values() {
+                    if let Err(error) = broker.backlog(names, TopicRole::Source, group).await {
+                        return Seen::NotYet(error.to_string());
+                    }
                 }
-            }
-            Seen::Done(())
-        });
+                Seen::Done(())
+            });
         read.await.map_err(|e| EnvError::new("reconnect", e))
     }
 
     /// `leader` is the node's index, if it stays down until another one leads.
     async fn restart(&self, node: &Node, leader: Option<usize>) -> Healing {
-        let before = node.state().await?;
-        let then = node.take_down(self.step.down()).await?;
-        let down = Instant::now();
-        self.record(FaultStage::ServerDown { before, then });
+        let outage = Outage::begin(self.injection(), node, self.step.down()).await?;
         self.release();
-        let mut answer = Err(String::from("no response"));
-        let probe = async {
-            answer = node.ask().await;
-            std::future::pending::<()>().await;
-        };
-        tokio::select! {
-            () = probe => {}
-            _ = self.last() => {}
-        }
+        let response = outage.probe_during(self.last().map(drop)).await;
         if let Some(old) = leader {
             let new = self.leader(old + 1, |own| index_of(own) != Some(old)).await;
             let moved = new.map(|new| format!("node {} became the leader", new + 1));
-            self.record_action("leader election", moved.map_err(|e| e.to_string()));
+            self.injection().record_action("leader election", moved.map_err(|e| e.to_string()));
         }
-        let now = node.bring_back(self.step.down()).await?;
-        let (answered, told) = (answer.is_ok(), answer.unwrap_or_else(|why| why));
-        let down_ms = wait::millis(down.elapsed());
-        self.record(FaultStage::ServerBack { now, down_ms, told, answered });
-        node.ready(READY).await.map(|()| String::from("the readiness probe succeeded"))
+        outage.end(response).await?;
+        node.ready(READY_TIMEOUT).await.map(|()| String::from("the readiness probe succeeded"))
     }
 
     /// Polls one broker until the source topic has an accepted leader, and returns its index.
@@ -89,23 +78,27 @@ impl Injection {
         asked: usize,
         accepts: impl Fn(Leader) -> bool,
     ) -> Result<usize, EnvError> {
-        let nodes = &self.stage.server.nodes;
+        let nodes = &self.context.server.nodes;
         let address = format!("127.0.0.1:{}", nodes[asked % nodes.len()].link.port());
-        let found =
-            wait::until("a partition leader", Instant::now() + READY, LOOK_EVERY, || async {
-                match leader::of(&address, &self.stage.names.source).await {
+        let found = wait::until(
+            "a partition leader",
+            Instant::now() + READY_TIMEOUT,
+            LOOK_EVERY,
+            || async {
+                match leader::of(&address, &self.context.names.source).await {
                     Ok(own) => match index_of(own) {
                         Some(index) if index < nodes.len() && accepts(own) => Seen::Done(index),
                         _ => Seen::NotYet(format!("{own:?}")),
                     },
                     Err(why) => Seen::NotYet(why),
                 }
-            });
+            },
+        );
         found.await.map_err(|e| EnvError::new("cluster", e))
     }
 
     pub async fn partition(&self) -> Healing {
-        let nodes = &self.stage.server.nodes;
+        let nodes = &self.context.server.nodes;
         let index = self.leader(0, |own| own.is_replicated).await?;
         let mut peers: Vec<_> = nodes.iter().map(Node::container).collect();
         let isolated = peers.remove(index);
@@ -113,12 +106,12 @@ impl Injection {
             Ok(proof) => self.check_client_access(&nodes[index]).await.map(|()| proof),
             Err(error) => return self.missed(&error.to_string()),
         };
-        self.record_action(&format!("isolate node {}", index + 1), isolation);
+        self.injection().record_action(&format!("isolate node {}", index + 1), isolation);
         self.release();
         self.last().await;
         let proof = isolated.rejoin(&peers).await?;
         self.leader(index + 1, |own| own.is_replicated).await?;
-        nodes[index].ready(READY).await?;
+        nodes[index].ready(READY_TIMEOUT).await?;
         self.reconnect().await.map(|()| proof)
     }
 
@@ -126,7 +119,7 @@ impl Injection {
     /// cannot reach is down for them, which is a different fault.
     async fn check_client_access(&self, node: &Node) -> Result<(), String> {
         let address = format!("127.0.0.1:{}", node.link.port());
-        let topic = &self.stage.names.source;
+        let topic = &self.context.names.source;
         leader::await_response(&address, topic, CLIENT_ACCESS_LIMIT).await.map_err(|why| {
             format!(
                 "clients cannot reach the isolated broker, so the container engine may not move \
@@ -136,14 +129,11 @@ impl Injection {
     }
 
     pub async fn unload(&self) -> Healing {
-        let (broker, names) = (&self.stage.broker, &self.stage.names);
-        let outcome =
-            match broker.administer(names, TopicRole::Source, AdminAction::UnloadAndTrim).await {
-                Ok(answer) if answer.holds => Ok(answer.text),
-                Ok(answer) => Err(answer.text),
-                Err(error) => Err(error.to_string()),
-            };
-        self.record_action("unload_and_trim of source", outcome);
+        let action = AdminAction::UnloadAndTrim;
+        if let Err(error) = admin::inject(self.injection(), action, TopicRole::Source).await {
+            let label = admin::label(action, TopicRole::Source);
+            self.injection().record_action(&label, Err(error.to_string()));
+        }
         Ok(String::from("the broker reloads the topic on demand"))
     }
 }

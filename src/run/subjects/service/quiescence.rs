@@ -4,17 +4,19 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::context::UnitContext;
-use super::program;
-use super::state::{references, topics};
-use super::supervisor::PAUSE_MAX;
+use super::starting;
 use crate::checks::state::{StateSpec, tables};
+use crate::effects;
 use crate::env::{EnvError, sockets};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
+use crate::run::context::UnitContext;
 use crate::wait::{self, Seen};
 
+/// How long a program with unacknowledged messages may pause before the deadline stops moving.
+/// Its timers are unknown, and waiting tells a long one from a stall.
+pub(in crate::run) const PAUSE_MAX: Duration = Duration::from_secs(80);
 const SETTLE_S: u16 = 6;
 /// Enough once the service has written as much as it does without faults.
 const BRIEF_PAUSE: Duration = Duration::from_secs(1);
@@ -32,21 +34,14 @@ fn writes<'a>(spec: &StateSpec, all: impl Iterator<Item = &'a Table>) -> Writes 
     judged.map(|table| (table.label(), table.writes)).collect()
 }
 
-/// The service's tables and topics, with their write counts.
-async fn counted_tables(stage: &UnitContext) -> Result<Vec<Table>, EnvError> {
-    let (mut tables, topics) = tokio::try_join!(stage.ledger.service_tables(), topics(stage))?;
-    tables.extend(topics);
-    Ok(tables)
-}
-
-async fn current_writes(stage: &UnitContext, spec: &StateSpec) -> Result<Writes, EnvError> {
-    Ok(writes(spec, counted_tables(stage).await?.iter()))
+async fn current_writes(context: &UnitContext, spec: &StateSpec) -> Result<Writes, EnvError> {
+    Ok(writes(spec, effects::activity(&context.effect_sources()).await?.iter()))
 }
 
 /// Whether the service has written as much as in its fault-free runs.
-pub(super) async fn has_written_all(stage: &UnitContext, references: &[History]) -> bool {
-    let Some(spec) = stage.unit.state() else { return false };
-    let Ok(tables) = counted_tables(stage).await else { return false };
+pub(in crate::run) async fn has_written_all(context: &UnitContext, references: &[History]) -> bool {
+    let Some(spec) = context.unit.state() else { return false };
+    let Ok(tables) = effects::activity(&context.effect_sources()).await else { return false };
     !spec.lacks_writes(&tables, &Vec::from_iter(references))
 }
 
@@ -59,65 +54,67 @@ struct Quiet {
 }
 
 impl Quiet {
-    fn from_now(stage: &UnitContext, writes: Writes) -> Self {
-        Self { writes, since: Instant::now(), statements: statements(stage) }
+    fn from_now(context: &UnitContext, writes: Writes) -> Self {
+        Self { writes, since: Instant::now(), statements: statements(context) }
     }
 
-    fn has_polled(&self, stage: &UnitContext) -> bool {
-        statements(stage) > self.statements
+    fn has_polled(&self, context: &UnitContext) -> bool {
+        statements(context) > self.statements
     }
 }
 
-fn statements(stage: &UnitContext) -> u64 {
-    stage.board.statements().values().sum()
+fn statements(context: &UnitContext) -> u64 {
+    context.progress().statements().values().sum()
 }
 
 /// Waits until the service has finished. It may acknowledge a message long before that.
-pub(super) async fn until_finished(stage: &UnitContext) -> Result<(), EnvError> {
-    let Some(spec) = stage.unit.state() else { return Ok(()) };
-    let references = references(stage);
+pub(super) async fn until_finished(context: &UnitContext) -> Result<(), EnvError> {
+    let Some(spec) = context.unit.state() else { return Ok(()) };
+    let references = context.fault_free_runs();
     loop {
-        let quiet = until_quiet(stage, spec, &references).await?;
-        if !may_resume(stage, spec, &references, &quiet).await? {
+        let quiet = until_quiet(context, spec, &references).await?;
+        if !may_resume(context, spec, &references, &quiet).await? {
             break;
         }
-        if !resumes(stage, spec, &quiet).await {
-            if quiet.has_polled(stage) {
+        if !resumes(context, spec, &quiet).await {
+            if quiet.has_polled(context) {
                 let quiet_s = quiet.since.elapsed().as_secs();
-                stage.recorder.record(Event::StillPolling { quiet_s });
+                context.recorder.record(Event::StillPolling { quiet_s });
             }
             break;
         }
-        if Instant::now() > stage.deadline.at() {
+        if Instant::now() > context.deadline.at() {
             return Err(EnvError::new("settle", "the service was still writing at the deadline"));
         }
     }
-    let pids = stage.running_processes().into_iter().flat_map(|worker| worker.pids());
-    stage.recorder.record(Event::Listening { ports: pids.flat_map(sockets::listening).collect() });
+    let pids = context.running_processes().into_iter().flat_map(|worker| worker.pids());
+    context
+        .recorder
+        .record(Event::Listening { ports: pids.flat_map(sockets::listening).collect() });
     Ok(())
 }
 
 async fn until_quiet(
-    stage: &UnitContext,
+    context: &UnitContext,
     spec: &StateSpec,
     references: &[History],
 ) -> Result<Quiet, EnvError> {
     let usual = references.first().map(|reference| writes(spec, tables(reference)));
     // A duplicate that is processed in the background comes after all the usual writes.
-    let usual = usual.filter(|_| spec.settle_s.is_none() && stage.unit.workload.again.is_empty());
-    let quiet = Mutex::new(Quiet::from_now(stage, Writes::new()));
-    let deadline = stage.deadline.at().max(Instant::now() + pause(spec) * 3);
+    let usual = usual.filter(|_| spec.settle_s.is_none() && context.unit.workload.again.is_empty());
+    let quiet = Mutex::new(Quiet::from_now(context, Writes::new()));
+    let deadline = context.deadline.at().max(Instant::now() + pause(spec) * 3);
     let waited = wait::until("the service to stop writing", deadline, LOOK_EVERY, || async {
-        let now = match current_writes(stage, spec).await {
+        let now = match current_writes(context, spec).await {
             Ok(writes) => writes,
             Err(error) => return Seen::NotYet(error.to_string()),
         };
         let needed = if usual.as_ref() == Some(&now) { BRIEF_PAUSE } else { pause(spec) };
         let mut quiet = quiet.lock().unwrap_or_else(PoisonError::into_inner);
-        if now != quiet.writes || program::starting(stage).is_some() {
-            *quiet = Quiet::from_now(stage, now);
+        if now != quiet.writes || starting(context).is_some() {
+            *quiet = Quiet::from_now(context, now);
         }
-        match quiet.since.elapsed() >= needed || stage.board.halt_reason().is_some() {
+        match quiet.since.elapsed() >= needed || context.progress().halt_reason().is_some() {
             true => Seen::Done(()),
             false => Seen::NotYet(format!("writes by table: {:?}", quiet.writes)),
         }
@@ -128,40 +125,40 @@ async fn until_quiet(
 
 /// Whether work is missing that the service may still do.
 async fn may_resume(
-    stage: &UnitContext,
+    context: &UnitContext,
     spec: &StateSpec,
     references: &[History],
     quiet: &Quiet,
 ) -> Result<bool, EnvError> {
     let [first, second] = references else { return Ok(false) };
-    if spec.withheld.is_some() || has_written_all(stage, references).await {
+    if spec.withheld.is_some() || has_written_all(context, references).await {
         return Ok(false);
     }
     // A job table is often ignored, because its attempt counters vary.
     let every_table = StateSpec { ignore: Vec::new(), ..spec.clone() };
-    let found = [stage.ledger.state(&every_table).await?, topics(stage).await?].concat();
+    let found = effects::snapshot(&context.effect_sources(), &every_table).await?;
     let Some(shortfall) = spec.shortfall(&found, [first, second]) else { return Ok(false) };
     // Without ACKs, nothing shows that the service has finished with a message.
-    let consumption = &stage.board.programs.consumption;
-    let mut destinations = stage.names.destinations.keys();
+    let consumption = &context.progress().programs.consumption;
+    let mut destinations = context.names.destinations.keys();
     Ok(destinations.any(|destination| consumption.is_self_managed(destination))
         || shortfall.leasing_table.is_some()
-        || shortfall.holds_events && quiet.has_polled(stage))
+        || shortfall.holds_events && quiet.has_polled(context))
 }
 
 /// Whether the service writes again within the longest pause that it is allowed.
-async fn resumes(stage: &UnitContext, spec: &StateSpec, quiet: &Quiet) -> bool {
+async fn resumes(context: &UnitContext, spec: &StateSpec, quiet: &Quiet) -> bool {
     let deadline = quiet.since + PAUSE_MAX;
     let resumed = wait::until("pending work", deadline, LOOK_EVERY, || async {
-        match current_writes(stage, spec).await {
+        match current_writes(context, spec).await {
             Ok(writes) if writes != quiet.writes => Seen::Done(true),
-            _ if stage.board.halt_reason().is_some() => Seen::Done(false),
+            _ if context.progress().halt_reason().is_some() => Seen::Done(false),
             _ => Seen::NotYet(String::from("no write")),
         }
     });
     let has_resumed = resumed.await.unwrap_or(false);
     if has_resumed {
-        stage.deadline.went_forward();
+        context.deadline.went_forward();
     }
     has_resumed
 }

@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::agenda::Sign;
-use super::inject;
+use super::step;
 use crate::env::link::{Does, Strike};
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::{ServerKind, goes_by};
 use crate::run::context::UnitContext;
-use crate::spec::chaos::{Aim, ChaosSpec, Kind};
+use crate::spec::chaos::{Aim, ChaosSpec, Kind, Step};
+use crate::spec::frame::FrameAction;
 use crate::wire::{self, Frame};
 
 /// A batch can have thousands of events; a receipt names this many.
@@ -25,44 +26,46 @@ fn sign(server: ServerKind, kind: &str) -> Option<Sign> {
 }
 
 pub(in crate::run) fn wants(spec: &ChaosSpec, server: ServerKind, kind: &str) -> bool {
-    let mut errors = spec.steps.iter().filter_map(|step| step.error);
-    sign(server, kind).is_some() || errors.any(|error| error.requests().contains(&kind))
+    let mut actions = spec.steps.iter().filter_map(Step::frame_action);
+    sign(server, kind).is_some() || actions.any(|action| action.fails_requests(server, kind))
 }
 
-fn ordinals(stage: &UnitContext, frame: &Frame) -> Vec<u32> {
+fn ordinals(context: &UnitContext, frame: &Frame) -> Vec<u32> {
     let ordinals = frame.events.iter().filter_map(|event| ordinal_of(event));
-    ordinals.filter(|ordinal| *ordinal <= stage.unit.workload.events).collect()
+    ordinals.filter(|ordinal| *ordinal <= context.unit.workload.events).collect()
 }
 
-fn receipt(stage: &UnitContext, process: &Process, frame: &Frame, passed: u32) -> FaultStage {
+fn receipt(context: &UnitContext, process: &Process, frame: &Frame, passed: u32) -> FaultStage {
     FaultStage::FrameStruck {
         process: process.clone(),
         frame: frame.kind.clone(),
         id: frame.id,
         bytes: frame.bytes.len() as u64,
-        events: ordinals(stage, frame).into_iter().take(NAMED_EVENTS).map(event_id).collect(),
+        events: ordinals(context, frame).into_iter().take(NAMED_EVENTS).map(event_id).collect(),
         passed,
     }
 }
 
 pub(in crate::run) fn strike(
-    stage: &Arc<UnitContext>,
+    context: &Arc<UnitContext>,
     server: ServerKind,
     from: &Process,
     frame: &Frame,
 ) -> Option<Strike> {
-    let (spec, chaos) = (stage.unit.chaos()?, &stage.board.chaos);
-    let error = chaos.lock().error.take_if(|(_, own)| own.server() == server && own.fits(frame));
-    if let Some((fault, error)) = error {
-        return Some(Strike { fault, does: Does::Error(error) });
+    let (spec, chaos) = (context.unit.chaos()?, &context.progress().chaos);
+    let fails_request = |(_, action): &mut (String, FrameAction)| {
+        action.fails_requests(server, &frame.kind) && action.applies_to(frame)
+    };
+    if let Some((fault, action)) = chaos.lock().awaiting_request.take_if(fails_request) {
+        return Some(Strike { fault, does: Does::of(action, None) });
     }
     let sign = sign(server, &frame.kind)?;
     let is_target =
-        stage.worker_name(from) == spec.worker && stage.board.exit_status(from).is_none();
-    if !is_target || !stage.board.has_phase_begun(&spec.in_phase) {
+        context.worker_name(from) == spec.worker && context.progress().exit_status(from).is_none();
+    if !is_target || !context.progress().has_phase_begun(&spec.in_phase) {
         return None;
     }
-    let (ordinals, received) = (ordinals(stage, frame), stage.board.events_received());
+    let (ordinals, received) = (ordinals(context, frame), context.progress().events_received());
     let entry = chaos.lock().agenda.at_frame(sign, &ordinals, received, from)?;
     let (does, passed) = match (entry.step.at, entry.step.fault) {
         (Some(Aim::AfterAck), _) => (Does::Delay(Duration::ZERO), 1),
@@ -70,24 +73,28 @@ pub(in crate::run) fn strike(
         _ => (Does::Pause, 0),
     };
     let strike = Strike { fault: entry.id.clone(), does };
-    inject::start(stage, entry, Some(from.clone()), Some(receipt(stage, from, frame, passed)));
+    step::start(context, entry, Some(from.clone()), Some(receipt(context, from, frame, passed)));
     Some(strike)
 }
 
-pub(in crate::run) async fn hold(stage: &UnitContext, strike: &Strike) {
-    let mut released = stage.board.chaos.released.subscribe();
-    // The sender lives as long as the stage.
+pub(in crate::run) async fn hold(context: &UnitContext, strike: &Strike) {
+    let mut released = context.progress().chaos.released.subscribe();
+    // The sender lives as long as the context.
     let _ = released.wait_for(|all| all.contains(&strike.fault)).await;
 }
 
 pub(in crate::run) fn struck(
-    stage: &UnitContext,
+    context: &UnitContext,
     strike: Strike,
     process: &Process,
     frame: &Frame,
     passed: u32,
 ) {
-    let receipt = receipt(stage, process, frame, passed);
-    let is_error = matches!(strike.does, Does::Error(_));
-    stage.board.chaos.lock().struck.insert((strike.fault, is_error), receipt);
+    let receipt = receipt(context, process, frame, passed);
+    let mut state = context.progress().chaos.lock();
+    let receipts = match strike.does {
+        Does::Delay(_) | Does::HoldAndSever | Does::Pause => &mut state.trigger_receipts,
+        _ => &mut state.request_receipts,
+    };
+    receipts.insert(strike.fault, receipt);
 }

@@ -1,0 +1,68 @@
+//! The places where a service's effects are observed. Each source presents them as tables of rows,
+//! so that one comparison serves all of them.
+
+pub(crate) mod postgres_source;
+pub(crate) mod topics;
+
+use async_trait::async_trait;
+
+use crate::checks::state::StateSpec;
+use crate::env::EnvError;
+use crate::evidence::event::table::Table;
+use crate::plan::Unit;
+use crate::suite::model::WorkerSpec;
+use crate::suite::program::ProgramSpec;
+
+/// One store of effects, for one unit.
+#[async_trait]
+pub(crate) trait EffectSource: Send + Sync {
+    /// Creates what the unit's services need, before any of them starts.
+    async fn provision(&self) -> Result<(), EnvError>;
+    /// Counts writes from now on, where effects are [recorded late](are_recorded_late).
+    async fn start_recording(&self) -> Result<(), EnvError> {
+        Ok(())
+    }
+    /// The tables with their write counts. It is polled to tell when a service has finished.
+    async fn activity(&self) -> Result<Vec<Table>, EnvError>;
+    /// The tables with the rows that the `state` check compares.
+    async fn snapshot(&self, check: &StateSpec) -> Result<Vec<Table>, EnvError>;
+    /// Removes what `provision` created, where a later unit could use the same names.
+    async fn release(&self) {}
+}
+
+/// Runs a service's own migration command.
+#[async_trait]
+pub(crate) trait Migrator: Sync {
+    async fn migrate(
+        &self,
+        worker: &str,
+        spec: &WorkerSpec,
+        program: &ProgramSpec,
+    ) -> Result<(), EnvError>;
+}
+
+/// Whether recording starts only after the services have, because they may create their tables.
+pub(crate) fn are_recorded_late(unit: &Unit) -> bool {
+    let creates_tables = |program: &ProgramSpec| {
+        program.schema.is_empty() && program.migrate.is_empty() && !program.effects.is_empty()
+    };
+    unit.state().is_some() || unit.programs().any(creates_tables)
+}
+
+pub(crate) async fn activity(
+    sources: &[Box<dyn EffectSource + '_>],
+) -> Result<Vec<Table>, EnvError> {
+    let reads = sources.iter().map(|source| source.activity());
+    Ok(futures_util::future::try_join_all(reads).await?.concat())
+}
+
+pub(crate) async fn snapshot(
+    sources: &[Box<dyn EffectSource + '_>],
+    check: &StateSpec,
+) -> Result<Vec<Table>, EnvError> {
+    let mut tables = Vec::new();
+    for source in sources {
+        tables.extend(source.snapshot(check).await?);
+    }
+    Ok(tables)
+}

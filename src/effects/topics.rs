@@ -1,0 +1,113 @@
+//! A service's output topics and DLQ as an effect source. Each message is a row.
+
+use std::collections::BTreeSet;
+
+use async_trait::async_trait;
+
+use super::EffectSource;
+use crate::brokers::{Broker, BrokerError, UnitNames};
+use crate::checks::state::StateSpec;
+use crate::env::EnvError;
+use crate::evidence::event::LogEntry;
+use crate::evidence::event::table::{Row, Table, TableKind};
+use crate::names::{BrokerKind, Role, TopicRole};
+use crate::plan::Unit;
+use crate::suite::model::Topology;
+use crate::suite::program::filled;
+
+pub(crate) struct Topics<'a> {
+    pub unit: &'a Unit,
+    pub broker: &'a dyn Broker,
+    pub names: &'a UnitNames,
+}
+
+#[async_trait]
+impl EffectSource for Topics<'_> {
+    async fn provision(&self) -> Result<(), EnvError> {
+        let topology = Topology { dead_letter: None, ..self.unit.topology.clone() };
+        for topic in self.service_topics() {
+            let created = self.broker.provision(&self.as_source(topic), &topology).await;
+            created.map_err(|error| EnvError::new("provision", error))?;
+        }
+        Ok(())
+    }
+
+    async fn activity(&self) -> Result<Vec<Table>, EnvError> {
+        self.read().await.map_err(|error| EnvError::new("read", error))
+    }
+
+    async fn snapshot(&self, _check: &StateSpec) -> Result<Vec<Table>, EnvError> {
+        self.activity().await
+    }
+
+    async fn release(&self) {
+        // A Pulsar DLQ can be in another namespace than the source, which is removed with the unit.
+        let dlq = self.unit.programs().find_map(|program| program.dlq.as_ref());
+        let pulsar_dlq = dlq.filter(|_| self.unit.broker == BrokerKind::Pulsar);
+        for topic in self.service_topics().into_iter().chain(pulsar_dlq) {
+            if let Err(error) = self.broker.remove(&self.as_source(topic)).await {
+                tracing::warn!(%error, "cannot remove a topic of the service");
+            }
+        }
+    }
+}
+
+impl Topics<'_> {
+    /// The topics that services use besides the unit's source and DLQ, as the suite writes them.
+    fn service_topics(&self) -> BTreeSet<&String> {
+        let mut topics = BTreeSet::new();
+        for program in self.unit.programs() {
+            topics.extend(program.topics.iter().skip(1));
+            topics.extend(&program.outputs);
+            topics.extend(&program.retry_topic);
+        }
+        topics
+    }
+
+    /// Addresses a topic as the source. The unit's subscriptions make Pulsar retain its messages.
+    fn as_source(&self, topic: &str) -> UnitNames {
+        UnitNames { source: resolve(self.unit, self.names, topic), ..self.names.clone() }
+    }
+
+    /// Reads the output topics, and what the DLQ retains unless it is being redriven.
+    async fn read(&self) -> Result<Vec<Table>, BrokerError> {
+        let mut tables = Vec::new();
+        let outputs: BTreeSet<_> =
+            self.unit.programs().flat_map(|program| &program.outputs).collect();
+        for topic in outputs {
+            let log = self.broker.read_log(&self.as_source(topic), TopicRole::Source).await?;
+            tables.push(as_table(TableKind::Output, format!("topic {topic}"), log));
+        }
+        let is_redriven = self.unit.workers.values().any(|spec| spec.role == Role::Redriver);
+        if self.unit.topology.dead_letter.is_some() && !is_redriven {
+            let mut log = self.broker.read_log(self.names, TopicRole::DeadLetter).await?;
+            let counts = self.broker.counts(self.names, TopicRole::DeadLetter).await?;
+            if self.unit.broker.semantics().needs_subscription && counts.subscriptions.is_empty() {
+                log.clear();
+            }
+            tables.push(as_table(TableKind::Dlq, String::from("the DLQ backlog"), log));
+        }
+        Ok(tables)
+    }
+}
+
+/// The broker's name of a topic. Pulsar clients resolve short names in `public/default`.
+pub(crate) fn resolve(unit: &Unit, names: &UnitNames, written: &str) -> String {
+    let group = names.destinations.values().next().map_or("", String::as_str);
+    let values = [("topic", names.source.as_str()), ("group", group)];
+    let name = filled(written.trim_start_matches("persistent://"), &values);
+    match unit.broker == BrokerKind::Pulsar && !name.contains('/') {
+        true => format!("public/default/{name}"),
+        false => name,
+    }
+}
+
+fn as_table(kind: TableKind, name: String, log: Vec<LogEntry>) -> Table {
+    let row = |entry: LogEntry| Row {
+        values: entry.event.iter().map(|id| (String::from("event"), id.clone())).collect(),
+        events: entry.event.into_iter().collect(),
+        writer: None,
+    };
+    let rows: Vec<Row> = log.into_iter().filter(|entry| !entry.aborted).map(row).collect();
+    Table { kind, name, writes: rows.len() as u64, rows: Some(rows), ..Table::default() }
+}

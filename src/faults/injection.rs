@@ -1,0 +1,126 @@
+//! The steps that all injectors share: waiting for a trigger, and recording evidence.
+
+use std::time::{Duration, Instant};
+
+use super::target::{Outcome, Target};
+use crate::env::EnvError;
+use crate::evidence::event::{At, Event, FaultStage, FaultStep, Probe, ProbeWhen, Process};
+use crate::spec::PointTrigger;
+use crate::spec::time::Time;
+use crate::wait::{self, Seen, WaitError};
+
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// One injection of a fault into a unit. Its evidence is recorded under the fault's id.
+#[derive(Clone, Copy)]
+pub(crate) struct Injection<'a> {
+    pub id: &'a str,
+    pub unit: &'a dyn Target,
+}
+
+impl<'a> Injection<'a> {
+    pub fn new(id: &'a str, unit: &'a dyn Target) -> Self {
+        Self { id, unit }
+    }
+
+    pub fn record(self, stage: FaultStage) {
+        self.unit.recorder().record(Event::Fault(FaultStep { fault: self.id.to_owned(), stage }));
+    }
+
+    /// Records a trigger that does not come from one process.
+    pub fn record_trigger(self, event: Option<String>) {
+        self.record(FaultStage::Triggered { process: None, point: None, event });
+    }
+
+    /// Records a failpoint trigger, and returns the state of its event before the fault.
+    pub async fn record_failpoint(
+        self,
+        trigger: &PointTrigger,
+        paused: &At,
+    ) -> Result<Probe, EnvError> {
+        self.record(FaultStage::Triggered {
+            process: Some(paused.process.clone()),
+            point: Some(trigger.point),
+            event: Some(paused.event.clone()),
+        });
+        self.unit.record_sockets(self.id);
+        self.record_probe(ProbeWhen::Before, paused).await
+    }
+
+    /// Reads and records an event's effects and ACK state.
+    pub async fn record_probe(self, when: ProbeWhen, handling: &At) -> Result<Probe, EnvError> {
+        let probe = self.unit.probe(self.id, when, handling).await?;
+        self.unit.recorder().record(Event::Probe(probe.clone()));
+        Ok(probe)
+    }
+
+    /// Records how long a process was held, and what ended that.
+    pub fn record_hold(self, process: &Process, duration: Duration, outcome: Outcome) {
+        self.record(FaultStage::Held {
+            process: process.clone(),
+            held_us: micros(duration),
+            reached: outcome.is_ok(),
+            until: outcome.unwrap_or_else(|reason| reason),
+        });
+    }
+
+    /// Records an action on a server, and whether it took effect.
+    pub fn record_action(self, action: &str, outcome: Outcome) {
+        self.record(FaultStage::Administered {
+            action: action.to_owned(),
+            took_effect: outcome.is_ok(),
+            answer: outcome.unwrap_or_else(|reason| reason),
+        });
+    }
+
+    /// Records the proof that the fault is over, or why there is none.
+    pub fn record_healing(self, proof: Result<String, impl ToString>) {
+        self.record(FaultStage::Healed {
+            verified: proof.is_ok(),
+            proof: proof.unwrap_or_else(|error| error.to_string()),
+        });
+    }
+
+    pub fn error(self, detail: impl std::fmt::Display) -> EnvError {
+        EnvError::new(format!("fault {}", self.id), detail)
+    }
+
+    /// Resolves a time that may be relative to the ACK timeout.
+    pub fn duration(self, time: Time) -> Result<Duration, EnvError> {
+        time.ms(self.unit.ack_timeout_ms()).map(Duration::from_millis).ok_or_else(|| {
+            self.error(
+                "the duration is relative to the ACK timeout, which is not set: set \
+                 `ack_timeout_ms` (Pulsar) or `max.poll.interval.ms` (Kafka)",
+            )
+        })
+    }
+
+    /// Polls a condition until the unit's deadline.
+    pub async fn wait_for<T, F: Future<Output = Seen<T>>>(
+        self,
+        condition: &str,
+        poll: impl FnMut() -> F,
+    ) -> Result<T, WaitError> {
+        wait::until(condition, self.unit.deadline(), POLL_INTERVAL, poll).await
+    }
+
+    /// Waits for the midpoint of the current phase. Without it, the fault stays unconfirmed.
+    pub async fn reaches_midpoint(self) -> bool {
+        let midpoint = self.unit.phase_midpoint(self.unit.events_reached());
+        let condition = format!("the phase midpoint that triggers fault {}", self.id);
+        let reached = self.wait_for(&condition, || async {
+            let events = self.unit.events_reached();
+            Seen::when(events >= midpoint, || format!("{events} of {midpoint} events"))
+        });
+        reached.await.is_ok()
+    }
+}
+
+pub(super) fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
+}
+
+/// Lets a duration pass that is part of the fault.
+pub(super) async fn last_for(duration: Duration) {
+    wait::late(Instant::now() + duration).await;
+}

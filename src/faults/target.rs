@@ -1,0 +1,136 @@
+//! The parts of a running unit that a fault can control or observe, as one small trait each.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+
+use crate::brokers::{Attestation, Broker, UnitNames};
+use crate::env::{BlockedPair, EnvError, Traffic};
+use crate::evidence::Recorder;
+use crate::evidence::event::{At, ContainerState, Exit, Probe, ProbeWhen, Process};
+use crate::spec::cut::{HowCut, Server};
+use crate::spec::restart::HowDown;
+use crate::spec::swap::PathSpec;
+use crate::suite::model::Topology;
+use crate::wait::Deadline;
+
+/// A running unit, as its faults see it.
+pub(crate) trait Target: Processes + Proxy + Servers + Probes + Progress {
+    fn recorder(&self) -> &Recorder;
+    fn deadline(&self) -> Deadline;
+    fn ack_timeout_ms(&self) -> Option<u64>;
+}
+
+/// Controls the unit's worker and service processes.
+#[async_trait]
+pub(crate) trait Processes: Send + Sync {
+    /// Sends SIGKILL and waits for the exit status.
+    async fn kill(&self, process: &Process) -> Result<Exit, EnvError>;
+    /// Sends SIGTERM to the process and its children. Fails if the process has exited.
+    fn terminate(&self, process: &Process) -> Result<(), EnvError>;
+    /// The exit status, if the process and its children exit within the grace period.
+    async fn exit_within(&self, process: &Process, grace: Duration) -> Option<Exit>;
+    /// Sends SIGSTOP to the process and its children, and returns their states in the kernel.
+    async fn freeze(&self, process: &Process) -> Result<String, EnvError>;
+    /// Sends SIGCONT to the process and its children, and returns their states in the kernel.
+    async fn thaw(&self, process: &Process) -> Result<String, EnvError>;
+    /// Starts the next incarnation of a process that has exited, and waits until it is ready.
+    async fn restart(&self, process: &Process) -> Result<(), EnvError>;
+    /// Moves the messages of a service process to a second instance. Returns what that instance did
+    /// with the event, or why it did not take over.
+    async fn hand_over(&self, slow: &Process, event: &str) -> Result<Outcome, EnvError>;
+    /// Resumes a handler that is paused at a failpoint.
+    fn resume(&self, paused: &At);
+    /// The handlers that are paused at a barrier, in order of arrival.
+    fn paused_at_barrier(&self, fault: &str) -> Vec<At>;
+    /// Returns those handlers, and lets later ones pass.
+    fn close_barrier(&self, fault: &str) -> Vec<At>;
+}
+
+/// What a wait observed, or why its condition was not met.
+pub(crate) type Outcome = Result<String, String>;
+
+/// Controls the unit's proxied connections. `None` selects those of every process.
+pub(crate) trait Proxy: Send + Sync {
+    fn cut(&self, server: Server, process: Option<&Process>, how: HowCut);
+    fn heal(&self, server: Server, process: Option<&Process>);
+    fn traffic(&self, server: Server) -> Traffic;
+    /// Whether the frame that triggers this fault has arrived and is still held.
+    fn is_frame_held(&self, fault: &str) -> bool;
+    fn release_frame(&self, fault: &str);
+}
+
+/// Gives access to the unit's broker and database servers.
+pub(crate) trait Servers: Send + Sync {
+    /// The runner's own client of the broker.
+    fn broker(&self) -> &dyn Broker;
+    /// The broker's names for the unit's topics and groups.
+    fn names(&self) -> &UnitNames;
+    fn topology(&self) -> &Topology;
+    /// A server's container. In a cluster, this is the broker that leads every topic.
+    fn container(&self, server: Server) -> &dyn ServerControl;
+    /// The other brokers of a cluster.
+    fn followers(&self) -> Vec<&dyn ServerControl>;
+    fn upgrade_path(&self) -> Option<&PathSpec>;
+}
+
+/// Reads the database, the broker and the kernel, independently of what workers report.
+#[async_trait]
+pub(crate) trait Probes: Send + Sync {
+    /// Reads the effects and the ACK state of the event that a process is handling.
+    async fn probe(&self, fault: &str, when: ProbeWhen, handling: &At) -> Result<Probe, EnvError>;
+    /// The committed effects of the whole unit.
+    async fn count_effects(&self) -> Result<u64, EnvError>;
+    /// Records and returns the processes that wait for another one's database lock.
+    async fn record_lock_waits(&self, paused: &At) -> Result<Vec<BlockedPair>, EnvError>;
+    /// Records where the sockets of every running process are connected to.
+    fn record_sockets(&self, reason: &str);
+}
+
+/// Tells how far the unit and its processes have got.
+pub(crate) trait Progress: Send + Sync {
+    fn has_phase_begun(&self, phase: &str) -> bool;
+    fn workload_events(&self) -> u32;
+    /// The events that a handler has received or, while no consumer runs, that the broker has
+    /// acknowledged to a producer.
+    fn events_reached(&self) -> u32;
+    /// The value of `events_reached` at the midpoint of a phase that starts at `initial`.
+    fn phase_midpoint(&self, initial: u32) -> u32;
+    /// The events that the broker has acknowledged to a producer in the current phase.
+    fn published_in_phase(&self) -> Vec<String>;
+    /// The name of the scenario's worker that a process belongs to.
+    fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str;
+    fn process_count(&self, worker: &str) -> u32;
+    /// False for an unmodified service, which is only observed from outside.
+    fn reports_progress(&self, process: &Process) -> bool;
+    fn last_failpoint(&self, process: &Process) -> Option<At>;
+    fn has_received(&self, process: &Process, event: &str) -> bool;
+    /// Whether another process has received the event since this handler paused.
+    fn is_redelivered(&self, paused: &At) -> bool;
+    /// The successful ACK calls of a process, in order. For a service, every delivery to it.
+    fn acknowledged_by(&self, process: &Process) -> Vec<At>;
+}
+
+/// Controls one server's container, and probes it without going through the proxy.
+#[async_trait]
+pub trait ServerControl: Send + Sync {
+    /// The container's state, as the engine reports it.
+    async fn state(&self) -> Result<ContainerState, EnvError>;
+    /// Stops, kills or pauses the container, and returns its new state.
+    async fn take_down(&self, how: HowDown) -> Result<ContainerState, EnvError>;
+    /// Starts or unpauses the container on the same data and ports, and returns its new state.
+    async fn bring_back(&self, how: HowDown) -> Result<ContainerState, EnvError>;
+    /// Starts another version on the same data and ports. It may exit at once.
+    async fn come_back_as(&self, pin: &str) -> Result<ContainerState, EnvError>;
+    /// Locks workers out and dumps the data, for a version that cannot read the old files. Returns
+    /// `None` for a server whose versions share their files.
+    async fn write_down(&self) -> Result<Option<String>, EnvError>;
+    /// Restores a dump and lets workers connect again.
+    async fn take_in(&self, data: &str) -> Result<(), EnvError>;
+    /// The version that the server reports.
+    async fn attested(&self) -> Result<Attestation, EnvError>;
+    /// Sends one small request. An error says why there was no response.
+    async fn ask(&self) -> Result<String, String>;
+    /// Waits until the readiness probe succeeds.
+    async fn ready(&self, timeout: Duration) -> Result<(), EnvError>;
+}

@@ -1,0 +1,172 @@
+//! Runs a unit's life cycle on its real servers and processes.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use tokio::sync::MutexGuard;
+
+use super::context::{UnitContext, abort};
+use super::lifecycle::{LifeCycle, Runtime};
+use super::subjects::service::provision::is_new_group;
+use super::triggers::chaos;
+use super::{ProgressSender, conditions, feed, monitor, reads, shutdown, subjects, workload};
+use crate::env::EnvError;
+use crate::evidence::event::{Attested, AttestedSubject, Event};
+use crate::names::{Cause, Role};
+use crate::plan::Unit;
+use crate::reports::progress::ProgressEvent;
+use crate::suite::model::{Phase, WorkerSpec};
+
+/// Runs a unit from provisioning to release. Errors of the runner are recorded in its history.
+pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
+    record_server_versions(context);
+    feed::open(context);
+    LiveRuntime { context, progress }.life_cycle().run().await;
+}
+
+/// Runs only the last part of the life cycle: stops the workers and reads the final state.
+pub async fn settle(context: &Arc<UnitContext>) {
+    LiveRuntime { context, progress: &context.notices }.life_cycle().settle().await;
+}
+
+struct LiveRuntime<'a> {
+    context: &'a Arc<UnitContext>,
+    progress: &'a ProgressSender,
+}
+
+impl LiveRuntime<'_> {
+    fn life_cycle(&self) -> LifeCycle<'_> {
+        let context = self.context.as_ref();
+        LifeCycle {
+            phases: &context.unit.phases,
+            faults: &context.unit.faults,
+            state_check: context.unit.state(),
+            subjects: subjects::of_unit(context),
+            effect_sources: context.effect_sources(),
+            runtime: self,
+            target: context,
+        }
+    }
+}
+
+#[async_trait]
+impl Runtime for LiveRuntime<'_> {
+    fn record(&self, event: Event) {
+        self.context.recorder.record(event);
+    }
+
+    fn abort(&self, error: EnvError) {
+        abort(self.context, Cause::Environment, &error.what, error.detail);
+    }
+
+    fn is_halted(&self) -> bool {
+        self.context.progress().halt_reason().is_some()
+    }
+
+    async fn create_topics(&self) -> Result<(), EnvError> {
+        let unit = &self.context.unit;
+        let mut names = self.context.names.clone();
+        names.destinations.retain(|destination, _| !client_subscribes(unit, destination));
+        let created = self.context.broker.provision(&names, &unit.topology).await;
+        created.map_err(|error| EnvError::new("provision", error))?;
+        // Faults probe single events, which would scan a large table without an index.
+        let is_probed = unit.chaos().is_none() && !unit.faults.is_empty();
+        if is_probed && workload::is_large(unit) {
+            self.context.postgres().index_events().await?;
+        }
+        Ok(())
+    }
+
+    fn start_monitors(&self) {
+        self.context.spawn(monitor::watch);
+    }
+
+    fn begin_phase(&self, phase: &Phase) {
+        let unit = self.context.unit.id.clone();
+        let _ = self.progress.send(ProgressEvent::UnitPhase { unit, phase: phase.name.clone() });
+        self.record(Event::Phase { name: phase.name.clone() });
+        self.context.progress().note_phase(&phase.name);
+    }
+
+    async fn start_worker(&self, name: &str) -> Result<(), EnvError> {
+        subjects::start_worker(self.context, name).await.map(drop)
+    }
+
+    async fn begin_outage(&self) -> MutexGuard<'_, ()> {
+        self.context.progress().programs.outage.lock().await
+    }
+
+    async fn wait_for_phase_end(&self, phase: &Phase) {
+        let phase_end = conditions::wait_for(self.context, &phase.name, &phase.until);
+        chaos::during(self.context, &phase.name, phase_end).await;
+    }
+
+    async fn stop_worker(&self, name: &str) -> Result<(), EnvError> {
+        shutdown::stop_workers(self.context, Some(name)).await.map(drop)
+    }
+
+    async fn read_database(&self, phase: &Phase) -> Result<(), EnvError> {
+        reads::record_audit(self.context, &phase.name).await?;
+        reads::record_lookups(self.context).await
+    }
+
+    async fn read_broker(&self, phase: &Phase) -> Result<(), EnvError> {
+        reads::record_reads(self.context, phase).await
+    }
+
+    async fn wait_for_backlog(&self) -> Result<String, EnvError> {
+        conditions::wait_for_backlog(self.context).await
+    }
+
+    async fn stop_all_workers(&self) -> Result<String, EnvError> {
+        shutdown::stop_workers(self.context, None).await
+    }
+
+    fn close_records(&self) {
+        feed::close(self.context);
+        if let Some(proxies) = self.context.proxies() {
+            proxies.record_frames(&self.context.recorder);
+        }
+    }
+
+    async fn wait_for_connections_to_close(&self) -> Result<String, EnvError> {
+        shutdown::wait_for_connections_to_close(self.context).await
+    }
+
+    async fn read_final_state(&self, audited: &mut Vec<i64>) -> Result<String, EnvError> {
+        reads::final_reads(self.context, audited).await
+    }
+
+    async fn read_teardown_state(&self, audited: &[i64]) -> Result<(), EnvError> {
+        reads::teardown_reads(self.context, audited).await
+    }
+
+    async fn inspect_servers(&self) {
+        reads::inspect_servers(self.context).await;
+    }
+}
+
+fn record_server_versions(context: &UnitContext) {
+    for server in [&context.server, &context.database] {
+        context.recorder.record(Event::Attested(Attested {
+            subject: AttestedSubject::Server(server.key.kind),
+            pin: server.key.pin.clone(),
+            version: server.attested.version.clone(),
+            grade: server.attested.grade,
+            artifact: server.first().with_image(server.attested.artifact.clone()),
+            plausibility: server.attested.plausibility.clone(),
+        }));
+    }
+}
+
+/// Whether the consumer creates its Pulsar subscription. `initial_position` applies only then.
+fn client_subscribes(unit: &Unit, destination: &str) -> bool {
+    let sets_position = |spec: &WorkerSpec| {
+        let options = spec.options.get(&unit.broker);
+        spec.role == Role::Consumer
+            && spec.destination.as_deref().is_none_or(|own| own == destination)
+            && options.is_some_and(|options| options.contains_key("initial_position"))
+    };
+    unit.broker.semantics().needs_subscription
+        && (is_new_group(unit) || unit.workers.values().any(sets_position))
+}

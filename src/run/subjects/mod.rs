@@ -1,0 +1,174 @@
+//! The programs under test, behind one trait: protocol workers, which report each step, and
+//! unmodified services, which the runner only observes from outside.
+
+pub(crate) mod service;
+pub mod worker;
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+
+use self::service::Service;
+use self::worker::ProtocolWorker;
+use super::context::UnitContext;
+use crate::env::EnvError;
+use crate::env::process::Program;
+use crate::evidence::event::{At, Event, Process};
+use crate::names::{Position, Role};
+use crate::suite::model::WorkerSpec;
+use crate::wait::Seen;
+use crate::wire::Frame;
+use crate::workers::live::{Hearing, LiveWorker};
+
+/// One kind of program in a unit. A unit can mix them, such as a protocol producer and a service.
+#[async_trait]
+pub(super) trait Subject: Send + Sync {
+    // The life cycle calls these once for each kind, in this order.
+
+    /// Sets up what the programs expect, after the unit's topics exist.
+    async fn prepare(&self) -> Result<(), EnvError> {
+        Ok(())
+    }
+    /// Starts those of a phase's workers that must be ready first, and removes them from the list.
+    async fn start_early(&self, _phase: &str, _workers: &mut Vec<String>) -> Result<(), EnvError> {
+        Ok(())
+    }
+    /// Waits for work that continues after the last ACK.
+    async fn wait_until_finished(&self) -> Result<(), EnvError> {
+        Ok(())
+    }
+    /// Frees what the next unit needs.
+    async fn release(&self) {}
+
+    // These start and observe one process.
+
+    async fn start_process(
+        &self,
+        worker: &str,
+        spec: &WorkerSpec,
+        process: Process,
+    ) -> Result<(), EnvError>;
+    /// Whether its processes use the worker protocol.
+    fn reports_progress(&self) -> bool;
+    /// The events that a process may have acknowledged, in order.
+    fn acknowledged_by(&self, process: &Process) -> Vec<At>;
+    /// The broker position of the event that a process is handling.
+    async fn position(&self, handling: &At) -> Option<Position>;
+    /// Whether `observe_frame` needs frames of this kind.
+    fn observes(&self, _frame_kind: &str) -> bool {
+        false
+    }
+    /// Learns from a frame that the proxy forwards.
+    fn observe_frame(&self, _process: &Process, _frame: &Frame) {}
+
+    // These decide the conditions of phases, for the workers of one role.
+
+    /// Whether a worker is ready to receive messages.
+    fn is_assigned(&self, worker: &str) -> Seen<()>;
+    fn has_published(&self) -> Seen<()>;
+    async fn has_consumed(&self, destination: &str, group: &str) -> Seen<()>;
+    async fn has_redriven(&self) -> Seen<()>;
+    /// Whether the consumers must have tried to publish to the DLQ, without reporting it.
+    fn has_attempted_dlq_publish(&self) -> bool {
+        false
+    }
+    /// Whether the consumers have been inactive for so long that no more frames are expected.
+    fn is_idle(&self) -> bool {
+        false
+    }
+    /// Aborts the unit with a better reason than the timeout of a condition, if there is one.
+    fn explain_timeout(&self, _waited: Duration) {}
+}
+
+fn subject(context: &UnitContext, is_service: bool) -> Box<dyn Subject + '_> {
+    if is_service { Box::new(Service::new(context)) } else { Box::new(ProtocolWorker(context)) }
+}
+
+/// The kinds of subject in a unit.
+pub(super) fn of_unit(context: &UnitContext) -> Vec<Box<dyn Subject + '_>> {
+    let mut subjects = vec![subject(context, false)];
+    if context.unit.programs().next().is_some() {
+        subjects.push(subject(context, true));
+    }
+    subjects
+}
+
+pub(super) fn of_worker<'a>(context: &'a UnitContext, worker: &str) -> Box<dyn Subject + 'a> {
+    subject(context, context.unit.workers.get(worker).is_some_and(|spec| spec.program.is_some()))
+}
+
+pub(super) fn of_process<'a>(context: &'a UnitContext, process: &Process) -> Box<dyn Subject + 'a> {
+    of_worker(context, context.worker_name(process))
+}
+
+/// The subject that decides for a role. It is a service if any worker in that role is one.
+pub(super) fn of_role(context: &UnitContext, role: Role) -> Box<dyn Subject + '_> {
+    subject(context, service::in_role(context, role).next().is_some())
+}
+
+/// Starts all processes of a worker of the scenario.
+///
+/// # Errors
+/// When the scenario has no such worker or a process cannot be started.
+pub async fn start_worker(context: &UnitContext, name: &str) -> Result<Vec<Process>, EnvError> {
+    let spec = spec(context, name)?;
+    context.progress().programs.supervised.lock().await.insert(name.to_owned());
+    let mut started = Vec::new();
+    for ordinal in 1..=spec.count {
+        let worker = if spec.count == 1 { name.to_owned() } else { format!("{name}-{ordinal}") };
+        let process = Process { worker, incarnation: context.next_incarnation(name, ordinal) };
+        start_process(context, name, process.clone()).await?;
+        started.push(process);
+    }
+    Ok(started)
+}
+
+/// Starts one process of a worker.
+pub async fn start_process(
+    context: &UnitContext,
+    name: &str,
+    process: Process,
+) -> Result<(), EnvError> {
+    of_worker(context, name).start_process(name, spec(context, name)?, process).await
+}
+
+fn spec<'a>(context: &'a UnitContext, name: &str) -> Result<&'a WorkerSpec, EnvError> {
+    context.unit.workers.get(name).ok_or_else(|| {
+        EnvError::new(format!("worker {name}"), "not defined under `workers` in the scenario")
+    })
+}
+
+/// Spawns a process and records its start. One with a `message_limit` must use the worker protocol.
+async fn spawn(
+    context: &UnitContext,
+    spec: &WorkerSpec,
+    process: &Process,
+    program: Program,
+    message_limit: Option<u64>,
+) -> Result<LiveWorker, EnvError> {
+    context.progress().programs.note_progress();
+    let log = context.log_of(process);
+    let output = Hearing { said: context.said.clone(), claims_max: message_limit, log: &log };
+    let on_spawn = |pid| {
+        context.recorder.record(Event::WorkerStarted {
+            process: process.clone(),
+            pid,
+            role: spec.role,
+            pattern: spec.pattern.clone().unwrap_or_default(),
+        });
+        if message_limit.is_some() {
+            context.progress().expect_hello(process.clone());
+        }
+    };
+    LiveWorker::start(&context.spawner, program, process.clone(), &context.mark, output, on_spawn)
+        .await
+}
+
+/// Makes a spawned process visible to faults and conditions.
+fn register(context: &UnitContext, worker: LiveWorker) -> Arc<LiveWorker> {
+    let worker = Arc::new(worker);
+    let mut processes = context.live.lock().unwrap_or_else(PoisonError::into_inner);
+    processes.insert(worker.process.clone(), Arc::clone(&worker));
+    worker
+}

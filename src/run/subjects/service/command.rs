@@ -1,0 +1,93 @@
+//! Builds the command line and environment of a service's process.
+
+use std::collections::BTreeMap;
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+use crate::effects::topics;
+use crate::env::EnvError;
+use crate::env::ports::Ports;
+use crate::env::process::Program;
+use crate::evidence::event::Process;
+use crate::evidence::secrets::resolve;
+use crate::names::Role;
+use crate::run::context::UnitContext;
+use crate::suite::model::WorkerSpec;
+use crate::suite::program::{PLACEHOLDERS, ProgramSpec, filled};
+
+const IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+const VARIABLES: [(&str, &str); 12] = [
+    ("BROKER", "{broker}"),
+    ("TOPIC", "{topic}"),
+    ("GROUP", "{group}"),
+    ("DLQ", "{dlq}"),
+    ("DATABASE_URL", "{database}"),
+    ("PGHOST", "{database_host}"),
+    ("PGPORT", "{database_port}"),
+    ("PGDATABASE", "{database_name}"),
+    ("PGUSER", "{database_user}"),
+    ("PGPASSWORD", "{database_password}"),
+    // Go's lib/pq requires TLS by default. Not every driver accepts `sslmode` in the URL.
+    ("PGSSLMODE", "disable"),
+    // Stops Python's setproctitle from overwriting the environment, which has the process tag.
+    ("SPT_NOENV", "1"),
+];
+
+/// The command and environment of one process, with a database login of its own.
+pub(super) async fn build(
+    context: &UnitContext,
+    spec: &WorkerSpec,
+    program: &ProgramSpec,
+    process: &Process,
+) -> Result<Program, EnvError> {
+    let unset = |e| EnvError::new("environment", e);
+    let login = context.postgres().login(process).await?;
+    if let Some(user) = &program.database_user {
+        let password = program.env.get("PGPASSWORD").map_or(login.password, String::as_str);
+        context.postgres().admit(user, &resolve(password).map_err(unset)?).await?;
+    }
+    let (link, name) = (context.database.first().link.port(), context.postgres().database());
+    let address = format!("127.0.0.1:{link}/{}", utf8_percent_encode(name, IN_URL));
+    let (user, password) = (utf8_percent_encode(&login.user, IN_URL), login.password);
+    let group = match spec.role {
+        Role::Redriver => Some(&context.names.redriver),
+        _ => spec.destination.as_ref().and_then(|own| context.names.destinations.get(own)),
+    };
+    let output = context.unit.programs().find_map(|own| own.outputs.first());
+    let values: [String; PLACEHOLDERS.len()] = [
+        context.broker_url(),
+        String::from("127.0.0.1"),
+        context.server.first().link.port().to_string(),
+        context.names.source.clone(),
+        group.or(context.names.destinations.values().next()).cloned().unwrap_or_default(),
+        context.names.dead_letter.clone(),
+        output.map(|own| topics::resolve(&context.unit, &context.names, own)).unwrap_or_default(),
+        process.worker.clone(),
+        Ports::new(None).free()?.to_string(),
+        format!("postgresql://{user}:{password}@{address}"),
+        format!("jdbc:postgresql://{address}?user={user}&password={password}"),
+        String::from("127.0.0.1"),
+        link.to_string(),
+        name.to_owned(),
+        login.user.clone(),
+        password.to_owned(),
+    ];
+    let values: Vec<_> = PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
+    let fill = |text: &String| resolve(&filled(text, &values)).map_err(unset);
+    let mut env = BTreeMap::from(VARIABLES.map(|(name, value)| (name.into(), value.into())));
+    env.extend(program.database_user.clone().map(|user| (String::from("PGUSER"), user)));
+    env.extend(program.env.clone());
+    for value in env.values_mut() {
+        *value = fill(value)?;
+    }
+    // The shell also runs a script that has no `#!` line.
+    let shell = ["sh", "-c", "exec \"$@\"", "sh"].into_iter().filter(|_| program.image.is_none());
+    let command = shell.map(|word| Ok(word.to_owned())).chain(program.command.iter().map(fill));
+    Ok(Program {
+        command: command.collect::<Result<_, _>>()?,
+        folder: std::env::current_dir()
+            .map_err(|e| EnvError::new("cannot read the current directory", e))?,
+        env,
+        image: program.image.clone(),
+    })
+}

@@ -1,0 +1,338 @@
+//! Unmodified services. They report nothing, so the runner infers their progress from their traffic
+//! and their effects.
+
+mod command;
+pub(crate) mod consumption;
+mod diagnosis;
+pub(in crate::run) mod handover;
+pub(in crate::run) mod provision;
+pub(in crate::run) mod quiescence;
+
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use tokio::sync::Mutex;
+
+pub(in crate::run) use self::diagnosis::wrong_topic_or_group;
+use super::{Subject, register, spawn, start_worker};
+use crate::effects;
+use crate::env::EnvError;
+use crate::env::link::Link;
+use crate::evidence::event::{At, Event, Exit, Process};
+use crate::names::event_id::event_id;
+use crate::names::{Position, Role, TopicRole};
+use crate::run::context::{UnitContext, count_delivery};
+use crate::run::feed;
+use crate::run::waiting::{self, all_processes_have, backlog_is_empty};
+use crate::suite::model::{Until, WorkerSpec};
+use crate::wait::{self, Seen};
+use crate::wire::{self, Frame};
+
+const PUBLISH_TIMEOUT_S: u16 = 70;
+
+pub(super) struct Service<'a> {
+    context: &'a UnitContext,
+    /// Extra listeners of the proxies, on the ports that a service has hard-coded.
+    fixed_ports: Mutex<Vec<Link>>,
+}
+
+#[async_trait]
+impl Subject for Service<'_> {
+    async fn prepare(&self) -> Result<(), EnvError> {
+        let context = self.context;
+        provision::open_ports(context, &mut *self.fixed_ports.lock().await).await?;
+        let references = context.fault_free_runs();
+        diagnosis::repeat_trouble(context, &references);
+        consumption::inherit(context, &references);
+        provision::commit_initial_offsets(context).await
+    }
+
+    /// A service may migrate its database at start-up, so it starts before the first publish, and
+    /// its effects are recorded only from then on.
+    async fn start_early(&self, phase: &str, workers: &mut Vec<String>) -> Result<(), EnvError> {
+        let context = self.context;
+        let records_late = effects::are_recorded_late(&context.unit);
+        let has_handover =
+            context.unit.faults.iter().any(|fault| handover::target(fault).is_some());
+        let is_needed = (records_late || has_handover) && self.work_begins(workers);
+        if !is_needed || !context.progress().programs.begin_audit() {
+            return Ok(());
+        }
+        // With a backlog there is no pause between start-up and the first event.
+        let has_backlog = context.progress().confirmed_events() > 0
+            && !context.unit.workers.values().any(|spec| spec.role == Role::Redriver);
+        if !has_backlog {
+            self.start_consumers(phase, workers).await?;
+            if context.progress().halt_reason().is_some() {
+                workers.clear();
+                return Ok(());
+            }
+            handover::start_standby(context).await?;
+        }
+        if records_late {
+            for source in context.effect_sources() {
+                source.start_recording().await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn wait_until_finished(&self) -> Result<(), EnvError> {
+        quiescence::until_finished(self.context).await
+    }
+
+    async fn release(&self) {
+        let context = self.context;
+        if context.unit.has_fixed_names() {
+            for worker in context.unit.workers.keys() {
+                handover::evict(context, worker).await;
+            }
+        }
+        for listener in self.fixed_ports.lock().await.drain(..) {
+            listener.close().await;
+        }
+    }
+
+    async fn start_process(
+        &self,
+        worker: &str,
+        spec: &WorkerSpec,
+        process: Process,
+    ) -> Result<(), EnvError> {
+        let context = self.context;
+        let Some(program) = &spec.program else {
+            return Err(EnvError::new(format!("worker {worker}"), "has no `program`"));
+        };
+        // A killed instance would keep its partitions until its session expires.
+        let running = context.running_processes();
+        let is_alone = running.iter().all(|other| context.role(&other.process) != Some(spec.role));
+        if context.unit.state().is_some() && is_alone {
+            handover::evict(context, worker).await;
+        }
+        let command = command::build(context, spec, program, &process).await?;
+        let mut spawned = spawn(context, spec, &process, command, None).await?;
+        if spec.role == Role::Producer {
+            for item in feed::all_items(context, spec) {
+                let payload = STANDARD.decode(item.payload).unwrap_or_default();
+                spawned.say(String::from_utf8_lossy(&payload).replace('\n', " "));
+            }
+            spawned.close_input();
+        }
+        register(context, spawned);
+        Ok(())
+    }
+
+    fn reports_progress(&self) -> bool {
+        false
+    }
+
+    fn acknowledged_by(&self, process: &Process) -> Vec<At> {
+        self.context.progress().delivered_to(process)
+    }
+
+    async fn position(&self, handling: &At) -> Option<Position> {
+        position(self.context, &handling.event).await
+    }
+
+    fn observes(&self, frame_kind: &str) -> bool {
+        is_fetch(frame_kind) || wire::is_delivery(frame_kind) || consumption::wants(frame_kind)
+    }
+
+    fn observe_frame(&self, process: &Process, frame: &Frame) {
+        let context = self.context;
+        consumption::observe(context, process, frame);
+        if is_fetch(&frame.kind) {
+            note_ready(context, process);
+        }
+        if !wire::is_delivery(&frame.kind) {
+            return;
+        }
+        for event in context.planned_events(frame) {
+            if !context.progress().has_received(process, &event) {
+                context.progress().programs.note_progress();
+            }
+            let delivery = Event::Delivered { process: process.clone(), event: event.clone() };
+            context.recorder.record(delivery);
+            count_delivery(context, process.clone(), &event);
+        }
+    }
+
+    fn is_assigned(&self, worker: &str) -> Seen<()> {
+        let context = self.context;
+        if effects::are_recorded_late(&context.unit) {
+            return have_subscribed(context);
+        }
+        let is_ready = |process: &Process| context.progress().is_ready(process);
+        all_processes_have(context, worker, "subscription", is_ready)
+    }
+
+    fn has_published(&self) -> Seen<()> {
+        match in_role(self.context, Role::Producer).find(|name| !has_finished(self.context, name)) {
+            Some(name) => Seen::NotYet(format!("{name} has not exited")),
+            None => Seen::Done(()),
+        }
+    }
+
+    async fn has_consumed(&self, destination: &str, group: &str) -> Seen<()> {
+        let context = self.context;
+        consumption::detect_self_managed(context, destination);
+        match context.unit.state() {
+            Some(check) if context.progress().programs.consumption.is_self_managed(destination) => {
+                consumption::caught_up(context, quiescence::pause(check))
+            }
+            // The user of `try` knows the group, but not the suite's name for it.
+            Some(_) => backlog_is_empty(context, TopicRole::Source, group, group).await,
+            None => backlog_is_empty(context, TopicRole::Source, destination, group).await,
+        }
+    }
+
+    async fn has_redriven(&self) -> Seen<()> {
+        let context = self.context;
+        let redriver = in_role(context, Role::Redriver).next();
+        if redriver.is_some_and(|name| has_finished(context, name)) {
+            return Seen::Done(());
+        }
+        let joined = redriver.and_then(|name| context.progress().programs.groups(name).pop());
+        let group = joined.as_ref().unwrap_or(&context.names.redriver);
+        backlog_is_empty(context, TopicRole::DeadLetter, "redriver", group).await
+    }
+
+    fn has_attempted_dlq_publish(&self) -> bool {
+        has_tried_dlq(self.context)
+    }
+
+    fn is_idle(&self) -> bool {
+        let context = self.context;
+        let idle_for = context.progress().programs.idle_for();
+        context.unit.state().is_some_and(|check| idle_for > quiescence::pause(check))
+            && starting(context).is_none()
+    }
+
+    fn explain_timeout(&self, waited: Duration) {
+        diagnosis::report_unsubscribed(self.context, waited);
+    }
+}
+
+impl<'a> Service<'a> {
+    pub fn new(context: &'a UnitContext) -> Self {
+        Self { context, fixed_ports: Mutex::default() }
+    }
+
+    /// Whether both a consuming service and a publisher are running once these workers start.
+    fn work_begins(&self, starting: &[String]) -> bool {
+        let context = self.context;
+        let will_run = |name: &String| starting.contains(name) || context.was_started(name);
+        let mut workers = context.unit.workers.iter();
+        in_role(context, Role::Consumer).any(will_run)
+            && workers.any(|(name, spec)| spec.role.has_workload() && will_run(name))
+    }
+
+    /// Starts the consumers among `workers`, removes them, and waits until they have subscribed.
+    async fn start_consumers(
+        &self,
+        phase: &str,
+        workers: &mut Vec<String>,
+    ) -> Result<(), EnvError> {
+        let context = self.context;
+        let is_consumer = |name: &mut String| {
+            context.unit.workers.get(name).is_some_and(|spec| spec.role == Role::Consumer)
+        };
+        let consumers: Vec<String> = workers.extract_if(.., is_consumer).collect();
+        for consumer in &consumers {
+            start_worker(context, consumer).await?;
+        }
+        if let Some(worker) = starting(context) {
+            let condition = Until::Assigned(worker.clone());
+            let poll = || async { self.is_assigned(worker) };
+            let explain = |waited| self.explain_timeout(waited);
+            waiting::record_wait(context, phase, &condition, poll, explain).await;
+        }
+        Ok(())
+    }
+}
+
+fn have_subscribed(context: &UnitContext) -> Seen<()> {
+    match starting(context) {
+        Some(worker) => Seen::NotYet(format!("{worker} has not subscribed")),
+        None => Seen::Done(()),
+    }
+}
+
+/// Whether a frame asks for messages, which needs a subscription or a partition.
+fn is_fetch(kind: &str) -> bool {
+    matches!(kind, "FetchRequest" | "ShareFetchRequest" | "Flow")
+}
+
+pub(in crate::run) fn note_ready(context: &UnitContext, process: &Process) {
+    if !context.progress().is_ready(process) {
+        context.recorder.record(Event::Subscribed { process: process.clone() });
+        context.progress().note_ready(process.clone());
+        context.deadline.went_forward();
+    }
+}
+
+/// The workers that run a program in this role.
+pub(super) fn in_role(context: &UnitContext, role: Role) -> impl Iterator<Item = &String> {
+    let workers = context.unit.workers.iter();
+    workers.filter(move |(_, spec)| spec.role == role && spec.program.is_some()).map(|own| own.0)
+}
+
+/// The workers that run a program as a consumer of this destination.
+fn consumers_of<'a>(
+    context: &'a UnitContext,
+    destination: &'a str,
+) -> impl Iterator<Item = &'a String> {
+    in_role(context, Role::Consumer)
+        .filter(move |name| context.unit.workers[*name].destination.as_deref() == Some(destination))
+}
+
+/// A program that should be running and has not connected yet.
+pub(in crate::run) fn starting(context: &UnitContext) -> Option<&String> {
+    let alive = context.running_processes();
+    let programs = context.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
+    programs.map(|(name, _)| name).find(|name| {
+        let mut own = alive.iter().filter(|own| own.process.is_of(name)).peekable();
+        // A standby instance never fetches.
+        context.progress().programs.is_restarting(name)
+            || own.peek().is_some() && !own.any(|own| context.progress().is_ready(&own.process))
+    })
+}
+
+/// Whether a worker has exited by itself with code 0.
+fn has_finished(context: &UnitContext, worker: &str) -> bool {
+    context.started_processes().iter().map(|own| &own.process).any(|process| {
+        process.is_of(worker)
+            && context.progress().exit_status(process) == Some(Exit::Code(0))
+            && context.progress().signal_sent(process).is_none()
+    })
+}
+
+/// Whether a consumer has exited on a poison message, or has held it beyond its publish timeout.
+fn has_tried_dlq(context: &UnitContext) -> bool {
+    let poison = || context.unit.workload.poison.iter().map(|n| event_id(*n));
+    let mut holders = context.started_processes();
+    holders
+        .retain(|own| poison().any(|event| context.progress().has_received(&own.process, &event)));
+    let timeout = context.unit.programs().find_map(|own| own.publish_timeout_s);
+    let timeout = Duration::from_secs(timeout.unwrap_or(PUBLISH_TIMEOUT_S).into());
+    let is_late = context.progress().programs.idle_for() > timeout;
+    holders.iter().any(|own| is_late || context.progress().exit_status(&own.process).is_some())
+}
+
+/// Where a delivered event stands. A program can receive it before the producer has reported that.
+async fn position(context: &UnitContext, event: &str) -> Option<Position> {
+    if in_role(context, Role::Producer).next().is_some() {
+        let log = context.broker.read_log(&context.names, TopicRole::Source).await.ok()?;
+        return Some(log.into_iter().rfind(|own| own.event.as_deref() == Some(event))?.position);
+    }
+    let (deadline, every) = (Instant::now() + Duration::from_secs(10), Duration::from_millis(5));
+    let confirmed = wait::until("the producer's result", deadline, every, || async {
+        match context.progress().confirmations(event) {
+            0 => Seen::NotYet(format!("the publish of {event} is not acknowledged")),
+            _ => Seen::Done(context.progress().published_position(event)),
+        }
+    });
+    confirmed.await.ok().flatten()
+}

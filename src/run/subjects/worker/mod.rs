@@ -1,0 +1,132 @@
+//! Workers that use the worker protocol: they get their settings in a `start` message, and report
+//! each publish, failpoint and ACK.
+
+pub mod messages;
+mod start_message;
+
+use std::collections::BTreeMap;
+
+use async_trait::async_trait;
+
+use super::{Subject, register, spawn};
+use crate::env::EnvError;
+use crate::evidence::event::{At, Process};
+use crate::evidence::secrets::resolve;
+use crate::names::event_id::event_id;
+use crate::names::{Position, TopicRole};
+use crate::run::context::UnitContext;
+use crate::run::feed;
+use crate::run::triggers::chaos;
+use crate::run::waiting::{all_processes_have, backlog_is_empty};
+use crate::suite::model::WorkerSpec;
+use crate::suite::share::has_copies;
+use crate::wait::Seen;
+use crate::workers::protocol::{ToWorker, claims_max};
+
+pub(super) struct ProtocolWorker<'a>(pub &'a UnitContext);
+
+#[async_trait]
+impl Subject for ProtocolWorker<'_> {
+    async fn start_process(
+        &self,
+        worker: &str,
+        spec: &WorkerSpec,
+        process: Process,
+    ) -> Result<(), EnvError> {
+        let context = self.0;
+        let mut start = Box::new(start_message::build(context, worker, spec, &process));
+        for value in start.options.values_mut() {
+            *value =
+                resolve(value).map_err(|why| EnvError::new(format!("worker {worker}"), why))?;
+        }
+        let program = context.worker_build(spec).program.clone();
+        let message_limit = claims_max(&context.unit.limits);
+        let spawned = spawn(context, spec, &process, program, Some(message_limit)).await?;
+        // It is registered before it gets its work, so that each of its messages can be answered.
+        let started = register(context, spawned);
+        if feed::streams_to(context, spec) {
+            started.send(&ToWorker::StartStreamed(start));
+            context.progress().feed.join(started);
+        } else {
+            started.send(&ToWorker::Start(start));
+        }
+        Ok(())
+    }
+
+    fn reports_progress(&self) -> bool {
+        true
+    }
+
+    fn acknowledged_by(&self, process: &Process) -> Vec<At> {
+        self.0.progress().acknowledged_by(process)
+    }
+
+    async fn position(&self, handling: &At) -> Option<Position> {
+        handling.position.clone()
+    }
+
+    fn is_assigned(&self, worker: &str) -> Seen<()> {
+        let context = self.0;
+        let progress = context.progress();
+        // Members of a share group have no partitions of their own.
+        let spec = context.unit.workers.get(worker);
+        let is_share_group = spec.is_some_and(|spec| context.unit.topology.is_shared_out(spec));
+        if context.unit.broker.semantics().assigns_partitions && !is_share_group {
+            all_processes_have(context, worker, "partitions", |process| {
+                progress.has_partitions(process)
+            })
+        } else {
+            all_processes_have(context, worker, "subscription", |process| {
+                progress.is_ready(process)
+            })
+        }
+    }
+
+    fn has_published(&self) -> Seen<()> {
+        let context = self.0;
+        let state_check = context.unit.state();
+        // Chaos may make publishes fail, which every check but `state` allows for.
+        if state_check.is_none() && chaos::has_published(context) {
+            return Seen::Done(());
+        }
+        let last = context.progress().feed.last(&context.unit);
+        let withheld = state_check.and_then(|check| check.withheld);
+        let planned = last as usize - usize::from(withheld.is_some_and(|event| event <= last));
+        let confirmed = context.progress().confirmed_events();
+        if confirmed < planned {
+            return Seen::NotYet(format!("{confirmed} of {planned} publishes are acknowledged"));
+        }
+        match missing_copy(context) {
+            Some(event) => {
+                Seen::NotYet(format!("the second publish of {event} is not acknowledged"))
+            }
+            None => Seen::Done(()),
+        }
+    }
+
+    async fn has_consumed(&self, destination: &str, group: &str) -> Seen<()> {
+        backlog_is_empty(self.0, TopicRole::Source, destination, group).await
+    }
+
+    async fn has_redriven(&self) -> Seen<()> {
+        backlog_is_empty(self.0, TopicRole::DeadLetter, "redriver", &self.0.names.redriver).await
+    }
+}
+
+/// An event of which a producer that was started still has to publish the copy.
+fn missing_copy(context: &UnitContext) -> Option<String> {
+    let is_publisher =
+        |spec: &WorkerSpec| spec.role.has_workload() && has_copies(spec.publishes.as_ref());
+    let mut workers = context.unit.workers.iter();
+    if !workers.any(|(name, spec)| is_publisher(spec) && context.was_started(name)) {
+        return None;
+    }
+    let mut copies = BTreeMap::<u32, usize>::new();
+    for copy in &context.unit.workload.again {
+        *copies.entry(copy.event).or_default() += 1;
+    }
+    copies.into_iter().find_map(|(ordinal, copies)| {
+        let event = event_id(ordinal);
+        (context.progress().confirmations(&event) as usize <= copies).then_some(event)
+    })
+}

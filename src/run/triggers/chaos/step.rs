@@ -1,0 +1,298 @@
+//! Runs one step of a schedule: calls the fault's injector, keeps it active and heals it.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::agenda::Entry;
+use super::{length, within};
+use crate::env::EnvError;
+use crate::evidence::event::{FaultStage, Process};
+use crate::faults::injection::Injection;
+use crate::faults::target::{Progress, Proxy};
+use crate::faults::{cut, freeze, kill, terminate};
+use crate::names::event_id::event_id;
+use crate::names::{ServerKind, wire_name};
+use crate::run::context::UnitContext;
+use crate::run::subjects;
+use crate::run::subjects::service::handover;
+use crate::run::triggers::announce;
+use crate::spec::chaos::{Aim, Kind, Step};
+use crate::spec::cut::{HowCut, Server};
+use crate::wait;
+
+const RECENT_EVENTS: usize = 200;
+const LASTS: Duration = Duration::from_secs(2);
+/// How long a step waits for a reaction that confirms it.
+const REACTION: Duration = Duration::from_secs(15);
+/// How long the proxy may take to act on a released frame whose connection is still open.
+const FORWARDING: Duration = Duration::from_secs(2);
+
+/// The proof that a fault is over. An error makes the unit inconclusive.
+pub(super) type Healing = Result<String, EnvError>;
+
+pub(super) struct ActiveStep {
+    pub context: Arc<UnitContext>,
+    id: String,
+    pub step: Step,
+    /// The first event of its frame.
+    event: Option<String>,
+}
+
+/// Runs a step in the background. `frame` is the receipt of the frame that triggered it.
+pub(super) fn start(
+    context: &Arc<UnitContext>,
+    entry: Entry,
+    process: Option<Process>,
+    frame: Option<FaultStage>,
+) {
+    let event = match &frame {
+        Some(FaultStage::FrameStruck { events, .. }) => events.first().cloned(),
+        _ => None,
+    };
+    let step = ActiveStep { context: Arc::clone(context), id: entry.id, step: entry.step, event };
+    step.injection().record_trigger(step.event.clone());
+    if let Some(frame) = frame {
+        step.injection().record(frame);
+    }
+    announce(context, &step.id);
+    context.spawn(|_| async move {
+        let healing = step.run(process.as_ref()).await;
+        if let Err(error) = &healing {
+            step.context.progress().halt(format!("fault {} was not healed: {error}", step.id));
+        }
+        step.injection().record_healing(healing);
+    });
+}
+
+/// Also when the unit is aborted, so that no connection keeps waiting for the step.
+impl Drop for ActiveStep {
+    fn drop(&mut self) {
+        self.release();
+        self.context.progress().chaos.lock().agenda.finish(&self.id);
+    }
+}
+
+impl ActiveStep {
+    async fn run(&self, process: Option<&Process>) -> Healing {
+        if let Some(process) = process {
+            self.context.wait_until_registered(process).await;
+        }
+        if self.step.at == Some(Aim::AfterAck) && self.forwarded().await != Some(1) {
+            return self.missed("the connection closed before the ACK was forwarded");
+        }
+        let target = || process.ok_or_else(|| EnvError::new(&self.id, "no target process"));
+        match self.step.fault {
+            Kind::Kill | Kind::Terminate | Kind::ScaleDown => self.replace(target()?).await,
+            Kind::Freeze => self.freeze(target()?).await,
+            Kind::Stall => self.stall(target()?).await,
+            Kind::DropFrame | Kind::DelayFrame => self.hold_frame(target()?).await,
+            Kind::ScaleUp => self.scale_up().await,
+            Kind::Cut => self.cut(process).await,
+            Kind::BrokerRestart | Kind::LeaderLoss => self.restart_broker().await,
+            Kind::DatabaseRestart => self.restart_database().await,
+            Kind::Unload => self.unload().await,
+            Kind::Partition => self.partition().await,
+            // Every other kind is an action of the proxy on one request.
+            _ => self.fail_request().await,
+        }
+    }
+
+    pub fn injection(&self) -> Injection<'_> {
+        Injection::new(&self.id, self.context.as_ref())
+    }
+
+    /// Ends a step that could not be injected, for example because of another fault.
+    pub fn missed(&self, why: &str) -> Healing {
+        self.injection().record_action("not injected", Err(why.to_owned()));
+        Ok(String::from("nothing to heal"))
+    }
+
+    /// Lets the proxy go on with the frame that triggered the step.
+    pub fn release(&self) {
+        self.context.progress().chaos.released.send_if_modified(|all| all.insert(self.id.clone()));
+    }
+
+    /// Keeps the fault active for its duration, or until the schedule ends.
+    pub async fn last(&self) -> Duration {
+        let is_instant = matches!(self.step.fault, Kind::Kill | Kind::Terminate);
+        let usual = if is_instant { Duration::ZERO } else { LASTS };
+        let began = Instant::now();
+        tokio::select! {
+            () = wait::late(began + length(self.step.lasts).unwrap_or(usual)) => {}
+            () = self.context.progress().chaos.ended() => {}
+        }
+        began.elapsed()
+    }
+
+    async fn reaction(&self, is_seen: impl Fn() -> bool) -> bool {
+        within(REACTION, || is_seen() || self.context.progress().chaos.has_ended()).await;
+        is_seen()
+    }
+
+    /// How many copies of its frame the proxy forwarded; `None` if the connection closed first.
+    async fn forwarded(&self) -> Option<u32> {
+        let copies = || match self.context.progress().chaos.lock().trigger_receipts.get(&self.id) {
+            Some(FaultStage::FrameStruck { passed, .. }) => Some(*passed),
+            _ => None,
+        };
+        within(FORWARDING, || copies().is_some()).await;
+        copies()
+    }
+
+    async fn stop(&self, process: &Process) -> Result<(), EnvError> {
+        if self.step.fault == Kind::Kill {
+            kill::inject(self.injection(), process).await?;
+        } else {
+            terminate::signal(self.injection(), process)?;
+            self.release();
+            terminate::reap(self.injection(), process).await?;
+        }
+        self.release();
+        // A service's session timeout is usually 45 s, and it may not have left its group.
+        handover::evict(&self.context, self.context.worker_name(process)).await;
+        Ok(())
+    }
+
+    async fn launch(&self, process: &Process) -> Healing {
+        // The lock excludes a restart by the supervisor, and a database outage.
+        let _supervised = self.context.progress().programs.supervised.lock().await;
+        if self.context.started_process(process).is_none() {
+            let name = self.context.worker_name(process);
+            subjects::start_process(&self.context, name, process.clone()).await?;
+        }
+        Ok(format!("{process} was started"))
+    }
+
+    async fn replace(&self, process: &Process) -> Healing {
+        if let Err(error) = self.stop(process).await {
+            // Another fault may have made it exit first.
+            self.context.wait_for_exit(process, Instant::now() + REACTION).await?;
+            self.missed(&error.to_string())?;
+        }
+        self.last().await;
+        self.launch(&Process { incarnation: process.incarnation + 1, ..process.clone() }).await
+    }
+
+    async fn scale_up(&self) -> Healing {
+        let (context, board) = (&self.context, self.context.progress());
+        let name = context.unit.chaos().map_or("", |spec| &spec.worker);
+        let number = context.process_count(name) + board.chaos.next_instance();
+        let process = Process { worker: format!("{name}-{number}"), incarnation: 1 };
+        board.chaos.lock().agenda.reserve(&self.id, &process);
+        board.programs.retire(&process);
+        self.launch(&process).await?;
+        let has_exited = || board.exit_status(&process).is_some();
+        self.release();
+        self.reaction(|| board.is_ready(&process) || has_exited()).await;
+        let outcome = match board.is_ready(&process) {
+            true => Ok(format!("{process} subscribed")),
+            false => Err(format!("{process} did not subscribe")),
+        };
+        self.injection().record_action("scale up", outcome);
+        self.last().await;
+        if self.stop(&process).await.is_err() {
+            context.wait_for_exit(&process, Instant::now() + REACTION).await?;
+        }
+        Ok(format!("{process} has exited"))
+    }
+
+    async fn freeze(&self, process: &Process) -> Healing {
+        // The frame stays held, as if the process had stopped just before it.
+        let frozen = async {
+            self.last().await;
+            Ok(Ok(String::from("the fault was healed")))
+        };
+        let thawed = freeze::inject(self.injection(), process, frozen).await?;
+        thawed.or_else(|error| {
+            let exit = self.context.progress().exit_status(process).ok_or(error)?;
+            Ok(format!("{process} exited with {exit}"))
+        })
+    }
+
+    async fn stall(&self, slow: &Process) -> Healing {
+        let (context, began) = (&self.context, Instant::now());
+        let is_peer = |other: &Process| context.worker_name(other) == context.worker_name(slow);
+        let is_moved =
+            |event: &String| context.progress().later_receivers(event, slow).iter().any(is_peer);
+        let mut held: Vec<String> = self.event.iter().cloned().collect();
+        if held.is_empty() {
+            // The frame names no event, so any recent delivery to the process may be the one.
+            let recent =
+                (1..=context.progress().feed.planned()).rev().take(RECENT_EVENTS).map(event_id);
+            held.extend(
+                recent.filter(|own| context.progress().has_received(slow, own) && !is_moved(own)),
+            );
+        }
+        handover::disconnect(context, slow);
+        let destination = context.worker_spec(slow).and_then(|spec| spec.destination.as_ref());
+        if let Some(group) = destination.and_then(|name| context.names.destinations.get(name)) {
+            handover::evict_group(context, group.clone()).await;
+        }
+        let outcome = if self.reaction(|| held.iter().any(is_moved)).await {
+            Ok(String::from("after a redelivery to another process"))
+        } else {
+            Err(String::from("the wait for a redelivery ended"))
+        };
+        self.last().await;
+        self.injection().record_hold(slow, began.elapsed(), outcome);
+        context.heal(Server::Broker, Some(slow));
+        self.release();
+        self.forwarded().await;
+        Ok(String::from("the frame was released"))
+    }
+
+    async fn hold_frame(&self, process: &Process) -> Healing {
+        let held = self.last().await;
+        self.release();
+        let outcome = match (self.step.fault, self.forwarded().await) {
+            (Kind::DropFrame, Some(0)) => Ok("it was discarded and its connection reset"),
+            (Kind::DelayFrame, Some(1)) => Ok("it was forwarded"),
+            _ => Err("its connection was closed or blocked"),
+        };
+        self.injection().record_hold(
+            process,
+            held,
+            outcome.map(String::from).map_err(String::from),
+        );
+        Ok(String::from("the frame was released"))
+    }
+
+    async fn cut(&self, process: Option<&Process>) -> Healing {
+        let how = self.step.cut.unwrap_or(HowCut::Refused);
+        let active = async {
+            self.release();
+            self.last().await;
+        };
+        cut::inject(self.injection(), self.step.link(), process, how, active).await;
+        Ok(String::from("the proxy forwards traffic again"))
+    }
+
+    async fn fail_request(&self) -> Healing {
+        let Some(action) = self.step.frame_action() else {
+            return self.missed("the step names no error");
+        };
+        let context = &self.context;
+        let chaos = &context.progress().chaos;
+        // Only a client that reconnects sends a lookup.
+        let needs_reconnect = action.fails_requests(ServerKind::Pulsar, "LookupTopic");
+        if needs_reconnect {
+            let disrupted = context.traffic(Server::Broker).met;
+            context.cut(Server::Broker, None, HowCut::Refused);
+            self.reaction(|| context.traffic(Server::Broker).met > disrupted).await;
+        }
+        chaos.lock().awaiting_request = Some((self.id.clone(), action));
+        if needs_reconnect {
+            context.heal(Server::Broker, None);
+        }
+        self.release();
+        let receipt = || chaos.lock().request_receipts.get(&self.id).cloned();
+        self.reaction(|| receipt().is_some()).await;
+        chaos.lock().awaiting_request.take_if(|(id, _)| *id == self.id);
+        let Some(receipt) = receipt() else {
+            let error = action.error_name().unwrap_or_default();
+            return self.missed(&format!("no request could be answered with {error}"));
+        };
+        self.injection().record(receipt);
+        Ok(format!("later requests reach the {}", wire_name(&self.step.link())))
+    }
+}

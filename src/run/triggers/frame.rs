@@ -1,0 +1,182 @@
+//! Triggers faults when the proxy sees their frame, and records what it did with the frame.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::{announce, check_injection};
+use crate::env::link::{Does, Strike};
+use crate::evidence::event::{FaultStage, Process};
+use crate::faults::injection::Injection;
+use crate::faults::target::Probes;
+use crate::names::{ACK, ServerKind, goes_by};
+use crate::run::context::UnitContext;
+use crate::run::{subjects, workload};
+use crate::spec::FaultSpec;
+use crate::spec::frame::{FrameAction, Since, Which};
+use crate::wire::{self, Frame};
+
+/// The kinds of frame that the unit's faults must see before they are forwarded.
+pub(in crate::run) fn wanted_kinds(context: &UnitContext, server: ServerKind) -> BTreeSet<String> {
+    let faults = &context.unit.faults;
+    let is_awaited = |kind: &String| {
+        let mut names = faults.iter().filter_map(|fault| fault.awaited_frame()?.0.get(&server));
+        names.any(|name| goes_by(kind, name))
+    };
+    let sees_all = faults.iter().any(needs_every_frame);
+    wire::kinds(server).into_iter().filter(|kind| sees_all || is_awaited(kind)).collect()
+}
+
+/// Counting must see where an event's traffic starts, and no frame may pass a disconnection.
+fn needs_every_frame(fault: &FaultSpec) -> bool {
+    matches!(fault.awaited_frame(), Some((_, Which::Since(_) | Which::During(_))))
+        || matches!(fault, FaultSpec::Frame(spec)
+            if spec.action.parts() || spec.action == FrameAction::HandOver)
+}
+
+/// Returns the proxy's action if this frame triggers a fault.
+pub(in crate::run) fn on_frame(
+    context: &UnitContext,
+    server: ServerKind,
+    process: &Process,
+    frame: &Frame,
+) -> Option<Strike> {
+    let worker = context.worker_name(process);
+    let faults = context.unit.faults.iter().filter(|fault| fault.awaited() == Some(worker));
+    // Every fault counts the frame, even if another one is triggered by it.
+    let due: Vec<_> = faults.filter(|fault| is_due(context, fault, server, frame)).collect();
+    let fault = due.into_iter().find(|fault| fires(context, fault))?;
+    // The process may exit in reaction to the frame, so its sockets are sampled now.
+    if !context.progress().is_fault_finished(fault.id()) {
+        context.record_sockets(fault.id());
+    }
+    context.progress().note_affected_process(fault.id(), process);
+    let does = match fault {
+        FaultSpec::Frame(spec) => Does::of(spec.action, context.unit.scope.ack_timeout_ms),
+        // Other faults take the server down over the frame.
+        _ => Does::HoldAndSever,
+    };
+    Some(Strike { fault: fault.id().to_owned(), does })
+}
+
+/// Runs a fault's injector while the proxy holds its frame.
+pub(in crate::run) async fn on_held(
+    context: &UnitContext,
+    fault: &FaultSpec,
+    process: &Process,
+    frame: &Frame,
+) {
+    context.wait_until_registered(process).await;
+    let outcome = fault.injector().on_frame_held(process, &frame.events, context).await;
+    check_injection(context, fault.id(), outcome);
+}
+
+/// Records that the proxy has acted on a fault's frame, and runs the rest of the fault.
+pub(in crate::run) fn on_applied(
+    context: &Arc<UnitContext>,
+    fault: FaultSpec,
+    process: Process,
+    frame: &Frame,
+    copies: u32,
+) {
+    let disconnects = matches!(&fault, FaultSpec::Frame(spec) if spec.action.parts());
+    if let Some(proxies) = context.proxies().filter(|_| disconnects) {
+        proxies.disconnect(&process);
+    }
+    let mut events = context.planned_events(frame);
+    record_receipt(Injection::new(fault.id(), context.as_ref()), &process, frame, &events, copies);
+    for _ in 0..copies {
+        subjects::of_process(context, &process).observe_frame(&process, frame);
+    }
+    // The process may never have seen the events of a delivery, so they are not probed.
+    if wire::is_delivery(&frame.kind) {
+        events.clear();
+    }
+    context.spawn(|context| async move {
+        context.wait_until_registered(&process).await;
+        let outcome = fault.injector().after_frame(&process, &events, context.as_ref()).await;
+        check_injection(&context, fault.id(), outcome);
+        if let Some(proxies) = context.proxies().filter(|_| disconnects) {
+            proxies.close_connections(&process);
+        }
+        if !context.progress().is_fault_finished(fault.id()) {
+            announce(&context, fault.id());
+            context.progress().note_fault_finished(fault.id());
+        }
+    });
+}
+
+/// Whether the fault strikes now, and not over an earlier frame.
+fn fires(context: &UnitContext, fault: &FaultSpec) -> bool {
+    let is_first = context.progress().mark_triggered(fault.id());
+    is_first || matches!(fault.awaited_frame(), Some((_, Which::Every)))
+}
+
+/// Whether this is a frame that the fault waits for.
+fn is_due(context: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &Frame) -> bool {
+    let Some((names, which)) = fault.awaited_frame() else { return false };
+    let id = fault.id();
+    let is_about = |ordinal| frame.events.contains(&workload::event_id(ordinal));
+    if let Which::Since(Since { event, .. }) = which
+        && is_about(event)
+    {
+        context.progress().start_counting_frames(id);
+    }
+    if let Which::During(Since { event, .. }) = which {
+        let (event, events) = (workload::event_id(event), context.planned_events(frame));
+        if !context
+            .progress()
+            .filter_frame(id, |own| own.includes(&event, server, &frame.kind, &events))
+        {
+            return false;
+        }
+    }
+    // A share fetch or a repeated offset commit may acknowledge nothing.
+    let is_alias = frame.kind != ACK && names.get(&server).is_some_and(|name| name == ACK);
+    if is_alias && frame.events.is_empty() {
+        return false;
+    }
+    let is_early =
+        fault.goes_down().is_some_and(|(phase, _)| !context.progress().has_phase_begun(phase));
+    if !names.get(&server).is_some_and(|name| goes_by(&frame.kind, name)) || is_early {
+        return false;
+    }
+    if matches!(fault, FaultSpec::Frame(spec) if !spec.action.applies_to(frame)) {
+        return false;
+    }
+    match which {
+        Which::Event(ordinal) => is_about(ordinal),
+        Which::Since(Since { nth, .. }) => {
+            context.progress().is_counting_frames(id) && context.progress().count_arrival(id) >= nth
+        }
+        Which::Nth(n) | Which::During(Since { nth: n, .. }) => {
+            context.progress().count_arrival(id) >= n
+        }
+        Which::Every => true,
+    }
+}
+
+/// Records one trigger for each workload event in the frame, and then the frame's receipt.
+fn record_receipt(
+    injection: Injection<'_>,
+    process: &Process,
+    frame: &Frame,
+    events: &[String],
+    copies: u32,
+) {
+    let trigger =
+        |event| FaultStage::Triggered { process: Some(process.clone()), point: None, event };
+    if events.is_empty() {
+        injection.record(trigger(None));
+    }
+    for event in events {
+        injection.record(trigger(Some(event.clone())));
+    }
+    injection.record(FaultStage::FrameStruck {
+        process: process.clone(),
+        frame: frame.kind.clone(),
+        id: frame.id,
+        bytes: frame.bytes.len() as u64,
+        events: events.to_vec(),
+        passed: copies,
+    });
+}

@@ -1,0 +1,88 @@
+//! Waits for a condition of a phase, and holds the observations that several conditions share.
+
+use std::time::{Duration, Instant};
+
+use super::context::{UnitContext, abort};
+use crate::evidence::event::{Event, Process};
+use crate::names::{Cause, TopicRole};
+use crate::suite::model::Until;
+use crate::wait::{self, Seen};
+
+/// The time for a worker to send `hello`, which includes its start on a busy machine.
+const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Polls until the condition is met or the unit is halted, and records the wait. At the deadline it
+/// calls `on_timeout`, and the scenario continues.
+pub(super) async fn record_wait<F: Future<Output = Seen<()>>>(
+    context: &UnitContext,
+    phase: &str,
+    condition: &Until,
+    poll: impl Fn() -> F,
+    on_timeout: impl FnOnce(Duration),
+) {
+    let what = format!("phase {phase}: {condition:?}");
+    let started = Instant::now();
+    let outcome = wait::until(&what, context.deadline.clone(), context.poll_interval(), || async {
+        if let Some(silent) = context.progress().overdue_hello(HELLO_TIMEOUT) {
+            let seconds = HELLO_TIMEOUT.as_secs();
+            let detail = format!("{silent} did not send `hello` within {seconds} s");
+            abort(context, Cause::RunnerError, "worker protocol", detail);
+        }
+        if let Some(reason) = context.progress().halt_reason() {
+            return Seen::Done(Err(reason));
+        }
+        match poll().await {
+            Seen::Done(()) => Seen::Done(Ok(())),
+            Seen::NotYet(observation) => Seen::NotYet(observation),
+        }
+    })
+    .await;
+    let waited_us = u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX);
+    let (met, last_seen) = match outcome {
+        Ok(Ok(())) => (true, String::from("met")),
+        Ok(Err(halt_reason)) => (false, halt_reason),
+        Err(timeout) => {
+            on_timeout(timeout.waited);
+            (false, timeout.last_seen)
+        }
+    };
+    context.recorder.record(Event::Waited { what, waited_us, met, last_seen });
+}
+
+/// Whether a group has acknowledged everything in a topic. `label` names it in the observation.
+pub(super) async fn backlog_is_empty(
+    context: &UnitContext,
+    topic: TopicRole,
+    label: &str,
+    group: &str,
+) -> Seen<()> {
+    match context.broker.backlog(&context.names, topic, group).await {
+        Ok(0) => Seen::Done(()),
+        Ok(backlog) => Seen::NotYet(format!("{label} has a backlog of {backlog} messages")),
+        Err(error) => Seen::NotYet(error.to_string()),
+    }
+}
+
+/// Whether every running process of a worker has the named resource.
+pub(super) fn all_processes_have(
+    context: &UnitContext,
+    worker: &str,
+    resource: &str,
+    has_resource: impl Fn(&Process) -> bool,
+) -> Seen<()> {
+    if context.progress().programs.is_restarting(worker) {
+        return Seen::NotYet(format!("{worker} is being restarted"));
+    }
+    let mut lacking = context.running_instances(worker);
+    lacking.retain(|process| !has_resource(process));
+    Seen::when(lacking.is_empty(), || format!("{} without {resource}", listed(&lacking)))
+}
+
+pub(super) fn has_exited(context: &UnitContext, worker: &str) -> Seen<()> {
+    let running = context.running_instances(worker);
+    Seen::when(running.is_empty(), || format!("{} is still running", listed(&running)))
+}
+
+fn listed(processes: &[Process]) -> String {
+    processes.iter().map(Process::to_string).collect::<Vec<_>>().join(", ")
+}
