@@ -1,6 +1,12 @@
-//! The closed vocabulary of a history: one `Record` a line, each with the runner's monotonic time.
-//! What the runner saw, read or was told comes in; a stable JSON form that `judge` reads comes out.
-//! It must never hold a judgement: whether something is good or bad is for `checks` and `verdict`.
+//! The record types of a history, which is stored as one JSON [`Record`] per line.
+//! Records are observations only: `checks` and `verdict` decide whether they show a failure.
+//!
+//! Some names recur in the stored format:
+//!
+//! - `event`, as a string, is the id of a workload event, such as `e-0007`.
+//! - `destination` is the scenario's name for a Kafka consumer group or Pulsar subscription.
+//! - `Claim*` records are self-reported by a worker. The runner observes all others itself.
+//! - A program is an unmodified service, which does not speak the worker protocol.
 
 mod fault;
 mod process;
@@ -19,381 +25,285 @@ use crate::names::{
     TopicRole,
 };
 
-/// Shorter gaps of the runner have no record of their own, in microseconds.
+/// The shortest scheduling delay of the runner that gets an [`Event::Gap`], in microseconds.
 pub const GAP_US: u64 = 50_000;
 
-/// Version of the history format; a reader refuses any other.
+/// The version of the history format. Readers reject any other.
 pub const HISTORY_VERSION: u32 = 1;
 
 /// One line of a history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Record {
-    /// Position in this history, from 0, without gaps.
+    /// The sequence number in this history: consecutive, from 0.
     pub seq: u64,
-    /// Microseconds of the runner's monotonic clock since the run started.
+    /// Microseconds since the run started, by the runner's monotonic clock.
     pub at_us: u64,
     pub event: Event,
 }
 
-/// Everything that a history can hold. `claim_*` come from a worker, the rest from outside of it.
+/// The content of a record: one observation. This is not an event of the workload.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Event {
-    /// First line: what this history is about.
+    // The unit and its workload.
+    /// The first record: the format version, and the ids of the unit and its run.
     Unit {
         version: u32,
         unit: String,
         run: String,
         seed: u64,
-        /// When this record was written, in milliseconds of the runner's clock since 1970.
+        /// The runner's wall-clock time at this record, in Unix milliseconds.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         began_ms: Option<i64>,
     },
-    /// A version as answered by the server, or by the client library that a worker loaded.
+    /// The version of a server, or of the client library that a worker loaded.
     Attested(Attested),
-    /// One event of the workload, before anything was published.
+    /// An event of the workload, recorded before it is published.
     Planned(PlannedEvent),
-    /// A second publication of one under its id, which can have another payload or key.
+    /// A planned second publish of an event, with the same id. The payload or key can differ.
     PlannedAgain(PlannedEvent),
-    /// The workload was ended early, after this many planned events.
-    WorkloadEnded {
-        events: u32,
-    },
-    /// Phases follow each other; a phase lasts until the next one.
-    Phase {
-        name: String,
-    },
-    /// A condition that the runner waited for, met or not.
+    /// The runner ended the workload early, after this many planned events.
+    WorkloadEnded { events: u32 },
+    /// A phase of the scenario began. It lasts until the next one.
+    Phase { name: String },
+    /// The runner finished waiting for a condition.
     Waited {
+        /// A description of the condition.
         what: String,
         waited_us: u64,
+        /// False if the wait timed out or was stopped.
         met: bool,
+        /// The last observation of the condition.
         last_seen: String,
     },
 
-    WorkerStarted {
-        process: Process,
-        pid: u32,
-        role: Role,
-        pattern: String,
-    },
-    /// The kernel's wait status, and the signal that the runner had sent, if any.
-    WorkerExited {
-        process: Process,
-        exit: Exit,
-        signalled_by_us: Option<i32>,
-    },
+    // Worker processes.
+    /// The runner started a process. `pattern` is empty if the worker has none.
+    WorkerStarted { process: Process, pid: u32, role: Role, pattern: String },
+    /// A process was reaped. `signalled_by_us` is the signal that the runner had sent it, if any.
+    WorkerExited { process: Process, exit: Exit, signalled_by_us: Option<i32> },
     /// A protocol worker was killed because it was still running this long after SIGTERM.
-    StopIgnored {
-        process: Process,
-        waited_s: u64,
-    },
-    /// The worker broke the protocol, or died before it was ready.
+    StopIgnored { process: Process, waited_s: u64 },
+    /// A worker violated the protocol, or exited before it was ready.
     WorkerMisbehaved {
         process: Process,
+        /// A description of the problem.
         what: String,
+        /// The last lines of its stderr.
         log_tail: String,
     },
 
-    ClaimOptions {
-        process: Process,
-        effective: Properties,
-    },
-    ClaimReady {
-        process: Process,
-    },
-    ClaimRebalance {
-        process: Process,
-        change: String,
-        partitions: Vec<String>,
-    },
+    // Messages from workers, as in section 4 of `docs/worker-protocol.md`.
+    /// The client options that a worker uses, including defaults.
+    ClaimOptions { process: Process, effective: Properties },
+    /// A worker has subscribed or connected.
+    ClaimReady { process: Process },
+    /// A consumer's partitions changed. `change` is `assigned`, `revoked` or `lost`.
+    ClaimRebalance { process: Process, change: String, partitions: Vec<String> },
+    /// A worker reached a failpoint.
     ClaimAt(At),
+    /// A worker's call to the broker or the database returned.
     ClaimResult(CallResult),
+    /// The progress of a redriver.
     ClaimProgress {
         process: Process,
+        /// The id of the redrive.
         redrive: String,
+        /// The number of distinct events republished so far.
         done: u64,
+        /// `pilot` for the canary batch, or `growth` for the ramp-up.
         stage: String,
     },
-    ClaimBye {
-        process: Process,
-        reason: String,
-        error: Option<String>,
-    },
+    /// A worker's last message before it exits. `reason` is `done`, `stopped` or `fatal`.
+    ClaimBye { process: Process, reason: String, error: Option<String> },
 
-    /// A program asks for messages on its link: it has its subscription, or partitions.
-    Subscribed {
-        process: Process,
-    },
+    // Unmodified services, which are observed from outside.
+    /// The proxy saw a program request messages, so it has its subscription or partitions.
+    Subscribed { process: Process },
     /// A Kafka coordinator admitted a program to its group.
-    Joined {
-        process: Process,
-    },
-    /// Without faults, the programs of this destination acknowledge nothing. They keep their
+    Joined { process: Process },
+    /// Even without faults, the programs of this destination acknowledge nothing. They keep their
     /// offsets elsewhere, or read without a group.
-    SelfManaged {
-        destination: String,
-    },
-    /// A message with this event went over its link to a program, which says nothing itself.
-    Delivered {
-        process: Process,
-        event: String,
-    },
-    /// Programs have written more effects or acknowledged more messages since the last sample.
-    Progressed {
-        effects: u64,
-        acknowledged: u64,
-    },
+    SelfManaged { destination: String },
+    /// The proxy saw the broker deliver a message with this event to a program.
+    Delivered { process: Process, event: String },
+    /// The programs' totals of effects and acknowledged messages, recorded when either grows.
+    Progressed { effects: u64, acknowledged: u64 },
     /// The TCP ports on which the unit's programs listen.
-    Listening {
-        ports: Vec<u16>,
-    },
+    Listening { ports: Vec<u16> },
     /// The runner removed members from a Kafka group before their sessions expired.
-    Evicted {
-        group: String,
-        members: u32,
-    },
-    /// Writes were missing, and the service kept querying its database without making them.
-    StillPolling {
-        quiet_s: u64,
-    },
-    /// Part of the final state of a service.
+    Evicted { group: String, members: u32 },
+    /// Writes were missing, and the service kept querying its database for `quiet_s` seconds
+    /// without making them.
+    StillPolling { quiet_s: u64 },
+    /// The final contents of one of a service's tables or output topics.
     Table(Table),
-    /// A program exited by itself, with the end of its output.
-    ProgramExited {
-        process: Process,
-        exit: Exit,
-        output: String,
-    },
+    /// A program exited by itself. `output` is the end of its output.
+    ProgramExited { process: Process, exit: Exit, output: String },
 
-    /// What the runner itself read about one event while a worker was held, or after its death.
+    // Faults.
+    /// The state of one event in the database and the broker, just before or after a fault.
     Probe(Probe),
-    /// A step in the life of one fault; only receipts, no opinion.
+    /// One step of a fault's injection or healing.
     Fault(FaultStep),
-    /// Backends of two workers in one event at once, as the database names them.
-    Blocked {
-        event: String,
-        waiter: Process,
-        blocker: Process,
-    },
+    /// PostgreSQL showed `waiter` waiting for a lock of `blocker`, while a handler of this event
+    /// was paused.
+    Blocked { event: String, waiter: Process, blocker: Process },
 
-    /// A row of the runner-owned audit table, in its own order.
+    // The effects database, the payment provider and the proxy.
+    /// A row of the audit table. These records are in commit order.
     AuditRow(AuditRow),
+    /// A row of the inbox table: this destination has processed the event.
     InboxRow {
         event: String,
         destination: String,
+        /// The SHA-256 of the payload.
         fingerprint: String,
-        /// The answer that the handling stored; none in a row that nobody finished.
+        /// The stored result of processing. `None` if the handler did not complete the row.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         result: Option<String>,
     },
-    /// End of a complete read of the audit trail when this phase had ended: the rows before it
-    /// (`during`) are those of that moment.
-    AuditRead {
-        after: String,
-        rows: u64,
-    },
-    /// Replaces the teardown read of the audit table, which had the rows of the final read.
-    AuditUnchanged {
-        rows: u64,
-    },
-    QuarantineRow {
-        event: String,
-        destination: String,
-        fingerprint: String,
-    },
-    /// The domain said no to an event, and wrote that down.
-    RejectionRow {
-        event: String,
-        destination: String,
-        reason: String,
-    },
-    /// What the events of one key come to, where they are summed up.
-    TotalRow {
-        destination: String,
-        entity: String,
-        amount: i64,
-    },
-    /// The provider was asked to charge for an event. It charged unless it knew the key, and nobody
-    /// heard its answer where it was to be silent.
+    /// Ends a complete read of the audit table after the phase that `after` names. Its rows are
+    /// the `AuditRow` records just before this one, with [`ReadKind::During`].
+    AuditRead { after: String, rows: u64 },
+    /// Replaces the teardown read of the audit table, which had the same rows as the final read.
+    AuditUnchanged { rows: u64 },
+    /// A row of the quarantine table: a message had a known event id but a different payload.
+    QuarantineRow { event: String, destination: String, fingerprint: String },
+    /// A row of the rejections table: the consumer rejected the event for a business reason.
+    RejectionRow { event: String, destination: String, reason: String },
+    /// A row of the totals table: the sum of the amounts of one entity (message key).
+    TotalRow { destination: String, entity: String, amount: i64 },
+    /// The mock payment provider received a charge request for an event.
     ChargeAsked {
         event: String,
+        /// The request's idempotency key.
         key: Option<String>,
+        /// False if the provider already knew the key.
         charged: bool,
+        /// False if the provider withheld its response, or the worker had stopped waiting for it.
         answered: bool,
     },
-    /// Pages that the database read to say whether an event was handled, and how many rows the log
-    /// of all handlings had by then.
+    /// The cost of looking up whether an event was processed, measured with `EXPLAIN`.
     LookedUp {
         event: String,
         destination: String,
+        /// The number of pages that PostgreSQL read.
         pages: u64,
+        /// The number of rows in the worker's processing log at that time.
         log_rows: u64,
     },
-    /// A frame of a worker passed its link, where its exchanges are recorded: with the events of
-    /// the workload that it is about.
-    FramePassed {
-        process: Process,
-        server: ServerKind,
-        frame: String,
-        events: Vec<String>,
-    },
-    /// Statements of a worker that passed its link to the database.
-    Statements {
-        process: Process,
-        sent: u64,
-    },
-    /// Recorded at the end, with its own time.
+    /// The proxy forwarded a frame, in a unit that records its traffic. `frame` is the frame's
+    /// kind, and `events` are the workload events that it concerns.
+    FramePassed { process: Process, server: ServerKind, frame: String, events: Vec<String> },
+    /// The number of SQL statements that a process sent through the proxy.
+    Statements { process: Process, sent: u64 },
+    /// A frame from around the time of a fault. It is recorded at the end, so it has its own time.
     FrameSeen(FrameSeen),
-    /// What an entity comes to in the read model of snapshots.
-    SnapshotRow {
-        destination: String,
-        entity: String,
-        version: i64,
-        amount: i64,
-    },
-    /// What a reconciliation lists as found and corrected.
-    DriftRow {
-        destination: String,
-        entity: String,
-        found: i64,
-        corrected: i64,
-    },
+    /// A row of the snapshots table: an entity's state in the consumer's read model.
+    SnapshotRow { destination: String, entity: String, version: i64, amount: i64 },
+    /// A row of the drift table: a reconciler changed an amount from `found` to `corrected`.
+    DriftRow { destination: String, entity: String, found: i64, corrected: i64 },
+    /// A row of the redrive progress table: the redrive with this id republished the event.
     RedriveRow {
         redrive: String,
         event: String,
-        /// When it was recorded, in microseconds of the database's clock since 1970.
+        /// When the row was written, in Unix microseconds by the database's clock.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         at_us: Option<i64>,
     },
-
-    /// An application has committed its own change for an event; by the runner-owned trigger.
-    Ordered {
-        event: String,
-        transaction: i64,
-    },
-    /// An outbox row was committed, or its status changed; in the order of the same trail.
+    /// The audit table shows that an outbox application committed its business change (an order)
+    /// for this event.
+    Ordered { event: String, transaction: i64 },
+    /// The audit table shows that an outbox row was inserted or changed its status. These records
+    /// and `Ordered` are in commit order.
     OutboxRow {
-        /// The application that it belongs to.
+        /// The application that owns the outbox.
         outbox: String,
         event: String,
         status: RowStatus,
         transaction: i64,
     },
 
-    /// One message that the broker still holds, read by the observer.
+    // The broker. `why` identifies the read that a record belongs to.
+    /// A message that the runner read from a topic.
     LogEntry(LogEntry),
-    /// End of a complete read of a topic's log; without it the entries before are only a part.
-    LogRead {
-        topic: TopicRole,
-        why: ReadWhy,
-        entries: u64,
-    },
-    /// What the broker says of the settings that the scenario has made for its topics.
-    Settings {
-        values: Properties,
-    },
-    /// Where a destination stands in a topic, as the broker answers.
-    Stands {
-        topic: TopicRole,
-        destination: String,
-        why: ReadWhy,
-        cursor: Cursor,
-    },
-    /// A periodic read of the source topic during a chaos schedule. Counts are of distinct events.
-    Sampled {
-        destination: String,
-        cursor: Cursor,
-        backlog: u64,
-        published: u64,
-        received: u64,
-    },
-    /// A signal ended a chaos schedule early; the unit then settled as usual.
+    /// Ends a complete read of a topic. Without it, the preceding `LogEntry` records are partial.
+    LogRead { topic: TopicRole, why: ReadWhy, entries: u64 },
+    /// The broker's values for the topic settings that the scenario configures.
+    Settings { values: Properties },
+    /// A destination's committed offsets or cursor in a topic, as read from the broker.
+    Stands { topic: TopicRole, destination: String, why: ReadWhy, cursor: Cursor },
+    /// A periodic read of the source topic during a chaos schedule. `published` and `received`
+    /// count distinct events.
+    Sampled { destination: String, cursor: Cursor, backlog: u64, published: u64, received: u64 },
+    /// A signal ended a chaos schedule early. The unit then settled as usual.
     Interrupted {},
-    /// Counts that the broker keeps of a topic.
+    /// The broker's statistics for a topic.
     TopicCounts(TopicCounts),
 
-    /// Whose sockets went where, by the kernel's tables.
+    // Whether the run itself was sound.
+    /// A process's TCP connections, from the kernel's tables. Shows whether it bypassed the proxy.
     Sockets {
+        /// The occasion of the sample: a fault id, `publish`, `chaos` or `stop`.
         why: String,
         process: Process,
+        /// The number of connections to the proxy.
         through_links: u32,
+        /// The remote addresses of connections that bypass the proxy.
         direct: Vec<String>,
     },
-    /// Database backends of this unit that are still there.
-    Backends {
-        left: u32,
-    },
-    /// One of the five steps of settle, done or not.
-    Settle {
-        step: SettleStep,
-        done: bool,
-        detail: String,
-    },
-    /// State of a server's container as the engine gives it.
+    /// The number of the unit's PostgreSQL connections still open after its workers were stopped.
+    Backends { left: u32 },
+    /// The result of one of the steps that end a unit. `done` is false if the step failed.
+    Settle { step: SettleStep, done: bool, detail: String },
+    /// The state of a server's container.
     Container(ContainerState),
-    /// A server's own words, from its log, that its disk is full.
-    DiskFull {
-        server: ServerKind,
-        line: String,
-    },
-    /// The delivery cap was reached; the unit was stopped there.
-    CapReached {
-        deliveries: u64,
-        cap: u64,
-    },
-    /// A stretch in which the runner itself did not run as it should have, of [`GAP_US`] or more.
-    Gap {
-        gap_us: u64,
-        ended_us: u64,
-    },
-    /// Sum of the health track over this unit.
-    Health {
-        largest_gap_us: u64,
-        load_1m: f64,
-        steal_ticks: u64,
-    },
-    /// The runner could not find something out; the evidence is not complete.
-    Trouble {
-        cause: Cause,
-        place: String,
-        detail: String,
-    },
-    /// Last line; without it the history is a torso.
-    Sealed {
-        records: u64,
-    },
+    /// A line in a server's log reports that its disk is full.
+    DiskFull { server: ServerKind, line: String },
+    /// The runner stopped the unit because it exceeded its limit on deliveries.
+    CapReached { deliveries: u64, cap: u64 },
+    /// The runner itself was not scheduled for `gap_us`, which is at least [`MIN_GAP_US`].
+    /// `ended_us` is on the clock of [`Record::at_us`].
+    Gap { gap_us: u64, ended_us: u64 },
+    /// The machine's load: the unit's longest `Gap`, the one-minute load average, and the CPU
+    /// time that the hypervisor stole during the unit.
+    Health { largest_gap_us: u64, load_1m: f64, steal_ticks: u64 },
+    /// An error that leaves the evidence incomplete. `place` names the failed step or component.
+    Trouble { cause: Cause, place: String, detail: String },
+    /// The last record, with the number of records before it. A history without it is incomplete.
+    Sealed { records: u64 },
 }
 
-/// A version and who said it.
+/// The version of a server or client library that was actually running.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Attested {
     pub subject: AttestedSubject,
-    /// What the plan asked for.
+    /// The version that the plan requires.
     pub pin: String,
-    /// What answered.
+    /// The version that was reported.
     pub version: String,
+    /// The evidence source of `version`.
     pub grade: crate::names::Grade,
-    /// Image id, jar name and hash, artifact hash: whatever names the bytes.
+    /// Identifies the binary: an image id, a jar's name and hash, or an artifact's hash.
     pub artifact: Option<String>,
-    /// A further answer that makes the version plausible (Kafka's API versions).
+    /// Supporting evidence, such as Kafka's API versions or a client's native library.
     pub plausibility: Option<String>,
 }
 
+/// The component whose version is recorded.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum AttestedSubject {
+    /// A broker or the database.
     Server(ServerKind),
-    /// The client library inside this worker process.
-    Client {
-        process: Process,
-        library: String,
-    },
+    /// The client library in a worker process.
+    Client { process: Process, library: String },
 }
 
-/// One event of the workload as the plan made it.
+/// An event of the workload, as the producer is to publish it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlannedEvent {
@@ -402,44 +312,48 @@ pub struct PlannedEvent {
     pub payload_sha256: String,
     pub properties: Properties,
     pub poison: bool,
-    /// Whether the workload marks it, for whatever the story tells of it.
+    /// Whether it is in the event set `marked`, whose meaning is up to the scenario.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub marked: bool,
-    /// What it adds to its key; unknown where the payload is no order.
+    /// The amount that it adds to its key's total. `None` if the payload is not an order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<i64>,
 }
 
-/// A message of the broker's protocol that was read on its link around a fault.
+/// A frame of the broker's protocol that the proxy saw around the time of a fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FrameSeen {
+    /// When the proxy saw it, on the clock of [`Record::at_us`].
     pub seen_us: u64,
     pub process: Process,
     pub to_server: bool,
+    /// The frame's kind, such as `Ack`.
     pub frame: String,
-    /// Events of the workload that it is about.
+    /// The workload events that it concerns.
     pub events: Vec<String>,
     pub bytes: u64,
 }
 
-/// A worker says that it is at a point.
+/// A worker's report that it reached a failpoint while processing an event.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct At {
     pub process: Process,
     pub point: Point,
     pub event: String,
-    /// The worker's own ordinal of the handing-over of this event, from 1, per incarnation.
+    /// How often this process has received the event, including this delivery.
     pub delivery: u32,
+    /// The client library's count, if it has one.
     pub redelivery_count: Option<u32>,
     pub position: Option<Position>,
+    /// The SHA-256 of the payload.
     pub fingerprint: Option<String>,
-    /// Suspended there until the runner lets it go on.
+    /// Whether the handler is paused here until the runner sends `proceed`.
     pub held: bool,
 }
 
-/// A worker says how a call of its client or database ended.
+/// A worker's report of the outcome of a call to the broker or the database.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CallResult {
@@ -447,31 +361,38 @@ pub struct CallResult {
     pub operation: Operation,
     pub event: String,
     pub outcome: CallOutcome,
+    /// How often this process has received the event. `None` for a publish.
     pub delivery: Option<u32>,
+    /// The position of the published message, if the broker returned one.
     pub position: Option<Position>,
     pub error: Option<String>,
 }
 
+/// The steps that end a unit after its last phase, in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SettleStep {
+    /// Does nothing, because each fault records its own healing.
     Heal,
+    /// Wait for the backlog to drain, if the scenario requires it, and for background work.
     Expected,
     StopWorkers,
+    /// Wait until the unit's PostgreSQL connections are closed.
     NoBackend,
+    /// Read the final state of the database and the broker.
     FinalReads,
 }
 
-/// What the engine says of a server's container.
+/// The state of a server's container, as the container engine reports it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ContainerState {
     pub server: ServerKind,
-    /// Which broker of a cluster it is, from 1; none where it is alone.
+    /// The broker's number in its cluster, from 1. `None` for a standalone server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<u32>,
     pub running: bool,
-    /// All of its processes are frozen; it counts as running.
+    /// Whether all of its processes are frozen. A paused container is still `running`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
     pub oom_killed: bool,

@@ -1,102 +1,123 @@
-//! What a history says of a fault: its trigger, what was seen before and after, what it did.
-//! The runner's own looks and acts come in; stages, each of which proves something, come out.
-//! It must never say whether the fault landed: `verdict` decides that.
+//! Records of a fault: its trigger, its injection and healing, and the state before and after it.
+//! `verdict` decides from them whether the injection is confirmed.
 
 use serde::{Deserialize, Serialize};
 
 use super::{ContainerState, Exit, Process};
 use crate::names::{Point, Position};
 
-/// When, in the life of a fault, the runner looked.
+/// When a probe was taken, relative to its fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ProbeWhen {
-    /// The worker is held at the point; nothing was done yet.
+    /// The worker is paused at the failpoint, and the fault has not been injected yet.
     Before,
-    /// The fault is done (for a kill: after the wait status).
+    /// The fault is over. For a kill, the process has been reaped.
     After,
 }
 
-/// One look at ledger and broker for one event.
+/// The state of one event around a fault, as the runner read it from the database and the broker.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Probe {
+    /// The id of the fault.
     pub fault: String,
     pub when: ProbeWhen,
     pub event: String,
     pub destination: String,
-    /// What the runner's own connection sees committed of this event: effect rows of the
-    /// destination; for an application its orders, for a relay the rows marked as published.
+    /// The event's committed rows: a consumer's effects, an outbox application's orders, or the
+    /// outbox rows that a relay marked as published.
     pub effects: u64,
-    /// Whether the broker shows the message at `position` as acknowledged.
+    /// Whether the broker shows the message at `position` as acknowledged. `None` if there is no
+    /// position, or if the worker only publishes.
     pub acked: Option<bool>,
     pub position: Option<Position>,
-    /// Distinct events that the redriver had recorded as republished.
+    /// For a redriver, the number of distinct events that it had recorded as republished.
     pub redriven: Option<u64>,
 }
 
-/// A step of a fault.
+/// One step of a fault's injection or healing.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FaultStep {
+    /// The id of the fault.
     pub fault: String,
     pub stage: FaultStage,
 }
 
+/// What the runner did in one step of a fault, and what it observed.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum FaultStage {
-    /// The trigger fired: this worker, this point, this event (no point: a phase began).
+    /// The fault's trigger fired. `point` is `None` unless a failpoint triggered it. All fields are
+    /// `None` if the start of a phase did.
     Triggered { process: Option<Process>, point: Option<Point>, event: Option<String> },
-    /// A process was ended through its pidfd and reaped.
+    /// A process was signalled through its pidfd, and was reaped.
     Killed { process: Process, signal: i32, exit: Exit },
-    /// A process was told to stop, and the kernel's word on whether it did.
+    /// A process was sent SIGSTOP. `proof` is its state in the kernel, or an error.
     Frozen { process: Process, proof: String, stopped: bool },
-    /// A handler was held at its point, and for how long.
+    /// A handler was paused for `held_us`. `until` describes what ended the pause, and `reached` is
+    /// false if that was not the awaited condition.
     Held { process: Process, held_us: u64, until: String, reached: bool },
-    /// Handlers came together at a barrier: who was held there, and whom the database showed
-    /// waiting for one of them, when all were let go.
+    /// A barrier at a failpoint released its handlers.
     Gathered {
         point: Point,
+        /// The processes that were paused at the barrier.
         held: Vec<Process>,
+        /// The processes that PostgreSQL showed waiting for a lock of a paused one.
         waiting: Vec<Process>,
+        /// The number of handlers that the barrier waited for.
         wanted: u32,
         held_us: u64,
+        /// Whether that many arrived.
         complete: bool,
     },
-    /// A piece of topology is not there, as the broker answers.
+    /// A `piece` of the topology, such as the DLQ topic, was deliberately not created. `proof` is
+    /// the broker's response, and `absent` is whether it confirms that.
     Withheld { piece: String, proof: String, absent: bool },
-    /// An administrative action was answered by the broker.
+    /// An admin operation ran on the broker. `answer` is the response or the error.
     Administered { action: String, answer: String, took_effect: bool },
-    /// A frame of a worker was struck: its events are those of the workload that it is about, and
-    /// it has gone on so many times.
+    /// The proxy injected the fault at a frame.
     FrameStruck {
         process: Process,
+        /// The frame's kind, such as `Ack`.
         frame: String,
+        /// Its correlation, request or sequence id, if it has one.
         id: Option<u64>,
         bytes: u64,
+        /// The workload events that the frame concerns.
         events: Vec<String>,
+        /// The number of copies that the proxy forwarded: 0 if it dropped the frame.
         passed: u32,
     },
-    /// Connections were cut, and so many of them were met.
+    /// A network fault reset, refused or stalled this many connections.
     Cut { connections: u64, lasted_ms: u64 },
-    /// A link was slow: connections that had to say something, and what passed all the same.
+    /// The proxy throttled this many connections, and forwarded `bytes` at the reduced rate.
     Slowed { connections: u64, bytes: u64, lasted_ms: u64 },
-    /// The brokers that follow were frozen, as the engine showed it: before anything was published,
-    /// and once more when the one that leads was down.
+    /// The containers of the paused follower brokers. Recorded before anything is published, and
+    /// again when the leader is down.
     FollowersFrozen { followers: Vec<ContainerState> },
-    /// A server was taken down: its container before, and as the engine showed it then.
+    /// A server was taken down. `before` and `then` are its container before and after that.
     ServerDown { before: ContainerState, then: ContainerState },
-    /// It was brought back after so long. What the observer was told when it asked the server
-    /// meanwhile, and whether that was an answer.
-    ServerBack { now: ContainerState, down_ms: u64, told: String, answered: bool },
-    /// A server said which version it is, before it went down for another one or since it is back.
+    /// The server was started again.
+    ServerBack {
+        /// Its container after the start.
+        now: ContainerState,
+        down_ms: u64,
+        /// The response or error for a request that the runner sent during the outage.
+        told: String,
+        /// Whether that request got a response, which means that the server was not really down.
+        answered: bool,
+    },
+    /// The version that a server reported before or after an upgrade or rollback.
     Attested { version: String, artifact: Option<String> },
-    /// It has taken in what the version before had written down of its data: so many bytes.
+    /// The new version restored a dump of this size, which was taken from the previous version.
     Restored { bytes: u64 },
-    /// A version did not go on with the data that it was given: it ended, and said this.
+    /// The version `pin` exited instead of starting on the existing data. `now` is its container,
+    /// and `said` is the error.
     Refused { pin: String, now: ContainerState, said: String },
-    /// What the fault had changed is back, as the broker or the kernel shows.
+    /// The fault was undone. `verified` is whether the broker, proxy or kernel confirmed that, and
+    /// `proof` is the observation or the error.
     Healed { proof: String, verified: bool },
     /// A process was sent a signal that it can handle. `Killed` records its exit.
     Signalled { process: Process, signal: i32 },

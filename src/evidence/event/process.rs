@@ -1,27 +1,23 @@
-//! Processes of workers, as everything that is recorded of them names them.
-//! A worker's name and the number of its start come in; one name for the process comes out.
-//! It must never be the same for two processes of a unit.
+//! How records identify a worker process and its exit status.
 
 use serde::{Deserialize, Serialize};
 
-/// Which worker process said or did something: its name and which start of it (from 1).
+/// Identifies one process of a worker, uniquely within a unit.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Process {
     pub worker: String,
+    /// 1 for the worker's first process, and one more for each restart.
     pub incarnation: u32,
 }
 
 impl Process {
-    /// Whether it belongs to this worker of the scenario, which may have several: `name-1`,
-    /// `name-2`.
+    /// Whether it belongs to this worker of the scenario. The instances of a worker `name` are
+    /// called `name-1`, `name-2` and so on.
     pub fn is_of(&self, worker: &str) -> bool {
-        let ordinal = self.worker.strip_prefix(worker).map(|rest| rest.strip_prefix('-'));
-        match ordinal {
-            Some(Some(ordinal)) => ordinal.parse::<u32>().is_ok(),
-            Some(None) => self.worker == worker,
-            None => false,
-        }
+        let Some(suffix) = self.worker.strip_prefix(worker) else { return false };
+        let instance = suffix.strip_prefix('-');
+        suffix.is_empty() || instance.is_some_and(|number| number.parse::<u32>().is_ok())
     }
 }
 
@@ -31,7 +27,7 @@ impl std::fmt::Display for Process {
     }
 }
 
-/// How a process ended.
+/// The exit code of a process, or the signal that killed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Exit {
@@ -53,13 +49,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_worker_has_its_processes_and_no_others() {
+    fn a_process_belongs_to_its_worker_but_not_to_similar_names() {
         let is_of = |process: &str, worker: &str| {
             Process { worker: process.to_owned(), incarnation: 1 }.is_of(worker)
         };
         assert!(is_of("shop", "shop") && is_of("shop-2", "shop"));
-        for other in ["shop-old", "shops", "shop2", "old-shop", "shop-1-2"] {
-            assert!(!is_of(other, "shop"), "{other}");
+        for name in ["shop-old", "shops", "shop2", "old-shop", "shop-1-2"] {
+            assert!(!is_of(name, "shop"), "{name}");
         }
         assert!(!is_of("shop", "shop-2"));
     }

@@ -4,68 +4,70 @@ use serde::{Deserialize, Serialize};
 
 use crate::names::{Position, Properties, TopicRole};
 
-/// A change of a domain table, written by the runner-owned trigger.
+/// A committed change to an effects table, as logged by a trigger that workers cannot modify.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuditRow {
+    /// Gives the commit order, but is not consecutive.
     pub audit_seq: i64,
+    /// `INSERT`, `UPDATE` or `DELETE`.
     pub operation: String,
     pub transaction: i64,
     pub backend_pid: i32,
-    /// `worker/incarnation` as the connection named itself.
+    /// The connection's `application_name`: `worker/incarnation`.
     pub application: String,
     pub event: String,
     pub destination: String,
+    /// The row, as JSON.
     pub values: String,
     pub why: ReadWhy,
 }
 
-/// Which of the reads a record belongs to.
+/// Which of the runner's reads of the database and the broker a record belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReadWhy {
-    /// While a fault stands, in a phase.
+    /// A read during the scenario, such as at the end of a phase. A fault can still be active.
     During,
-    /// Step 5 of settle.
+    /// The read of the final state, after the workers have stopped.
     Final,
-    /// Once more at teardown; what changed after the final read is a finding.
+    /// A second read at teardown. Any change since the final read is a finding.
     Teardown,
 }
 
-/// A message as the observer read it from the broker.
+/// A message that the runner read from a topic, without consuming it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LogEntry {
     pub topic: TopicRole,
     pub why: ReadWhy,
     pub position: Position,
-    /// Event id from its declared place, if it is there.
+    /// The event id, if the message has one in the place that the scenario declares.
     pub event: Option<String>,
     pub key: Option<String>,
-    /// When it happened, by its producer, in milliseconds since 1970: Pulsar's event time, a Kafka
-    /// record's timestamp.
+    /// Pulsar's event time or the Kafka record's timestamp, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub event_time_ms: Option<i64>,
     pub payload_sha256: String,
     pub payload_bytes: u64,
     pub properties: Properties,
-    /// Written in a transaction that was aborted: who asks for committed messages is not given it.
+    /// Whether its transaction was aborted, so that a `read_committed` consumer does not get it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub aborted: bool,
 }
 
-/// Counters and subscriptions of a topic as the broker answers.
+/// A topic's statistics and subscriptions, as the broker reports them.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TopicCounts {
     pub topic: TopicRole,
     pub why: ReadWhy,
     pub exists: bool,
-    /// Messages that were ever published to it since it was loaded (Pulsar: msgInCounter).
+    /// Messages published since the topic was loaded (Pulsar's `msgInCounter`).
     pub messages_in: Option<u64>,
-    /// Messages that the broker still holds.
+    /// Messages that the broker still stores.
     pub retained: Option<u64>,
     pub subscriptions: Vec<String>,
-    /// Deliveries by subscription since it was loaded (Pulsar: msgOutCounter).
+    /// Deliveries to subscriptions since the topic was loaded (Pulsar's `msgOutCounter`).
     pub messages_out: Option<u64>,
 }

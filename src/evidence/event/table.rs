@@ -18,7 +18,7 @@ pub struct Table {
     pub(crate) clocks: Vec<String>,
     /// Row changes since the first event.
     pub(crate) writes: u64,
-    /// Not read if the table is ignored or too large.
+    /// `None` if the table is ignored or too large.
     pub(crate) rows: Option<Vec<Row>>,
 }
 
@@ -52,17 +52,17 @@ impl Table {
 
     /// Resolves `[SCHEMA.]TABLE[.COLUMN]`, ignoring quotes and case. Returns the lower-case column,
     /// which is empty for the whole table.
-    pub(crate) fn select(&self, written: &str) -> Option<String> {
-        let written = written.replace('"', "").to_lowercase();
+    pub(crate) fn select(&self, selector: &str) -> Option<String> {
+        let selector = selector.replace('"', "").to_lowercase();
         let schema = if self.schema.is_empty() { "public" } else { &self.schema };
         [format!("{schema}.{}", self.name), self.name.clone()].iter().find_map(|name| {
-            let rest = written.strip_prefix(&name.to_lowercase())?;
+            let rest = selector.strip_prefix(&name.to_lowercase())?;
             if rest.is_empty() {
                 return Some(String::new());
             }
-            let column = rest.strip_prefix('.')?;
-            let exists = self.columns.iter().any(|own| is_within(column, own));
-            exists.then(|| column.to_owned())
+            let path = rest.strip_prefix('.')?;
+            let exists = self.columns.iter().any(|column| is_within(path, column));
+            exists.then(|| path.to_owned())
         })
     }
 }
