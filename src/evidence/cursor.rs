@@ -1,66 +1,64 @@
-//! Where a destination stands in a topic, in each broker's own form, and what that acknowledges.
-//! It takes positions and gives acknowledged or not, the one place that knows both rules.
-//! It must never ask a broker: a cursor is what one answered, as recorded.
+//! The recorded position of a consumer group or subscription: Kafka's committed offsets, a share
+//! group's state or a Pulsar cursor. Decides whether a given message is acknowledged.
 
 use serde::{Deserialize, Serialize};
 
 use crate::names::{Place, Position};
 
-/// A ledger and an entry in it.
+/// A BookKeeper ledger id and an entry id in that ledger.
 pub type EntryId = (u64, i64);
 
-/// The acknowledgement state of one destination in one topic.
+/// The acknowledgment state of one consumer group or subscription in one topic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Cursor {
-    /// Kafka: the next offset to be handed out, as (partition, offset); absent where nothing was
-    /// committed.
+    /// A Kafka consumer group: `(partition, next offset)` for each partition that has a commit.
     Committed(Vec<(i32, i64)>),
-    /// Pulsar: everything up to `mark_delete`, and ranges (from exclusive, to inclusive) after it.
+    /// A Pulsar subscription: everything up to and including `mark_delete` is acknowledged, and so
+    /// are the later `acked_ranges`. A range excludes its start and includes its end.
     MarkDelete { mark_delete: EntryId, acked_ranges: Vec<(EntryId, EntryId)> },
-    /// Kafka, a share group: what each partition is done with.
+    /// A Kafka share group.
     Shared(Vec<Done>),
     /// The subscription or group does not exist.
     Absent,
 }
 
-/// Records of a partition that a share group hands out no more: acknowledged, or given up.
+/// The records of a partition that a share group no longer delivers: acknowledged or archived.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Done {
     pub partition: i32,
-    /// All offsets below this one.
+    /// The start offset: all lower offsets are finished.
     pub below: i64,
-    /// Ranges after it, both ends included.
+    /// Finished ranges of later offsets, with both ends included.
     pub ranges: Vec<(i64, i64)>,
 }
 
 impl Done {
-    /// Whether the record at this offset is done with.
-    fn holds(&self, offset: i64) -> bool {
+    fn is_finished(&self, offset: i64) -> bool {
         offset < self.below || self.ranges.iter().any(|(from, to)| *from <= offset && offset <= *to)
     }
 }
 
 impl Cursor {
-    /// Whether the broker knows nothing of whoever it belongs to.
+    /// Whether the broker has no state for this group or subscription.
     pub fn is_blank(&self) -> bool {
         match self {
-            Self::Committed(next) => next.is_empty(),
-            Self::Shared(done) => done.is_empty(),
+            Self::Committed(offsets) => offsets.is_empty(),
+            Self::Shared(states) => states.is_empty(),
             Self::Absent => true,
             Self::MarkDelete { .. } => false,
         }
     }
 
-    /// Whether the message at this position is acknowledged: it would not be handed out again.
+    /// Whether the message at this position is acknowledged, so that it would not be redelivered.
     pub fn acknowledges(&self, position: &Position) -> bool {
         match (self, position.place) {
-            (Self::Committed(next), Place::Offset { partition, offset }) => {
-                next.iter().any(|(p, next)| *p == partition && offset < *next)
+            (Self::Committed(offsets), Place::Offset { partition, offset }) => {
+                offsets.iter().any(|(id, committed)| *id == partition && offset < *committed)
             }
-            (Self::Shared(done), Place::Offset { partition, offset }) => {
-                done.iter().any(|done| done.partition == partition && done.holds(offset))
+            (Self::Shared(states), Place::Offset { partition, offset }) => {
+                states.iter().any(|state| state.partition == partition && state.is_finished(offset))
             }
             (
                 Self::MarkDelete { mark_delete, acked_ranges },
@@ -83,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_committed_offset_is_the_next_one() {
+    fn a_committed_offset_acknowledges_only_lower_offsets() {
         let cursor = Cursor::Committed(vec![(0, 5)]);
         assert!(cursor.acknowledges(&at("t/0@4")));
         assert!(!cursor.acknowledges(&at("t/0@5")));
@@ -91,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mark_delete_position_has_holes_behind_it() {
+    fn entries_after_the_mark_delete_position_are_acknowledged_by_range() {
         let cursor =
             Cursor::MarkDelete { mark_delete: (7, 3), acked_ranges: vec![((7, 4), (7, 6))] };
         assert!(cursor.acknowledges(&at("t/7:3")));
@@ -101,12 +99,12 @@ mod tests {
     }
 
     #[test]
-    fn a_share_group_is_done_with_single_records() {
-        let done = Done { partition: 1, below: 3, ranges: vec![(5, 6), (9, 9)] };
-        let cursor = Cursor::Shared(vec![done]);
+    fn a_share_group_acknowledges_individual_records() {
+        let state = Done { partition: 1, below: 3, ranges: vec![(5, 6), (9, 9)] };
+        let cursor = Cursor::Shared(vec![state]);
         let acknowledged = |offset: i64| cursor.acknowledges(&at(&format!("t/1@{offset}")));
-        let left: Vec<i64> = (0..11).filter(|offset| !acknowledged(*offset)).collect();
-        assert_eq!(left, [3, 4, 7, 8, 10]);
+        let pending: Vec<i64> = (0..11).filter(|offset| !acknowledged(*offset)).collect();
+        assert_eq!(pending, [3, 4, 7, 8, 10]);
         assert!(!cursor.acknowledges(&at("t/0@0")), "another partition");
     }
 

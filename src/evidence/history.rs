@@ -1,6 +1,5 @@
-//! A sealed history and the questions that checks ask of it.
-//! NDJSON text comes in; ordered records and queries over them come out.
-//! It must never accept a torso silently: missing lines, a foreign version or no seal are errors.
+//! Loads the records of one unit from NDJSON, and provides the queries that checks use.
+//! Loading rejects a history with missing lines, an unsupported version or no seal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -11,17 +10,17 @@ use super::event::{
     ReadWhy, Record, TopicCounts,
 };
 use super::index::Index;
-use super::slices::Share;
-use super::store::{each_line, scan};
+use super::slices::SliceInfo;
+use super::store::{for_each_line, scan};
 use crate::names::{CallOutcome, EventSet, Operation, Point, Position, TopicRole};
 
-/// An append-only record of one plan unit, complete and in order.
+/// The records of one unit, in order.
 #[derive(Debug, Clone, Default)]
 pub struct History {
     records: Vec<Record>,
     pub(super) index: Index,
     /// Set if this is a slice of a larger history.
-    pub(super) share: Option<Share>,
+    pub(super) slice: Option<SliceInfo>,
 }
 
 /// Why a history cannot be used as evidence.
@@ -43,32 +42,33 @@ pub enum HistoryError {
     NotSealed,
 }
 
-/// Checks that records are consecutive and in the order of time.
+/// Checks that sequence numbers are consecutive and that timestamps do not decrease.
 #[derive(Default)]
-pub(super) struct Sequence {
-    next: u64,
-    at_us: u64,
+pub(super) struct OrderValidator {
+    next_seq: u64,
+    last_at_us: u64,
 }
 
-impl Sequence {
+impl OrderValidator {
     /// The number of the next line, from 1.
-    pub(super) fn line(&self) -> usize {
-        self.next as usize + 1
+    pub(super) fn line_number(&self) -> usize {
+        self.next_seq as usize + 1
     }
 
     pub(super) fn advance(&mut self, seq: u64, at_us: u64) -> Result<(), HistoryError> {
-        if seq != self.next {
-            return Err(HistoryError::Gap { line: self.line(), found: seq, expected: self.next });
+        let line = self.line_number();
+        if seq != self.next_seq {
+            return Err(HistoryError::Gap { line, found: seq, expected: self.next_seq });
         }
-        if at_us < self.at_us {
-            return Err(HistoryError::Backwards { line: self.line() });
+        if at_us < self.last_at_us {
+            return Err(HistoryError::Backwards { line });
         }
-        *self = Self { next: seq + 1, at_us };
+        *self = Self { next_seq: seq + 1, last_at_us: at_us };
         Ok(())
     }
 
-    fn parse(&mut self, text: &str) -> Result<Record, HistoryError> {
-        let record = parse_record(text, self.line())?;
+    fn parse_next(&mut self, text: &str) -> Result<Record, HistoryError> {
+        let record = parse_record(text, self.line_number())?;
         self.advance(record.seq, record.at_us)?;
         Ok(record)
     }
@@ -86,11 +86,12 @@ pub(super) fn parse_record(text: &str, line: usize) -> Result<Record, HistoryErr
 }
 
 impl History {
-    pub(super) fn of(records: Vec<Record>) -> Self {
+    pub(super) fn from_records(records: Vec<Record>) -> Self {
         Self { records, ..Self::default() }
     }
 
-    /// Reads only the global records of a sealed history, which are few however large it is.
+    /// Reads only the global records of a sealed history: those that do not belong to one event.
+    /// They are few, however large the history is.
     pub(crate) fn read_global(path: &Path) -> Result<Self, HistoryError> {
         let mut records = Vec::new();
         scan::<HistoryError>(path, |line| {
@@ -99,51 +100,46 @@ impl History {
             }
             Ok(())
         })?;
-        Ok(Self::of(records))
+        Ok(Self::from_records(records))
     }
 
     /// Reads a sealed history from disk. A file that ends in `.zst` is decompressed.
-    ///
-    /// # Errors
-    /// When it cannot be read, is damaged, of another version, or not sealed.
     pub fn read(path: &Path) -> Result<Self, HistoryError> {
-        let (mut history, mut sequence) = (Self::default(), Sequence::default());
-        each_line::<HistoryError>(path, |text| {
-            history.records.push(sequence.parse(text)?);
+        let mut records = Vec::new();
+        let mut validator = OrderValidator::default();
+        for_each_line::<HistoryError>(path, |text| {
+            records.push(validator.parse_next(text)?);
             Ok(())
         })?;
-        match history.records.last().map(|record| &record.event) {
-            Some(Event::Sealed { .. }) => Ok(history),
+        match records.last() {
+            Some(Record { event: Event::Sealed { .. }, .. }) => Ok(Self::from_records(records)),
             _ => Err(HistoryError::NotSealed),
         }
     }
 
-    /// Parses NDJSON lines; golden histories need no seal, so it is not asked for here.
-    ///
-    /// # Errors
-    /// When a line is no record, is missing, or is of another version.
+    /// Parses NDJSON. It does not require a seal, because test histories have none.
     pub fn parse(text: &str) -> Result<Self, HistoryError> {
-        let mut sequence = Sequence::default();
-        text.lines().map(|line| sequence.parse(line)).collect::<Result<_, _>>().map(Self::of)
+        let mut validator = OrderValidator::default();
+        let records = text.lines().map(|line| validator.parse_next(line));
+        records.collect::<Result<_, _>>().map(Self::from_records)
     }
 
     /// A copy of the global records, without the contents of tables.
     pub(crate) fn outline(&self) -> Self {
         let kept = self.global().filter(|record| !matches!(record.event, Event::Table(_)));
-        Self::of(kept.cloned().collect())
+        Self::from_records(kept.cloned().collect())
     }
 
-    /// All records, in order.
     pub fn records(&self) -> &[Record] {
         &self.records
     }
 
-    /// All events, in order, without their times.
+    /// The content of each record, in order.
     pub fn events(&self) -> impl Iterator<Item = &Event> {
         self.records.iter().map(|record| &record.event)
     }
 
-    /// The workload, in the order of the plan.
+    /// The events of the workload, in their planned order.
     pub fn planned(&self) -> impl Iterator<Item = &PlannedEvent> {
         self.events().filter_map(|event| match event {
             Event::Planned(planned) => Some(planned),
@@ -151,49 +147,53 @@ impl History {
         })
     }
 
-    /// Ids of the events that a set means in this history.
+    /// The ids of the events in a set. A slice returns only the events that it contains.
     pub fn ids(&self, set: EventSet) -> BTreeSet<String> {
-        let is_own = |id: &String| self.share.as_ref().is_none_or(|own| !own.foreign.contains(id));
-        let struck = || self.struck().into_keys().filter(is_own).collect::<BTreeSet<_>>();
-        let planned = |keep: &dyn Fn(&PlannedEvent) -> bool| {
-            self.planned().filter(|p| keep(p)).map(|p| p.event.clone()).collect()
+        let is_in_slice = |id: &String| {
+            self.slice.as_ref().is_none_or(|slice| !slice.affected_elsewhere.contains(id))
+        };
+        let affected_ids =
+            || self.struck().into_keys().filter(is_in_slice).collect::<BTreeSet<_>>();
+        let ids_where = |keep: &dyn Fn(&PlannedEvent) -> bool| {
+            let selected = self.planned().filter(|planned| keep(planned));
+            selected.map(|planned| planned.event.clone()).collect()
         };
         match set {
-            EventSet::All => planned(&|_| true),
-            EventSet::Poison => planned(&|p| p.poison),
-            EventSet::Healthy => planned(&|p| !p.poison),
-            EventSet::Marked => planned(&|p| p.marked),
-            EventSet::Unmarked => planned(&|p| !p.marked),
-            EventSet::Struck => struck(),
+            EventSet::All => ids_where(&|_| true),
+            EventSet::Poison => ids_where(&|planned| planned.poison),
+            EventSet::Healthy => ids_where(&|planned| !planned.poison),
+            EventSet::Marked => ids_where(&|planned| planned.marked),
+            EventSet::Unmarked => ids_where(&|planned| !planned.marked),
+            EventSet::Struck => affected_ids(),
             EventSet::Unstruck => {
-                let struck = struck();
-                planned(&|p| !struck.contains(&p.event))
+                let affected = affected_ids();
+                ids_where(&|planned| !affected.contains(&planned.event))
             }
         }
     }
 
-    /// Events that a fault struck (its trigger fired on them), with the faults' ids.
+    /// Maps each event that triggered a fault to the ids of those faults.
     pub fn struck(&self) -> BTreeMap<String, Vec<String>> {
-        let mut struck: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut faults_by_event: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for event in self.global_events() {
             if let Event::Fault(step) = event
                 && let FaultStage::Triggered { event: Some(id), .. } = &step.stage
             {
-                struck.entry(id.clone()).or_default().push(step.fault.clone());
+                faults_by_event.entry(id.clone()).or_default().push(step.fault.clone());
             }
         }
-        struck
+        faults_by_event
     }
 
-    /// Claims of workers about points.
+    /// The workers' reports of reaching this failpoint.
     pub fn claims_at(&self, point: Point) -> impl Iterator<Item = &At> {
         self.events().filter_map(move |event| match event {
-            Event::ClaimAt(at) if at.point == point => Some(at),
+            Event::ClaimAt(hit) if hit.point == point => Some(hit),
             _ => None,
         })
     }
 
-    /// Claims of workers about calls.
+    /// The workers' reports of the outcomes of this operation.
     pub fn results(&self, operation: Operation) -> impl Iterator<Item = &CallResult> {
         self.events().filter_map(move |event| match event {
             Event::ClaimResult(result) if result.operation == operation => Some(result),
@@ -201,65 +201,61 @@ impl History {
         })
     }
 
-    /// Last words of a process (claims): the reason, and the error if there was one.
+    /// The reason and the error of each `bye` message from a process.
     pub fn byes<'a>(
         &'a self,
-        who: &'a Process,
+        sender: &'a Process,
     ) -> impl Iterator<Item = (&'a str, Option<&'a str>)> {
         self.global_events().filter_map(move |event| match event {
-            Event::ClaimBye { process, reason, error } if process == who => {
+            Event::ClaimBye { process, reason, error } if process == sender => {
                 Some((reason.as_str(), error.as_deref()))
             }
             _ => None,
         })
     }
 
-    /// How often each event was handed to a handler (claims), by event id.
+    /// The number of deliveries that workers reported, by event id.
     pub fn deliveries(&self) -> BTreeMap<String, u64> {
-        count(self.claims_at(Point::Received).map(|at| at.event.clone()))
+        count_by_id(self.claims_at(Point::Received).map(|hit| hit.event.clone()))
     }
 
-    /// Effect rows of the given read, in the order of the audit table.
-    pub fn audit(&self, why: ReadWhy) -> impl Iterator<Item = &AuditRow> {
+    /// The audit rows of one read, in commit order.
+    pub fn audit(&self, read: ReadWhy) -> impl Iterator<Item = &AuditRow> {
         self.events().filter_map(move |event| match event {
-            Event::AuditRow(row) if row.why == why => Some(row),
+            Event::AuditRow(row) if row.why == read => Some(row),
             _ => None,
         })
     }
 
-    /// Inserted effects by event id for one destination, by the final read of the audit table.
+    /// The number of rows that a destination inserted, by event id, according to the final read.
     pub fn effects(&self, destination: &str) -> BTreeMap<String, u64> {
-        count(
-            self.audit(ReadWhy::Final)
-                .filter(|row| row.operation == "INSERT" && row.destination == destination)
-                .map(|row| row.event.clone()),
-        )
+        let inserts = self
+            .audit(ReadWhy::Final)
+            .filter(|row| row.operation == "INSERT" && row.destination == destination);
+        count_by_id(inserts.map(|row| row.event.clone()))
     }
 
-    /// Messages that the observer read, if that read was completed; none of an aborted transaction.
-    pub fn log(&self, topic: TopicRole, why: ReadWhy) -> Option<Vec<&LogEntry>> {
-        let complete = self.global_events().any(|event| {
-            matches!(event, Event::LogRead { topic: t, why: w, .. } if *t == topic && *w == why)
+    /// The messages of a topic, except those of aborted transactions. Returns `None` unless the
+    /// read was completed.
+    pub fn log(&self, role: TopicRole, read: ReadWhy) -> Option<Vec<&LogEntry>> {
+        let is_complete = self.global_events().any(|event| {
+            matches!(event, Event::LogRead { topic, why, .. } if *topic == role && *why == read)
         });
-        complete.then(|| {
-            self.events()
-                .filter_map(|event| match event {
-                    Event::LogEntry(entry)
-                        if entry.topic == topic && entry.why == why && !entry.aborted =>
-                    {
-                        Some(entry)
-                    }
-                    _ => None,
-                })
-                .collect()
-        })
+        if !is_complete {
+            return None;
+        }
+        let entries = self.events().filter_map(|event| match event {
+            Event::LogEntry(entry) if entry.topic == role && entry.why == read => Some(entry),
+            _ => None,
+        });
+        Some(entries.filter(|entry| !entry.aborted).collect())
     }
 
-    /// The last reading of where a destination stands in a topic.
-    pub fn cursor(&self, topic: TopicRole, destination: &str, why: ReadWhy) -> Option<&Cursor> {
+    /// The last committed offsets or cursor that a read recorded for the named destination.
+    pub fn cursor(&self, role: TopicRole, name: &str, read: ReadWhy) -> Option<&Cursor> {
         self.global_events().rev().find_map(|event| match event {
-            Event::Stands { topic: t, destination: d, why: w, cursor }
-                if *t == topic && d == destination && *w == why =>
+            Event::Stands { topic, destination, why, cursor }
+                if *topic == role && destination == name && *why == read =>
             {
                 Some(cursor)
             }
@@ -267,29 +263,29 @@ impl History {
         })
     }
 
-    /// The last counts of a topic of the given read.
-    pub fn counts(&self, topic: TopicRole, why: ReadWhy) -> Option<&TopicCounts> {
+    /// The last statistics that a read recorded for a topic.
+    pub fn counts(&self, role: TopicRole, read: ReadWhy) -> Option<&TopicCounts> {
         self.global_events().rev().find_map(|event| match event {
-            Event::TopicCounts(counts) if counts.topic == topic && counts.why == why => {
+            Event::TopicCounts(counts) if counts.topic == role && counts.why == read => {
                 Some(counts)
             }
             _ => None,
         })
     }
 
-    /// Positions that the broker confirmed to a producer, by event id.
+    /// Maps each event with a producer acknowledgment to the positions that the broker returned.
     pub fn confirmed(&self) -> BTreeMap<String, Vec<Position>> {
-        let mut confirmed: BTreeMap<String, Vec<Position>> = BTreeMap::new();
+        let mut positions_by_event: BTreeMap<String, Vec<Position>> = BTreeMap::new();
         for result in self.results(Operation::Publish) {
             if result.outcome == CallOutcome::Ok {
-                let positions = confirmed.entry(result.event.clone()).or_default();
+                let positions = positions_by_event.entry(result.event.clone()).or_default();
                 positions.extend(result.position.clone());
             }
         }
-        confirmed
+        positions_by_event
     }
 
-    /// Steps of one fault, in order, with their times.
+    /// The steps of one fault, in order, each with its `at_us`.
     pub fn fault_steps<'a>(
         &'a self,
         fault: &'a str,
@@ -300,7 +296,7 @@ impl History {
         })
     }
 
-    /// Incarnations of workers that were started, in order.
+    /// The worker processes, in the order in which they were started.
     pub fn processes(&self) -> impl Iterator<Item = &Process> {
         self.global_events().filter_map(|event| match event {
             Event::WorkerStarted { process, .. } => Some(process),
@@ -309,7 +305,7 @@ impl History {
     }
 }
 
-fn count(ids: impl Iterator<Item = String>) -> BTreeMap<String, u64> {
+fn count_by_id(ids: impl Iterator<Item = String>) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for id in ids {
         *counts.entry(id).or_default() += 1;
@@ -331,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn records_are_whole_and_in_the_order_of_time() {
+    fn a_missing_record_or_a_decreasing_timestamp_is_rejected() {
         assert_eq!(parsed(&[(0, 5), (1, 5), (2, 9)]).unwrap().records().len(), 3);
         assert!(matches!(parsed(&[(0, 5), (2, 9)]), Err(HistoryError::Gap { line: 2, .. })));
         assert!(matches!(parsed(&[(0, 5), (1, 4)]), Err(HistoryError::Backwards { line: 2 })));

@@ -11,8 +11,8 @@ use super::event::{Event, Record};
 
 #[derive(Debug, Default)]
 pub(super) struct Index {
-    global: OnceLock<Vec<usize>>,
-    by_event: OnceLock<FxHashMap<String, Vec<usize>>>,
+    global_positions: OnceLock<Vec<usize>>,
+    positions_by_event: OnceLock<FxHashMap<String, Vec<usize>>>,
     cached: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
 }
 
@@ -22,11 +22,12 @@ impl Clone for Index {
     }
 }
 
-/// The event of a per-event record, empty for a message without an id. Other records are global.
+/// The workload event that a record belongs to, or `None` for a global record. It is empty for a
+/// message without an id.
 pub(super) fn event_of(record: &Record) -> Option<&str> {
     match &record.event {
         Event::Planned(planned) | Event::PlannedAgain(planned) => Some(&planned.event),
-        Event::ClaimAt(at) => Some(&at.event),
+        Event::ClaimAt(hit) => Some(&hit.event),
         Event::ClaimResult(result) => Some(&result.event),
         Event::AuditRow(row) => Some(&row.event),
         Event::LogEntry(entry) => Some(entry.event.as_deref().unwrap_or_default()),
@@ -67,11 +68,10 @@ impl History {
     /// The records that do not belong to one event, in order.
     pub(crate) fn global(&self) -> impl DoubleEndedIterator<Item = &Record> {
         let records = self.records();
-        let build = || (0..records.len()).filter(|at| event_of(&records[*at]).is_none()).collect();
-        self.index.global.get_or_init(build).iter().map(move |at| &records[*at])
+        let build = || (0..records.len()).filter(|i| event_of(&records[*i]).is_none()).collect();
+        self.index.global_positions.get_or_init(build).iter().map(move |i| &records[*i])
     }
 
-    /// The same without their times.
     pub(crate) fn global_events(&self) -> impl DoubleEndedIterator<Item = &Event> {
         self.global().map(|record| &record.event)
     }
@@ -87,21 +87,21 @@ impl History {
     /// The records of one event, with its probes and lock waits, in order.
     pub(crate) fn about<'a>(&'a self, event: &str) -> impl Iterator<Item = &'a Record> + use<'a> {
         let records = self.records();
-        let by_event = self.index.by_event.get_or_init(|| {
-            let mut by_event: FxHashMap<String, Vec<usize>> = FxHashMap::default();
-            for (at, record) in records.iter().enumerate() {
+        let positions_by_event = self.index.positions_by_event.get_or_init(|| {
+            let mut positions: FxHashMap<String, Vec<usize>> = FxHashMap::default();
+            for (position, record) in records.iter().enumerate() {
                 let id = match &record.event {
                     Event::Probe(probe) => Some(probe.event.as_str()),
                     Event::Blocked { event, .. } => Some(event.as_str()),
                     _ => event_of(record),
                 };
                 if let Some(id) = id {
-                    by_event.entry(id.to_owned()).or_default().push(at);
+                    positions.entry(id.to_owned()).or_default().push(position);
                 }
             }
-            by_event
+            positions
         });
-        by_event.get(event).into_iter().flatten().map(move |at| &records[*at])
+        positions_by_event.get(event).into_iter().flatten().map(move |i| &records[*i])
     }
 
     /// The result of `build` for this history, computed once.
@@ -113,8 +113,8 @@ impl History {
         // The function's type is the key, so it must not be a pointer or capture anything.
         const { assert!(size_of::<F>() == 0) };
         let lock = || self.index.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = lock().get(&TypeId::of::<F>()).cloned();
-        known.and_then(|known| known.downcast().ok()).unwrap_or_else(|| {
+        let entry = lock().get(&TypeId::of::<F>()).cloned();
+        entry.and_then(|value| value.downcast().ok()).unwrap_or_else(|| {
             let built = Arc::new(build(self));
             lock().insert(TypeId::of::<F>(), built.clone());
             built

@@ -1,6 +1,5 @@
-//! Evidence of a run: the recorder (the only writer) and the history (what all is judged by).
-//! Records go in while the run goes on; a sealed, ordered history comes out, from memory or disk.
-//! It must never be changed after it was sealed, and nothing in it may depend on who reads it.
+//! The evidence of a run. A [`Recorder`] writes each unit's observations to a file and seals it.
+//! Checks query that file as an immutable [`History`].
 
 pub mod cursor;
 pub mod event;

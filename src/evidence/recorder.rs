@@ -1,5 +1,4 @@
-//! Writes a history: gives each record its number and time, and redacts it.
-//! A failed write makes `seal` fail.
+//! Writes a history file. Gives each record its sequence number and timestamp, and redacts it.
 
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -8,10 +7,10 @@ use std::time::Instant;
 
 use super::event::{Event, FaultStage, FaultStep, Record};
 use super::index::event_of;
-use super::secrets::hide_in_json;
-use super::store::{BUFFER_BYTES, Sink};
+use super::secrets::redact_record;
+use super::store::{BUFFER_BYTES, FileWriter};
 
-/// A handle to the writer; clones write into the same history.
+/// Appends records to one history. Clones write to the same file.
 #[derive(Debug, Clone)]
 pub struct Recorder {
     shared: Arc<Shared>,
@@ -26,11 +25,11 @@ struct Shared {
 
 #[derive(Debug)]
 struct State {
-    out: BufWriter<Sink>,
-    next: u64,
-    failure: Option<std::io::Error>,
+    writer: BufWriter<FileWriter>,
+    next_seq: u64,
+    error: Option<std::io::Error>,
     sealed: bool,
-    triggered: Vec<Triggered>,
+    triggers: Vec<Triggered>,
 }
 
 /// When a fault was triggered, and by which event.
@@ -41,14 +40,11 @@ pub struct Triggered {
 }
 
 impl Recorder {
-    /// Opens a new history file; `epoch` is the start of the run, shared by all its histories.
-    /// A file that ends in `.zst` is compressed.
-    ///
-    /// # Errors
-    /// When the file cannot be created.
+    /// Creates a history file, which is compressed if its name ends in `.zst`. `epoch` is the
+    /// start of the run, and is the same for all of its histories.
     pub fn create(path: &Path, epoch: Instant) -> std::io::Result<Self> {
-        let out = BufWriter::with_capacity(BUFFER_BYTES, Sink::create(path)?);
-        let state = State { out, next: 0, failure: None, sealed: false, triggered: Vec::new() };
+        let writer = BufWriter::with_capacity(BUFFER_BYTES, FileWriter::create(path)?);
+        let state = State { writer, next_seq: 0, error: None, sealed: false, triggers: Vec::new() };
         let shared = Shared { path: path.to_owned(), epoch, state: Mutex::new(state) };
         Ok(Self { shared: Arc::new(shared) })
     }
@@ -58,64 +54,61 @@ impl Recorder {
         u64::try_from(self.shared.epoch.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// Where the history is written.
     pub fn path(&self) -> &Path {
         &self.shared.path
     }
 
-    /// Appends one event. A failed write is reported by `seal`; what comes after a seal is dropped.
+    /// Appends a record, unless the history is sealed. A write error is reported by `seal`.
     pub fn record(&self, event: Event) {
         let mut state = self.lock();
-        if state.sealed || state.failure.is_some() {
+        if state.sealed || state.error.is_some() {
             return;
         }
-        let record = Record { seq: state.next, at_us: self.now_us(), event };
+        let record = Record { seq: state.next_seq, at_us: self.now_us(), event };
         if let Event::Fault(FaultStep { stage: FaultStage::Triggered { event, .. }, .. }) =
             &record.event
         {
-            state.triggered.push(Triggered { at_us: record.at_us, event: event.clone() });
+            state.triggers.push(Triggered { at_us: record.at_us, event: event.clone() });
         }
-        state.next += 1;
-        if let Err(error) = write_line(&mut state.out, &record) {
-            state.failure = Some(error);
+        state.next_seq += 1;
+        if let Err(error) = write_record(&mut state.writer, &record) {
+            state.error = Some(error);
         }
     }
 
-    /// Triggers that were recorded, in their order: who kept more than a history can hold chooses
-    /// by them.
+    /// The fault triggers recorded so far, in order. The proxy sees more frames than a history can
+    /// store, so only those around a trigger are recorded.
     pub fn triggered(&self) -> Vec<Triggered> {
-        self.lock().triggered.clone()
+        self.lock().triggers.clone()
     }
 
-    /// Writes the last line and forces the file to disk.
-    ///
-    /// # Errors
-    /// When any write failed since the history was opened (a full disk, for example).
+    /// Writes the last record and syncs the file. Fails if any earlier write failed, for example
+    /// because the disk was full.
     pub fn seal(&self) -> std::io::Result<()> {
-        let records = self.lock().next;
+        let records = self.lock().next_seq;
         self.record(Event::Sealed { records });
         let mut state = self.lock();
         state.sealed = true;
-        if let Some(error) = state.failure.take() {
+        if let Some(error) = state.error.take() {
             return Err(error);
         }
-        state.out.get_mut().finish()
+        state.writer.get_mut().finish()
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic in another task must not cost the evidence gathered so far.
+        // A panic in another task must not lose the evidence gathered so far.
         self.shared.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn write_line(out: &mut BufWriter<Sink>, record: &Record) -> std::io::Result<()> {
-    let mut line = Vec::with_capacity(1024);
-    serde_json::to_writer(&mut line, record)?;
-    let line = hide_in_json(String::from_utf8(line).map_err(std::io::Error::other)?);
-    out.write_all(line.as_bytes())?;
-    out.write_all(b"\n")?;
+fn write_record(writer: &mut BufWriter<FileWriter>, record: &Record) -> std::io::Result<()> {
+    let mut json = Vec::with_capacity(1024);
+    serde_json::to_writer(&mut json, record)?;
+    let line = redact_record(String::from_utf8(json).map_err(std::io::Error::other)?);
+    writer.write_all(line.as_bytes())?;
+    writer.write_all(b"\n")?;
     // A killed runner leaves everything up to the last global record, such as a fault or the seal.
-    if event_of(record).is_none() { out.flush() } else { Ok(()) }
+    if event_of(record).is_none() { writer.flush() } else { Ok(()) }
 }
 
 #[cfg(test)]
@@ -127,22 +120,22 @@ mod tests {
     #[test]
     fn a_history_is_readable_only_once_it_is_sealed() {
         let dir = tempfile::tempdir().unwrap();
-        for (name, start) in [("a.ndjson", b'{'), ("a.ndjson.zst", 0x28)] {
+        for (name, first_byte) in [("a.ndjson", b'{'), ("a.ndjson.zst", 0x28)] {
             let path = dir.path().join(name);
             let recorder = Recorder::create(&path, Instant::now()).unwrap();
             let ordered = Event::Ordered { event: "e-0001".into(), transaction: 7 };
             recorder.record(ordered.clone());
             recorder.record(Event::Phase { name: "password=abc".into() });
-            assert_eq!(std::fs::read(&path).unwrap()[0], start);
+            assert_eq!(std::fs::read(&path).unwrap()[0], first_byte);
             assert!(History::read(&path).is_err() && History::read_global(&path).is_err());
             recorder.seal().unwrap();
-            let all = [
+            let expected = [
                 ordered,
                 Event::Phase { name: "password=***".into() },
                 Event::Sealed { records: 2 },
             ];
-            assert!(History::read(&path).unwrap().events().eq(&all));
-            assert!(History::read_global(&path).unwrap().events().eq(&all[1..]));
+            assert!(History::read(&path).unwrap().events().eq(&expected));
+            assert!(History::read_global(&path).unwrap().events().eq(&expected[1..]));
         }
     }
 }

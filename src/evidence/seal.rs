@@ -1,6 +1,4 @@
-//! Hashes that hold the evidence of a run together: of one file, and the root hash over all.
-//! Files, or their paths and hashes, come in; lowercase hexadecimal SHA-256 comes out.
-//! It must never depend on the order in which files are given, nor on where they are kept.
+//! SHA-256 hashes of evidence files, and a run's root hash over them, in lower-case hexadecimal.
 
 use std::fs::File;
 use std::io::Read;
@@ -8,30 +6,25 @@ use std::path::Path;
 
 use sha2::{Digest, Sha256};
 
-/// SHA-256 of some bytes.
 pub fn sha256_of(bytes: &[u8]) -> String {
     hexadecimal(&Sha256::digest(bytes))
 }
 
-/// SHA-256 of a file, read in pieces.
-///
-/// # Errors
-/// When it cannot be read to its end.
+/// Hashes a file in constant memory.
 pub fn sha256_of_file(path: &Path) -> std::io::Result<String> {
     let mut file = File::open(path)?;
-    let mut hash = Sha256::new();
-    let mut piece = vec![0; 1 << 16];
+    let mut hasher = Sha256::new();
+    let mut buffer = vec![0; 1 << 16];
     loop {
-        match file.read(&mut piece)? {
-            0 => return Ok(hexadecimal(&hash.finalize())),
-            length => hash.update(&piece[..length]),
+        match file.read(&mut buffer)? {
+            0 => return Ok(hexadecimal(&hasher.finalize())),
+            length => hasher.update(&buffer[..length]),
         }
     }
 }
 
-/// Root hash over (path below the output directory, SHA-256) of all files of the evidence: the
-/// SHA-256 of `sha256sum`'s own lines in the order of the paths, so that it can be checked without
-/// this program.
+/// Hashes `(path, SHA-256)` pairs, given in any order and relative to the output directory.
+/// It is the hash of `sha256sum`'s output sorted by path, so it can be checked without ackproof.
 pub fn root_hash(files: &[(String, String)]) -> String {
     let mut files: Vec<_> = files.iter().collect();
     files.sort();
@@ -62,13 +55,13 @@ mod tests {
     }
 
     #[test]
-    fn a_file_has_the_published_hash_of_its_bytes() {
+    fn a_file_hash_matches_the_published_test_vector() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("abc");
         std::fs::write(&path, "abc").expect("written");
         assert_eq!(sha256_of_file(&path).expect("a hash"), ABC);
         assert_eq!(sha256_of(b"abc"), ABC);
-        // Longer than one piece: all of it counts.
+        // Longer than the read buffer.
         let long = vec![7_u8; (1 << 16) + 3];
         std::fs::write(&path, &long).expect("written");
         assert_eq!(sha256_of_file(&path).expect("a hash"), sha256_of(&long));
@@ -76,17 +69,17 @@ mod tests {
     }
 
     #[test]
-    fn the_root_hash_is_that_of_the_lines_of_sha256sum() {
-        let one = [("abc".to_owned(), ABC.to_owned())];
-        assert_eq!(root_hash(&one), sha256_of(format!("{ABC}  abc\n").as_bytes()));
+    fn the_root_hash_is_the_hash_of_sha256sum_output() {
+        let single_file = [("abc".to_owned(), ABC.to_owned())];
+        assert_eq!(root_hash(&single_file), sha256_of(format!("{ABC}  abc\n").as_bytes()));
     }
 
     #[test]
-    fn the_root_hash_forgets_the_order_and_nothing_else() {
+    fn the_root_hash_depends_on_paths_and_contents_but_not_on_order() {
         let root = root_hash(&files());
-        let mut turned = files();
-        turned.reverse();
-        assert_eq!(root_hash(&turned), root);
+        let mut reversed = files();
+        reversed.reverse();
+        assert_eq!(root_hash(&reversed), root);
         let mut renamed = files();
         renamed[0].0.push('x');
         assert_ne!(root_hash(&renamed), root);

@@ -21,21 +21,17 @@ pub(crate) use self::known::{keep_identifiers, register};
 pub(crate) use self::references::{externalize, inherit, register_process, resolve, unresolved};
 use super::seal::sha256_of;
 
-/// What stands in the place of a secret.
-const HIDDEN: &str = "***";
+const MASK: &str = "***";
+/// A pattern must not match this: event ids are not secret, and the checks depend on them.
+const SAMPLE_EVENT_ID: &str = "e-0001";
 
-/// What evidence cannot do without: nothing is secret in an id of the workload.
-const EVENT: &str = "e-0001";
+static USER_PATTERNS: OnceLock<Vec<Regex>> = OnceLock::new();
 
-/// Patterns of the user, for as long as the program runs.
-static OWN: OnceLock<Vec<Regex>> = OnceLock::new();
-
-/// Reads patterns, a regular expression a line; `#` begins a comment.
-///
-/// # Errors
-/// A sentence for each line that is none, or that would hide what the evidence rests on.
+/// Parses one regular expression per line. A line that starts with `#` is a comment.
+/// Returns an error for each line that is invalid or would redact all evidence.
 pub fn patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
-    let (mut patterns, mut problems) = (Vec::new(), Vec::new());
+    let mut patterns = Vec::new();
+    let mut problems = Vec::new();
     for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
         if line.is_empty() || line.starts_with('#') {
             continue;
@@ -43,13 +39,13 @@ pub fn patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
         match Regex::new(line) {
             Err(error) => {
                 let error = error.to_string();
-                let why = error.lines().last().unwrap_or_default();
-                problems.push(format!("line {number} is not a valid regular expression: {why}"));
+                let reason = error.lines().last().unwrap_or_default();
+                problems.push(format!("line {number} is not a valid regular expression: {reason}"));
             }
-            Ok(pattern) if pattern.is_match("") || pattern.is_match(EVENT) => {
-                let what = "an empty string or an event id, which would redact all evidence; use \
+            Ok(pattern) if pattern.is_match("") || pattern.is_match(SAMPLE_EVENT_ID) => {
+                let detail = "an empty string or an event id, which would redact all evidence; use \
                      a narrower pattern";
-                problems.push(format!("line {number} matches {what}"));
+                problems.push(format!("line {number} matches {detail}"));
             }
             Ok(pattern) => patterns.push(pattern),
         }
@@ -57,57 +53,58 @@ pub fn patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
     if problems.is_empty() { Ok(patterns) } else { Err(problems) }
 }
 
-/// Hides what fits these patterns, too, from now on. Only the first call counts.
+/// Also redacts matches of these patterns from now on. Only the first call has an effect.
 pub fn hide_also(patterns: Vec<Regex>) {
-    let _ = OWN.set(patterns);
+    let _ = USER_PATTERNS.set(patterns);
 }
 
-fn own() -> &'static [Regex] {
-    OWN.get().map_or(&[], Vec::as_slice)
+fn user_patterns() -> &'static [Regex] {
+    USER_PATTERNS.get().map_or(&[], Vec::as_slice)
 }
 
-/// Replaces each secret in a text with `***`.
+/// Replaces each secret in a string with `***`.
 pub fn hide(text: &str) -> Cow<'_, str> {
     // A single word can be an identifier that a check depends on.
     let scope = if text.contains(char::is_whitespace) { Scope::All } else { Scope::Distinctive };
-    hide_in_scope(text, scope)
+    redact_in_scope(text, scope)
 }
 
-fn hide_in_scope(text: &str, scope: Scope) -> Cow<'_, str> {
+fn redact_in_scope(text: &str, scope: Scope) -> Cow<'_, str> {
     let mut ranges = known::find(text, scope);
-    let named = detect::find(text).into_iter().map(|(_, range)| range);
-    ranges.extend(named.filter(|range| !references::is_placeholder(&text[range.clone()])));
-    without(masked(text, ranges), own())
+    let detected = detect::find(text).into_iter().map(|(_, range)| range);
+    ranges.extend(detected.filter(|range| !references::is_placeholder(&text[range.clone()])));
+    mask_matches(mask_ranges(text, ranges), user_patterns())
 }
 
 /// The value of a setting, for display.
 pub(crate) fn hide_setting(name: &str, value: &str) -> String {
     let is_harmless = detect::is_ordinary(value) || references::is_placeholder(value);
     if detect::is_secret_name(name) && !is_harmless {
-        return HIDDEN.to_owned();
+        return MASK.to_owned();
     }
-    hide_in_scope(value, Scope::All).into_owned()
+    redact_in_scope(value, Scope::All).into_owned()
 }
 
 /// Redacts the user's patterns and distinctive known values in a document, such as a plan.
 /// Returns `None` if there are no patterns and the document has no such value.
-pub fn without_own(value: &Value) -> Option<Value> {
-    let mut redacted = value.clone();
-    each_text(&mut redacted, "", &|_, text| {
-        without(masked(text, known::find(text, Scope::Distinctive)), own()).into_owned()
+pub fn without_own(document: &Value) -> Option<Value> {
+    let mut redacted = document.clone();
+    replace_strings(&mut redacted, "", &|_, text| {
+        let masked = mask_ranges(text, known::find(text, Scope::Distinctive));
+        mask_matches(masked, user_patterns()).into_owned()
     });
-    (!own().is_empty() || redacted != *value).then_some(redacted)
+    (!user_patterns().is_empty() || redacted != *document).then_some(redacted)
 }
 
-fn without<'a>(text: Cow<'a, str>, patterns: &[Regex]) -> Cow<'a, str> {
-    patterns.iter().fold(text, |text, pattern| match pattern.replace_all(&text, NoExpand(HIDDEN)) {
-        Cow::Owned(hidden) => Cow::Owned(hidden),
+fn mask_matches<'a>(text: Cow<'a, str>, patterns: &[Regex]) -> Cow<'a, str> {
+    patterns.iter().fold(text, |text, pattern| match pattern.replace_all(&text, NoExpand(MASK)) {
+        Cow::Owned(masked) => Cow::Owned(masked),
         Cow::Borrowed(_) => text,
     })
 }
 
 /// Sorts ranges and joins those that overlap.
-fn merged(mut ranges: Vec<Range<usize>>) -> Vec<Range<usize>> {
+fn merge_ranges(mut ranges: Vec<Range<usize>>) -> Vec<Range<usize>> {
     ranges.sort_by_key(|range| range.start);
     ranges.dedup_by(|next, kept| {
         let overlaps = next.start < kept.end;
@@ -119,68 +116,71 @@ fn merged(mut ranges: Vec<Range<usize>>) -> Vec<Range<usize>> {
     ranges
 }
 
-fn masked(text: &str, ranges: Vec<Range<usize>>) -> Cow<'_, str> {
+fn mask_ranges(text: &str, ranges: Vec<Range<usize>>) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
-    for range in merged(ranges).into_iter().rev() {
-        text.to_mut().replace_range(range, HIDDEN);
+    for range in merge_ranges(ranges).into_iter().rev() {
+        text.to_mut().replace_range(range, MASK);
     }
     text
 }
 
-/// Redacts one record of a history.
-pub(super) fn hide_in_json(line: String) -> String {
+/// Redacts one JSON line of a history.
+pub(super) fn redact_record(line: String) -> String {
     // Every message has a field `key`, which is not a secret name.
-    let is_message_key = |at| line[..at].ends_with(",\"") && line[at..].starts_with("key\":");
-    let has_name = detect::has_hint(&line, is_message_key);
-    if own().is_empty() && !has_name && !known::has_hint(&line) {
+    let is_message_key =
+        |offset| line[..offset].ends_with(",\"") && line[offset..].starts_with("key\":");
+    let may_have_secret_name = detect::has_hint(&line, is_message_key);
+    if user_patterns().is_empty() && !may_have_secret_name && !known::has_hint(&line) {
         return line;
     }
     let Ok(original) = serde_json::from_str::<Value>(&line) else { return line };
-    let mut value = original.clone();
-    each_text(&mut value, "", &hide_field);
+    let mut record = original.clone();
+    replace_strings(&mut record, "", &redact_field);
+    // Database rows are redacted again from their originals, this time with hashes.
     let rows = original.pointer("/event/table/rows").and_then(Value::as_array);
     for (index, row) in rows.into_iter().flatten().enumerate() {
-        if let Some(values) = value.pointer_mut(&format!("/event/table/rows/{index}/values")) {
+        if let Some(values) = record.pointer_mut(&format!("/event/table/rows/{index}/values")) {
             values.clone_from(&row["values"]);
-            each_text(values, "", &hide_column);
+            replace_strings(values, "", &redact_column);
         }
     }
-    if let Some(row) = original["event"]["audit_row"]["values"].as_str().and_then(hide_audit_row) {
-        value["event"]["audit_row"]["values"] = Value::String(row);
+    let audit_row = original["event"]["audit_row"]["values"].as_str();
+    if let Some(row) = audit_row.and_then(redact_audit_row) {
+        record["event"]["audit_row"]["values"] = Value::String(row);
     }
     // Serialising again can change the order of the fields.
-    if value == original { line } else { value.to_string() }
+    if record == original { line } else { record.to_string() }
 }
 
-fn hide_field(name: &str, text: &str) -> String {
+fn redact_field(name: &str, text: &str) -> String {
     if detect::is_secret_name(name) && !text.is_empty() {
-        return HIDDEN.to_owned();
+        return MASK.to_owned();
     }
     hide(text).into_owned()
 }
 
 /// Adds a hash to a redacted value, so that different rows stay different.
-fn hide_column(name: &str, text: &str) -> String {
-    let hidden = hide_field(name, text);
-    if hidden == text { hidden } else { format!("{hidden}#{}", &sha256_of(text.as_bytes())[..16]) }
+fn redact_column(name: &str, text: &str) -> String {
+    let masked = redact_field(name, text);
+    if masked == text { masked } else { format!("{masked}#{}", &sha256_of(text.as_bytes())[..16]) }
 }
 
 /// Checks parse the row, so it must remain valid JSON.
-fn hide_audit_row(text: &str) -> Option<String> {
+fn redact_audit_row(text: &str) -> Option<String> {
     let original: Value = serde_json::from_str(text).ok()?;
     let mut row = original.clone();
-    each_text(&mut row, "", &hide_column);
+    replace_strings(&mut row, "", &redact_column);
     let text = if row == original { text.to_owned() } else { row.to_string() };
-    Some(without(Cow::Owned(text), own()).into_owned())
+    Some(mask_matches(Cow::Owned(text), user_patterns()).into_owned())
 }
 
-/// Replaces each string, given the name of its field.
-fn each_text(value: &mut Value, name: &str, hidden: &impl Fn(&str, &str) -> String) {
+/// Replaces each string in a JSON value with `replace(field name, string)`.
+fn replace_strings(value: &mut Value, name: &str, replace: &impl Fn(&str, &str) -> String) {
     match value {
-        Value::String(text) => *text = hidden(name, text),
-        Value::Array(items) => items.iter_mut().for_each(|item| each_text(item, "", hidden)),
+        Value::String(text) => *text = replace(name, text),
+        Value::Array(items) => items.iter_mut().for_each(|item| replace_strings(item, "", replace)),
         Value::Object(fields) => {
-            fields.iter_mut().for_each(|(name, field)| each_text(field, name, hidden));
+            fields.iter_mut().for_each(|(name, field)| replace_strings(field, name, replace));
         }
         _ => {}
     }
@@ -191,8 +191,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_hidden_wherever_they_stand() {
-        for (said, shown) in [
+    fn secrets_are_redacted_in_urls_assignments_options_and_headers() {
+        for (text, redacted) in [
             ("postgres://app:pa55@db:5432/x failed", "postgres://app:***@db:5432/x failed"),
             ("a pulsar+ssl://u:p:q@h, amqp://u2:p2@h", "a pulsar+ssl://u:***@h, amqp://u2:***@h"),
             ("password=abc&x=1 token: 'xyz' z", "password=***&x=1 token: '***' z"),
@@ -203,28 +203,28 @@ mod tests {
             ("Invalid token: eyJhbGciOi9", "Invalid token: ***"),
             ("Authorization: Bearer eyJhbGciOi.J9.x end", "Authorization: Bearer *** end"),
         ] {
-            assert_eq!(hide(said), shown);
-            assert_eq!(hide(shown), shown, "twice is as good as once");
+            assert_eq!(hide(text), redacted);
+            assert_eq!(hide(redacted), redacted, "redaction is idempotent");
         }
     }
 
     #[test]
-    fn what_fits_a_pattern_of_the_user_is_hidden_too() {
-        let own = patterns("# customers\n\nACME-[0-9]+\n(?i)blue whale\n").expect("patterns");
-        let said = "ACME-17 asked for the Blue Whale, $1";
-        assert_eq!(without(Cow::Borrowed(said), &own), "*** asked for the ***, $1");
-        assert!(matches!(without(Cow::Borrowed("nothing"), &own), Cow::Borrowed(_)));
+    fn matches_of_user_patterns_are_redacted() {
+        let parsed = patterns("# customers\n\nACME-[0-9]+\n(?i)blue whale\n").expect("patterns");
+        let text = "ACME-17 asked for the Blue Whale, $1";
+        assert_eq!(mask_matches(Cow::Borrowed(text), &parsed), "*** asked for the ***, $1");
+        assert!(matches!(mask_matches(Cow::Borrowed("nothing"), &parsed), Cow::Borrowed(_)));
     }
 
     #[test]
-    fn patterns_that_are_none_or_hide_everything_are_refused() {
+    fn invalid_or_too_broad_patterns_are_rejected() {
         let problems = patterns("fine\n(\n.*\n[0-9]+\n").expect_err("three are wrong");
-        let begin: Vec<&str> = problems.iter().filter_map(|own| own.get(..14)).collect();
-        assert_eq!(begin, ["line 2 is not ", "line 3 matches", "line 4 matches"], "{problems:?}");
+        let starts: Vec<&str> = problems.iter().filter_map(|problem| problem.get(..14)).collect();
+        assert_eq!(starts, ["line 2 is not ", "line 3 matches", "line 4 matches"], "{problems:?}");
     }
 
     #[test]
-    fn what_is_no_secret_stays_as_it_is() {
+    fn text_without_secrets_is_unchanged() {
         for text in [
             "",
             "no password here",
@@ -240,16 +240,16 @@ mod tests {
             assert!(matches!(hide(text), Cow::Borrowed(_)), "{text}");
         }
         let line = r#"{"b":"http://x","a":{"token_count":"3"}}"#;
-        assert_eq!(hide_in_json(line.to_owned()), line);
+        assert_eq!(redact_record(line.to_owned()), line);
     }
 
     #[test]
-    fn options_with_such_names_have_no_value_in_the_evidence() {
+    fn record_fields_with_secret_names_are_redacted() {
         let line = r#"{"effective":{"client.id":"c","sasl.password":"a b"},"error":"x://u:p@h"}"#;
-        let hidden =
+        let redacted =
             r#"{"effective":{"client.id":"c","sasl.password":"***"},"error":"x://u:***@h"}"#;
-        assert_eq!(hide_in_json(line.to_owned()), hidden);
+        assert_eq!(redact_record(line.to_owned()), redacted);
         let line = r#"{"a":1,"key":"k-1","x-api-key":"abc"}"#;
-        assert_eq!(hide_in_json(line.to_owned()), line.replace("abc", "***"));
+        assert_eq!(redact_record(line.to_owned()), line.replace("abc", "***"));
     }
 }

@@ -1,14 +1,14 @@
-//! Gives the judge one history at a time, from memory or from disk, whole or in slices.
+//! Loads a run's histories for judging, one at a time: from memory or disk, whole or in slices.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use super::History;
-use super::slices::Slices;
+use super::slices::SlicedHistory;
 use super::store::is_compressed;
 
-/// By unit, the file of its history or the reason why it cannot be used.
+/// Maps a unit id to its history file, or to the reason why that file cannot be used.
 pub(crate) type Files = BTreeMap<String, Result<PathBuf, String>>;
 
 /// The histories of a run.
@@ -22,32 +22,35 @@ impl<'a> Source<'a> {
     /// Returns `None` for a unit that never ran.
     pub(crate) fn whole(self, unit: &str) -> Option<Result<Cow<'a, History>, String>> {
         Some(match self {
-            Self::Memory(all) => all.get(unit)?.as_ref().map(Cow::Borrowed).map_err(String::clone),
-            Self::Disk(all) => all.get(unit)?.clone().and_then(|path| {
+            Self::Memory(histories) => {
+                histories.get(unit)?.as_ref().map(Cow::Borrowed).map_err(String::clone)
+            }
+            Self::Disk(files) => files.get(unit)?.clone().and_then(|path| {
                 History::read(&path).map(Cow::Owned).map_err(|error| error.to_string())
             }),
         })
     }
 
-    /// The unit's file, if it is compressed.
+    /// The unit's file, if it is large enough to be compressed.
     pub(crate) fn large(self, unit: &str) -> Option<&'a PathBuf> {
-        let Self::Disk(all) = self else { return None };
-        all.get(unit)?.as_ref().ok().filter(|path| is_compressed(path))
+        let Self::Disk(files) = self else { return None };
+        files.get(unit)?.as_ref().ok().filter(|path| is_compressed(path))
     }
 
+    /// Loads a history in slices if that is allowed and possible, and otherwise whole.
     pub(crate) fn load(self, unit: &str, may_slice: bool) -> Option<Result<Loaded<'a>, String>> {
-        match self.large(unit).filter(|_| may_slice).map(|path| Slices::read(path)) {
-            Some(Ok(Some(slices))) => Some(Ok(Loaded::Sliced(slices))),
+        match self.large(unit).filter(|_| may_slice).map(|path| SlicedHistory::read(path)) {
+            Some(Ok(Some(history))) => Some(Ok(Loaded::Sliced(history))),
             Some(Err(error)) => Some(Err(error.to_string())),
             Some(Ok(None)) | None => Some(self.whole(unit)?.map(Loaded::Whole)),
         }
     }
 }
 
-/// One history. A whole one is its own only slice.
+/// A loaded history. A whole one is treated as a single slice.
 pub(crate) enum Loaded<'a> {
     Whole(Cow<'a, History>),
-    Sliced(Slices),
+    Sliced(SlicedHistory),
 }
 
 impl Loaded<'_> {
@@ -55,7 +58,7 @@ impl Loaded<'_> {
     pub(crate) fn global(&self) -> &History {
         match self {
             Self::Whole(history) => history,
-            Self::Sliced(slices) => slices.global(),
+            Self::Sliced(history) => history.global(),
         }
     }
 
@@ -64,7 +67,7 @@ impl Loaded<'_> {
         let events: BTreeSet<&str> = events.iter().map(String::as_str).collect();
         match self {
             Self::Whole(_) => Ok(Cow::Borrowed(self.global())),
-            Self::Sliced(slices) => slices.excerpt(&events).map(Cow::Owned),
+            Self::Sliced(history) => history.excerpt(&events).map(Cow::Owned),
         }
     }
 
@@ -75,7 +78,7 @@ impl Loaded<'_> {
     ) -> Result<Vec<T>, String> {
         match self {
             Self::Whole(_) => Ok(vec![examine(self.global())]),
-            Self::Sliced(slices) => slices.map(examine),
+            Self::Sliced(history) => history.map(examine),
         }
     }
 }

@@ -8,18 +8,20 @@ use std::path::Path;
 
 use super::HistoryError;
 use super::event::Record;
-use super::history::{Sequence, parse_record};
+use super::history::{OrderValidator, parse_record};
 use super::index::is_per_event;
 
 /// The history of a workload with at least this many events is compressed.
-const LARGE: u32 = 10_000;
+const COMPRESS_FROM_EVENTS: u32 = 10_000;
+/// For histories, this level is both faster and smaller than the default.
+pub(super) const COMPRESSION_LEVEL: i32 = 1;
 pub(super) const BUFFER_BYTES: usize = 128 * 1024;
-/// Blocks that are decompressed while the previous ones are visited.
-const BLOCKS_AHEAD: usize = 32;
+/// The number of blocks that are decompressed while the previous ones are visited.
+const READ_AHEAD_BLOCKS: usize = 32;
 
-/// The path of a unit's history below the output directory.
+/// The path of a unit's history, relative to the output directory.
 pub(crate) fn history_path(unit: &str, events: u32) -> String {
-    format!("histories/{unit}.ndjson{}", if events < LARGE { "" } else { ".zst" })
+    format!("histories/{unit}.ndjson{}", if events < COMPRESS_FROM_EVENTS { "" } else { ".zst" })
 }
 
 /// The unit that a file in `histories/` is named after.
@@ -31,25 +33,22 @@ pub(crate) fn is_compressed(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "zst")
 }
 
-/// For histories, this level is both faster and smaller than the default.
-const LEVEL: i32 = 1;
-
 /// A history file that is being written.
-pub(super) enum Sink {
+pub(super) enum FileWriter {
     Plain(File),
     Compressed(zstd::Encoder<'static, File>),
 }
 
-impl Sink {
+impl FileWriter {
     pub(super) fn create(path: &Path) -> io::Result<Self> {
         let file = File::create(path)?;
-        match is_compressed(path) {
-            true => zstd::Encoder::new(file, LEVEL).map(Self::Compressed),
-            false => Ok(Self::Plain(file)),
+        if is_compressed(path) {
+            return zstd::Encoder::new(file, COMPRESSION_LEVEL).map(Self::Compressed);
         }
+        Ok(Self::Plain(file))
     }
 
-    /// Completes the file and forces it to disk.
+    /// Completes the file and syncs it to disk.
     pub(super) fn finish(&mut self) -> io::Result<()> {
         match self {
             Self::Plain(file) => file.sync_all(),
@@ -60,7 +59,7 @@ impl Sink {
         }
     }
 
-    fn writer(&mut self) -> &mut dyn Write {
+    fn inner(&mut self) -> &mut dyn Write {
         match self {
             Self::Plain(file) => file,
             Self::Compressed(encoder) => encoder,
@@ -68,19 +67,19 @@ impl Sink {
     }
 }
 
-impl Write for Sink {
+impl Write for FileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.writer().write(bytes)
+        self.inner().write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.writer().flush()
+        self.inner().flush()
     }
 }
 
-impl std::fmt::Debug for Sink {
+impl std::fmt::Debug for FileWriter {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Sink").finish_non_exhaustive()
+        f.debug_struct("FileWriter").finish_non_exhaustive()
     }
 }
 
@@ -90,19 +89,19 @@ pub(crate) struct Line<'a> {
     pub at_us: u64,
     /// The name of the record's kind, such as `claim_at`.
     pub kind: &'a str,
-    /// The event of a per-event record, up to its first quote and with JSON escapes.
+    /// The event id of a per-event record, up to its first quote and with JSON escapes.
     pub event: Option<&'a str>,
     pub(super) text: &'a str,
 }
 
 impl<'a> Line<'a> {
     /// Accepts only the layout that serialising a `Record` produces.
-    pub(super) fn of(text: &'a str) -> Option<Self> {
-        let (seq, rest) = until(text.strip_prefix(r#"{"seq":"#)?, b',')?;
-        let (at_us, rest) = until(rest.strip_prefix(r#""at_us":"#)?, b',')?;
+    pub(super) fn from_text(text: &'a str) -> Option<Self> {
+        let (seq, rest) = split_at_byte(text.strip_prefix(r#"{"seq":"#)?, b',')?;
+        let (at_us, rest) = split_at_byte(rest.strip_prefix(r#""at_us":"#)?, b',')?;
         let rest = rest.strip_prefix(r#""event":"#)?.trim_start_matches('{');
-        let (kind, rest) = until(rest.strip_prefix('"')?, b'"')?;
-        let event = if is_per_event(kind) { Some(field(rest, br#""event":"#)?) } else { None };
+        let (kind, rest) = split_at_byte(rest.strip_prefix('"')?, b'"')?;
+        let event = if is_per_event(kind) { Some(raw_field(rest, br#""event":"#)?) } else { None };
         Some(Self { seq: seq.parse().ok()?, at_us: at_us.parse().ok()?, kind, event, text })
     }
 
@@ -112,71 +111,71 @@ impl<'a> Line<'a> {
 }
 
 /// Splits at an ASCII byte. For short fields this is faster than `split_once`.
-fn until(text: &str, end: u8) -> Option<(&str, &str)> {
-    let at = text.bytes().position(|byte| byte == end)?;
-    Some((&text[..at], &text[at + 1..]))
+fn split_at_byte(text: &str, delimiter: u8) -> Option<(&str, &str)> {
+    let index = text.bytes().position(|byte| byte == delimiter)?;
+    Some((&text[..index], &text[index + 1..]))
 }
 
-/// The string that follows the first `label`; empty for null.
-pub(super) fn field<'a, const N: usize>(text: &'a str, label: &[u8; N]) -> Option<&'a str> {
+/// The JSON string that follows the first `label`, with its escapes. It is empty for null.
+pub(super) fn raw_field<'a, const N: usize>(text: &'a str, label: &[u8; N]) -> Option<&'a str> {
     // The label is near the start, where this is faster than setting up a string search.
-    let at = text.as_bytes().windows(N).position(|bytes| bytes == label)?;
-    let value = text.get(at + N..)?;
+    let start = text.as_bytes().windows(N).position(|bytes| bytes == label)?;
+    let value = text.get(start + N..)?;
     match value.strip_prefix('"') {
-        Some(value) => Some(until(value, b'"')?.0),
+        Some(value) => Some(split_at_byte(value, b'"')?.0),
         None => value.starts_with("null").then_some(""),
     }
 }
 
-pub(super) fn unreadable(path: &Path, source: io::Error) -> HistoryError {
+pub(super) fn read_error(path: &Path, source: io::Error) -> HistoryError {
     HistoryError::Unreadable { path: path.display().to_string(), source }
 }
 
-pub(super) fn each_line<E: From<HistoryError>>(
+pub(super) fn for_each_line<E: From<HistoryError>>(
     path: &Path,
     mut visit: impl FnMut(&str) -> Result<(), E>,
 ) -> Result<(), E> {
-    let failed = |source| unreadable(path, source);
-    let file = File::open(path).map_err(failed)?;
+    let io_error = |source| read_error(path, source);
+    let file = File::open(path).map_err(io_error)?;
     let mut visit_block =
-        |block: io::Result<String>| lines(&block.map_err(failed)?).try_for_each(&mut visit);
+        |block: io::Result<String>| lines(&block.map_err(io_error)?).try_for_each(&mut visit);
     if !is_compressed(path) {
-        return blocks(file).try_for_each(visit_block);
+        return read_blocks(file).try_for_each(visit_block);
     }
-    let mut blocks = blocks(zstd::Decoder::new(file).map_err(failed)?);
-    let mut ready = Vec::from_iter(blocks.next());
-    while !ready.is_empty() {
-        let mut next = Vec::new();
+    let mut blocks = read_blocks(zstd::Decoder::new(file).map_err(io_error)?);
+    let mut batch = Vec::from_iter(blocks.next());
+    while !batch.is_empty() {
+        let mut next_batch = Vec::new();
         rayon::in_place_scope(|scope| {
-            scope.spawn(|_| next.extend(blocks.by_ref().take(BLOCKS_AHEAD)));
-            ready.into_iter().try_for_each(&mut visit_block)
+            scope.spawn(|_| next_batch.extend(blocks.by_ref().take(READ_AHEAD_BLOCKS)));
+            batch.into_iter().try_for_each(&mut visit_block)
         })?;
-        ready = next;
+        batch = next_batch;
     }
     Ok(())
 }
 
-/// Reads runs of whole lines.
-fn blocks(source: impl Read) -> impl Iterator<Item = io::Result<String>> {
+/// Reads blocks of about `BUFFER_BYTES`, each of which ends at the end of a line.
+fn read_blocks(source: impl Read) -> impl Iterator<Item = io::Result<String>> {
     let mut reader = BufReader::new(source);
-    let mut next = move || {
+    let mut read_block = move || {
         let mut block = Vec::with_capacity(2 * BUFFER_BYTES);
         reader.by_ref().take(BUFFER_BYTES as u64).read_to_end(&mut block)?;
         reader.read_until(b'\n', &mut block)?;
-        let invalid = "stream did not contain valid UTF-8";
-        String::from_utf8(block).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, invalid))
+        let message = "stream did not contain valid UTF-8";
+        String::from_utf8(block).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, message))
     };
     std::iter::from_fn(move || {
-        Some(next()).filter(|block| !block.as_ref().is_ok_and(String::is_empty))
+        Some(read_block()).filter(|block| !block.as_ref().is_ok_and(String::is_empty))
     })
 }
 
 /// Like [`str::lines`], with a vectorised search.
 pub(super) fn lines(mut text: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
-        let end = memchr::memchr(b'\n', text.as_bytes()).map_or(text.len(), |at| at + 1);
-        let line;
-        (line, text) = text.split_at(end);
+        let end = memchr::memchr(b'\n', text.as_bytes()).map_or(text.len(), |newline| newline + 1);
+        let (line, rest) = text.split_at(end);
+        text = rest;
         (end > 0).then(|| line.trim_end_matches(['\r', '\n']))
     })
 }
@@ -186,22 +185,23 @@ pub(crate) fn scan<E: From<HistoryError>>(
     path: &Path,
     mut visit: impl FnMut(&Line<'_>) -> Result<(), E>,
 ) -> Result<(), E> {
-    let (mut sequence, mut is_sealed) = (Sequence::default(), false);
-    each_line(path, |text| {
-        let number = sequence.line();
-        let rewritten;
-        let line = match Line::of(text) {
+    let mut validator = OrderValidator::default();
+    let mut is_sealed = false;
+    for_each_line(path, |text| {
+        let number = validator.line_number();
+        let reserialised;
+        let line = match Line::from_text(text) {
             Some(line) => line,
             // Redaction can change the order of the fields.
             None => {
                 let malformed = |source| HistoryError::Malformed { line: number, source };
-                rewritten =
-                    serde_json::to_string(&parse_record(text, number)?).map_err(malformed)?;
+                let record = parse_record(text, number)?;
+                reserialised = serde_json::to_string(&record).map_err(malformed)?;
                 let unknown = || malformed(serde::de::Error::custom("unknown record layout"));
-                Line::of(&rewritten).ok_or_else(unknown)?
+                Line::from_text(&reserialised).ok_or_else(unknown)?
             }
         };
-        sequence.advance(line.seq, line.at_us)?;
+        validator.advance(line.seq, line.at_us)?;
         is_sealed = line.kind == "sealed";
         visit(&line)
     })?;
@@ -214,16 +214,18 @@ mod tests {
     use super::*;
     use crate::evidence::index::event_of;
 
-    fn compare_below(path: &Path) -> usize {
+    /// Checks every history at or below `path`, and returns the number of records.
+    fn check_records(path: &Path) -> usize {
         if path.is_dir() {
-            return path.read_dir().unwrap().map(|own| compare_below(&own.unwrap().path())).sum();
+            let entries = path.read_dir().unwrap();
+            return entries.map(|entry| check_records(&entry.unwrap().path())).sum();
         }
         if unit_of(path.to_str().unwrap()).is_none() {
             return 0;
         }
         let text = std::fs::read_to_string(path).unwrap();
         for text in text.lines() {
-            let line = Line::of(text).unwrap();
+            let line = Line::from_text(text).unwrap();
             let record = line.parse().unwrap();
             let expected = (record.seq, record.at_us, event_of(&record));
             assert_eq!((line.seq, line.at_us, line.event), expected, "{text}");
@@ -233,14 +235,14 @@ mod tests {
 
     #[test]
     fn the_first_fields_agree_with_the_parsed_record() {
-        assert!(compare_below(Path::new("fixtures/histories/records.ndjson")) > 50);
-        assert!(compare_below(Path::new("fixtures/replays")) > 1000);
+        assert!(check_records(Path::new("fixtures/histories/records.ndjson")) > 50);
+        assert!(check_records(Path::new("fixtures/replays")) > 1000);
     }
 
     #[test]
     fn lines_stay_whole_across_blocks() {
         let text = format!("a\r\n\n{}\n{}end", "é".repeat(BUFFER_BYTES), "€uro\n".repeat(99_999));
-        let blocks: Vec<String> = blocks(text.as_bytes()).map(Result::unwrap).collect();
+        let blocks: Vec<String> = read_blocks(text.as_bytes()).map(Result::unwrap).collect();
         assert!(blocks.len() > 2);
         assert!(blocks.iter().flat_map(|block| lines(block)).eq(text.lines()));
     }

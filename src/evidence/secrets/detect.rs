@@ -1,4 +1,4 @@
-//! Recognises secrets by their name or position in a text.
+//! Recognises secrets by their name or their position in a string, without knowing their values.
 
 use std::ops::Range;
 use std::sync::LazyLock;
@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use aho_corasick::{AhoCorasick, MatchKind};
 
 /// Endings of secret names, in lower case and without separators.
-const ENDINGS: &str = "password passwd passphrase secret token credential credentials apikey \
+const SUFFIXES: &str = "password passwd passphrase secret token credential credentials apikey \
     accesskey secretkey privatekey signingkey encryptionkey accountkey keypem jaasconfig \
     authparams authuserinfo authorization";
 /// Every secret name contains one of these. So do harmless names, such as `TOKEN_TTL`.
@@ -18,10 +18,10 @@ const ORDINARY: &str = "true false yes no on off none null undefined enabled dis
     default postgres kafka pulsar ackproof password secret test admin root guest";
 
 fn is_listed(list: &str, word: &str) -> bool {
-    list.split(' ').any(|own| own.eq_ignore_ascii_case(word))
+    list.split(' ').any(|entry| entry.eq_ignore_ascii_case(word))
 }
 
-/// A quick test that is true for every text with a secret name or position. `is_harmless` can
+/// A quick test that is true for every string with a secret name or position. `is_harmless` can
 /// excuse the hint at a byte offset.
 pub(super) fn has_hint(text: &str, is_harmless: impl Fn(usize) -> bool) -> bool {
     // One vectorised pass, because every record of a history comes through here.
@@ -30,7 +30,7 @@ pub(super) fn has_hint(text: &str, is_harmless: impl Fn(usize) -> bool) -> bool 
         AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(hints).ok()
     });
     let lower = text.to_ascii_lowercase();
-    SEARCH.as_ref().is_none_or(|all| all.find_iter(&lower).any(|own| !is_harmless(own.start())))
+    SEARCH.as_ref().is_none_or(|hints| hints.find_iter(&lower).any(|hit| !is_harmless(hit.start())))
 }
 
 pub(super) fn is_secret_name(name: &str) -> bool {
@@ -39,7 +39,7 @@ pub(super) fn is_secret_name(name: &str) -> bool {
         return true;
     }
     name.retain(|c| c.is_ascii_alphanumeric());
-    ENDINGS.split(' ').any(|ending| name.ends_with(ending))
+    SUFFIXES.split(' ').any(|suffix| name.ends_with(suffix))
 }
 
 /// Whether the whole value of a setting is secret. For a name like `STRIPE_KEY` or
@@ -78,73 +78,75 @@ pub(super) fn is_distinctive(value: &str) -> bool {
 /// The option's name, if `word` is an option that can take the next word as its value.
 pub(super) fn option_name(word: &str) -> Option<&str> {
     let name = word.strip_prefix('-')?.trim_start_matches('-');
-    (name.chars().all(is_in_name) && !name.starts_with("no-")).then_some(name)
+    (name.chars().all(is_name_char) && !name.starts_with("no-")).then_some(name)
 }
 
-fn is_in_name(c: char) -> bool {
+fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')
 }
 
-/// Splits off the name at the end of a text.
-fn last_name(text: &str) -> (&str, &str) {
-    text.split_at(text.trim_end_matches(is_in_name).len())
+/// Splits off the name at the end of a string.
+fn split_last_name(text: &str) -> (&str, &str) {
+    text.split_at(text.trim_end_matches(is_name_char).len())
 }
 
-/// The secrets in a text, in order, each with the name that identifies it.
+/// The byte ranges of the secrets in a string, in order, each with the name that identifies it.
 pub(super) fn find(text: &str) -> Vec<(&str, Range<usize>)> {
-    let mut found: Vec<(&str, Range<usize>)> = Vec::new();
+    let mut secrets: Vec<(&str, Range<usize>)> = Vec::new();
     if !has_hint(text, |_| false) {
-        return found;
+        return secrets;
     }
-    for (at, mark) in text.match_indices(['=', ':', ' ']) {
-        if found.last().is_some_and(|(_, last)| at < last.end) {
+    for (offset, separator) in text.match_indices(['=', ':', ' ']) {
+        if secrets.last().is_some_and(|(_, last)| offset < last.end) {
             continue;
         }
-        found.extend(match mark {
-            " " => after_word(text, at),
-            _ if text[at..].starts_with("://") => in_url(text, at + 3),
-            _ => assigned(text, at),
+        secrets.extend(match separator {
+            " " => secret_after_word(text, offset),
+            _ if text[offset..].starts_with("://") => password_in_url(text, offset + 3),
+            _ => secret_in_assignment(text, offset),
         });
     }
-    found
+    secrets
 }
 
-/// `scheme://user:HERE@host`
-fn in_url(text: &str, start: usize) -> Option<(&str, Range<usize>)> {
-    let ends = |c: char| c.is_whitespace() || matches!(c, '/' | '"' | '<' | '>');
-    let (login, _) = text[start..].split(ends).next()?.rsplit_once('@')?;
-    let (colon, _) = login.match_indices(':').find(|(at, _)| !login[..*at].ends_with("{env"))?;
+/// `scheme://user:HERE@host`, where `start` is the offset of `user`.
+fn password_in_url(text: &str, start: usize) -> Option<(&str, Range<usize>)> {
+    let is_end = |c: char| c.is_whitespace() || matches!(c, '/' | '"' | '<' | '>');
+    let (login, _) = text[start..].split(is_end).next()?.rsplit_once('@')?;
+    let (colon, _) = login.match_indices(':').find(|(i, _)| !login[..*i].ends_with("{env"))?;
     (colon + 1 < login.len()).then_some(("password", start + colon + 1..start + login.len()))
 }
 
-/// `--password HERE` and `Bearer HERE`
-fn after_word(text: &str, at: usize) -> Option<(&str, Range<usize>)> {
-    let (_, word) = last_name(&text[..at]);
+/// `--password HERE` and `Bearer HERE`, given the offset of the space.
+fn secret_after_word(text: &str, space: usize) -> Option<(&str, Range<usize>)> {
+    let (_, word) = split_last_name(&text[..space]);
     let name = if word.eq_ignore_ascii_case("bearer") { "token" } else { option_name(word)? };
-    if !is_secret_name(name) || text[at + 1..].starts_with(['-', '=']) {
+    if !is_secret_name(name) || text[space + 1..].starts_with(['-', '=']) {
         return None;
     }
-    Some((name, value_at(text, at + 1)?))
+    Some((name, value_range(text, space + 1)?))
 }
 
-/// `password=HERE` and `"token": "HERE"`
-fn assigned(text: &str, at: usize) -> Option<(&str, Range<usize>)> {
-    let (before, name) = last_name(text[..at].trim_end_matches([' ', '\t', '"', '\'', '\\']));
-    if !is_secret_name(name) || text[at..].starts_with("::") {
+/// `password=HERE` and `"token": "HERE"`, given the offset of the `=` or `:`.
+fn secret_in_assignment(text: &str, separator: usize) -> Option<(&str, Range<usize>)> {
+    let (left, right) = text.split_at(separator);
+    let (before, name) = split_last_name(left.trim_end_matches([' ', '\t', '"', '\'', '\\']));
+    if !is_secret_name(name) || right.starts_with("::") {
         return None;
     }
-    let mut value = value_at(text, at + 1)?;
+    let mut value = value_range(text, separator + 1)?;
     if is_listed("bearer basic", &text[value.clone()]) {
-        value = value_at(text, value.end)?;
+        value = value_range(text, value.end)?;
     }
     let is_parser_error = name.eq_ignore_ascii_case("token")
-        && text[at..].starts_with(':')
-        && is_listed(PARSER_WORDS, last_name(before.trim_end()).1)
+        && right.starts_with(':')
+        && is_listed(PARSER_WORDS, split_last_name(before.trim_end()).1)
         && !is_distinctive(&text[value.clone()]);
     (!is_parser_error).then_some((name, value))
 }
 
-fn value_at(text: &str, from: usize) -> Option<Range<usize>> {
+/// The value that starts at or after `from`, without its quotes.
+fn value_range(text: &str, from: usize) -> Option<Range<usize>> {
     let rest = text[from..].trim_start_matches([' ', '\t']);
     let quote = ["\"", "'", "\\\""].into_iter().find(|quote| rest.starts_with(*quote));
     let rest = &rest[quote.map_or(0, str::len)..];
@@ -153,18 +155,18 @@ fn value_at(text: &str, from: usize) -> Option<Range<usize>> {
     value.contains(|c: char| !"{[(=".contains(c)).then_some(start..start + value.len())
 }
 
+/// The text before the first unescaped `quote`, if that is on the same line.
 fn quoted<'a>(rest: &'a str, quote: &str) -> Option<&'a str> {
-    let mut values = rest.match_indices(quote).map(|(at, _)| &rest[..at]);
+    let mut values = rest.match_indices(quote).map(|(end, _)| &rest[..end]);
     values.find(|value| !value.ends_with('\\')).filter(|value| !value.contains('\n'))
 }
 
-/// `&`, `;` and `,` belong to the value unless another `name=` follows.
+/// The unquoted value at the start. `&`, `;` and `,` belong to it unless another `name=` follows.
 fn unquoted(rest: &str) -> &str {
-    let ends = |c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`' | '<' | '>');
-    let word = rest.split(ends).next().unwrap_or_default();
-    let mut separators = word.match_indices(['&', ';', ',']).map(|(at, _)| at);
-    let next =
-        separators.find(|&at| word[at + 1..].trim_start_matches(is_in_name).starts_with('='));
-    let value = &word[..next.unwrap_or(word.len())];
+    let is_end = |c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`' | '<' | '>');
+    let word = rest.split(is_end).next().unwrap_or_default();
+    let mut separators = word.match_indices(['&', ';', ',']).map(|(i, _)| i);
+    let end = separators.find(|&i| word[i + 1..].trim_start_matches(is_name_char).starts_with('='));
+    let value = &word[..end.unwrap_or(word.len())];
     value.trim_end_matches(|c: char| ",;)]\\".contains(c) || (c == '}' && !value.contains('{')))
 }

@@ -1,4 +1,4 @@
-//! The secret values that this process knows, and where they occur in a text.
+//! Keeps the secret values that this process knows, and finds them in strings, even if escaped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -10,9 +10,9 @@ use regex::Regex;
 use super::detect;
 
 /// Shorter values occur by chance too often to search for them.
-const SHORTEST: usize = 6;
+const MIN_BYTES: usize = 6;
 
-static VALUES: RwLock<BTreeMap<String, Search>> = RwLock::new(BTreeMap::new());
+static VALUES: RwLock<BTreeMap<String, Matcher>> = RwLock::new(BTreeMap::new());
 static IDENTIFIERS: RwLock<BTreeSet<String>> = RwLock::new(BTreeSet::new());
 
 /// Which values to search for.
@@ -24,8 +24,8 @@ pub(super) enum Scope {
     All,
 }
 
-struct Search {
-    /// The longest part that no escaping changes.
+struct Matcher {
+    /// The value's longest alphanumeric part, which no escaping changes.
     anchor: String,
     is_distinctive: bool,
     pattern: OnceLock<Option<Regex>>,
@@ -39,7 +39,7 @@ pub(crate) fn register(value: &str) {
     let identifiers = IDENTIFIERS.read().unwrap_or_else(PoisonError::into_inner);
     let mut values = VALUES.write().unwrap_or_else(PoisonError::into_inner);
     for form in lines.chain([value, &*decoded]).map(str::trim) {
-        if form.len() < SHORTEST
+        if form.len() < MIN_BYTES
             || values.contains_key(form)
             || detect::is_ordinary(form)
             || identifiers.iter().any(|id| id.contains(form))
@@ -49,7 +49,8 @@ pub(crate) fn register(value: &str) {
         let parts = form.split(|c: char| !c.is_ascii_alphanumeric());
         let anchor = parts.max_by_key(|part| part.len()).unwrap_or_default().to_owned();
         let is_distinctive = detect::is_distinctive(form);
-        values.insert(form.to_owned(), Search { anchor, is_distinctive, pattern: OnceLock::new() });
+        let matcher = Matcher { anchor, is_distinctive, pattern: OnceLock::new() };
+        values.insert(form.to_owned(), matcher);
     }
 }
 
@@ -71,10 +72,10 @@ pub(crate) fn keep_identifiers(names: impl Iterator<Item = String>) {
     values.retain(|value, _| !identifiers.iter().any(|id| id.contains(value.as_str())));
 }
 
-/// A quick test that is true for every text with a known value.
+/// A quick test that is true for every string with a known value.
 pub(super) fn has_hint(text: &str) -> bool {
     let values = VALUES.read().unwrap_or_else(PoisonError::into_inner);
-    values.values().any(|search| text.contains(&search.anchor))
+    values.values().any(|matcher| text.contains(&matcher.anchor))
 }
 
 /// The occurrences of known values. They can overlap.
@@ -84,28 +85,27 @@ pub(super) fn find(text: &str, scope: Scope) -> Vec<Range<usize>> {
             && !text[range.end..].starts_with(char::is_alphanumeric)
     };
     let values = VALUES.read().unwrap_or_else(PoisonError::into_inner);
-    let mut found = Vec::new();
-    for (value, search) in values.iter() {
-        if (scope == Scope::Distinctive && !search.is_distinctive) || !text.contains(&search.anchor)
-        {
+    let mut occurrences = Vec::new();
+    for (value, matcher) in values.iter() {
+        let is_in_scope = scope == Scope::All || matcher.is_distinctive;
+        if !is_in_scope || !text.contains(&matcher.anchor) {
             continue;
         }
-        let compile = || Regex::new(&value.chars().map(spellings).collect::<String>()).ok();
-        let ranges: Vec<Range<usize>> = match search.pattern.get_or_init(compile) {
-            Some(pattern) => pattern.find_iter(text).map(|own| own.range()).collect(),
+        let compile = || Regex::new(&value.chars().map(char_pattern).collect::<String>()).ok();
+        let mut ranges: Vec<Range<usize>> = match matcher.pattern.get_or_init(compile) {
+            Some(pattern) => pattern.find_iter(text).map(|hit| hit.range()).collect(),
             // The value exceeds the size limit of a pattern.
-            None => {
-                text.match_indices(value.as_str()).map(|(at, _)| at..at + value.len()).collect()
-            }
+            None => text.match_indices(value.as_str()).map(|(i, _)| i..i + value.len()).collect(),
         };
-        found.extend(ranges.into_iter().filter(|own| search.is_distinctive || is_whole_word(own)));
+        ranges.retain(|range| matcher.is_distinctive || is_whole_word(range));
+        occurrences.extend(ranges);
     }
-    found
+    occurrences
 }
 
 /// A pattern for a character in plain text, JSON, a URL or XML. Encoders differ in which
 /// characters they escape, so each one is matched separately.
-fn spellings(c: char) -> String {
+fn char_pattern(c: char) -> String {
     let plain = c.to_string();
     if c.is_ascii_alphanumeric() {
         return plain;
@@ -124,6 +124,7 @@ fn spellings(c: char) -> String {
         '\t' => r"|\\+t",
         _ => "",
     };
-    let (json, code) = (json.concat(), u32::from(c));
+    let json = json.concat();
+    let code = u32::from(c);
     format!(r"(?:(?i:{url}|{json}|&#0*{code};|&#x0*{code:x};){named}|\\*\x{{{code:x}}})")
 }

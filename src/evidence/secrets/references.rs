@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::known::{self, Scope};
-use super::{detect, merged, register};
+use super::{detect, merge_ranges, register};
 
 struct Variables {
     /// The environment at startup.
@@ -25,7 +25,7 @@ fn variables() -> MutexGuard<'static, Variables> {
     VARIABLES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Keeps an inherited variable for `resolve`, and redacts its secrets.
+/// Keeps an inherited variable for `resolve_references`, and redacts its secrets.
 pub(crate) fn inherit(name: String, value: String) {
     known::register_setting(&name, &value);
     variables().inherited.insert(name, value);
@@ -33,13 +33,13 @@ pub(crate) fn inherit(name: String, value: String) {
 
 /// Each `{placeholder}` and `{env:NAME}`, with the text between its braces.
 fn placeholders(text: &str) -> impl Iterator<Item = (&str, Range<usize>)> {
-    text.match_indices('{').filter_map(move |(at, _)| {
-        let (inner, _) = text[at + 1..].split_once('}')?;
+    text.match_indices('{').filter_map(move |(open, _)| {
+        let (inner, _) = text[open + 1..].split_once('}')?;
         let is_valid = match inner.strip_prefix("env:") {
             Some(name) => name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'),
             None => inner.chars().all(|c| c.is_ascii_lowercase() || c == '_'),
         };
-        (is_valid && !matches!(inner, "" | "env:")).then_some((inner, at..at + inner.len() + 2))
+        (is_valid && !matches!(inner, "" | "env:")).then_some((inner, open..open + inner.len() + 2))
     })
 }
 
@@ -56,8 +56,8 @@ fn references(text: &str) -> impl Iterator<Item = (&str, Range<usize>)> {
 
 fn lookup(name: &str) -> Result<String, String> {
     let variables = variables();
-    let kept = variables.literals.get(name).or_else(|| variables.inherited.get(name)).cloned();
-    kept.or_else(|| std::env::var(name).ok()).ok_or_else(|| {
+    let stored = variables.literals.get(name).or_else(|| variables.inherited.get(name)).cloned();
+    stored.or_else(|| std::env::var(name).ok()).ok_or_else(|| {
         format!("environment variable `{name}` is not set: export it to resolve `{{env:{name}}}`")
     })
 }
@@ -69,7 +69,8 @@ pub(crate) fn unresolved(text: &str) -> Vec<String> {
 
 /// Substitutes each `{env:NAME}`. Substituted values are not scanned for further references.
 pub(crate) fn resolve(text: &str) -> Result<String, String> {
-    let (mut resolved, mut from) = (String::new(), 0);
+    let mut resolved = String::new();
+    let mut from = 0;
     for (name, range) in references(text) {
         let value = lookup(name)?;
         known::register_setting(name, &value);
@@ -86,15 +87,16 @@ pub(crate) fn resolve(text: &str) -> Result<String, String> {
 /// Each variable, then each argument: the setting's name, the text, and the offset of the value.
 fn settings(command: &[String], env: &BTreeMap<String, String>) -> Vec<(String, String, usize)> {
     let mut all: Vec<_> = env.iter().map(|(name, text)| (name.clone(), text.clone(), 0)).collect();
-    let mut option: Option<&str> = None;
+    let mut previous_option: Option<&str> = None;
     for word in command {
+        // The value is in `--name=value`, or in the word after `--name`.
         let joined = word
             .split_once('=')
             .and_then(|(left, _)| Some((detect::option_name(left)?, left.len() + 1)));
-        let separate = option.filter(|_| !word.starts_with('-')).unwrap_or_default();
+        let separate = previous_option.filter(|_| !word.starts_with('-')).unwrap_or_default();
         let (name, start) = joined.unwrap_or((separate, 0));
         all.push((name.to_owned(), word.clone(), start));
-        option = detect::option_name(word);
+        previous_option = detect::option_name(word);
     }
     all
 }
@@ -105,7 +107,7 @@ pub(crate) fn register_process(command: &[String], env: &BTreeMap<String, String
         variables().reserved.extend(references(&text).map(|(name, _)| name.to_owned()));
         // Planning does not need the variables. A run reports those that are missing.
         let value = resolve(&text[start..]).unwrap_or_else(|_| text[start..].to_owned());
-        for (_, range) in literals(&name, &value) {
+        for (_, range) in literal_secrets(&name, &value) {
             register(&value[range]);
         }
     }
@@ -121,72 +123,77 @@ pub(crate) fn externalize(
     let settings = settings(command, env);
     let mut needed = BTreeSet::new();
     for (target, (name, text, start)) in env.values_mut().chain(command).zip(settings) {
-        target.replace_range(start.., &with_references(&name, &text[start..]));
+        target.replace_range(start.., &replace_literals(&name, &text[start..]));
         needed.extend(references(target).map(|(name, _)| name.to_owned()));
     }
     needed.into_iter().collect()
 }
 
 /// The literal secrets in the value of a setting, each with a name for its variable.
-fn literals(name: &str, value: &str) -> Vec<(String, Range<usize>)> {
-    let mut found = Vec::new();
+fn literal_secrets(name: &str, value: &str) -> Vec<(String, Range<usize>)> {
+    let mut secrets = Vec::new();
     if detect::is_secret_setting(name, value) {
-        found.push((name.to_owned(), 0..value.len()));
+        secrets.push((name.to_owned(), 0..value.len()));
         // The fixed parts of a value like `a1b2c3d4-{worker}`.
         let mut from = 0;
         let end = std::iter::once(value.len()..value.len());
-        for hole in placeholders(value).map(|(_, range)| range).chain(end) {
-            let part = &value[from..hole.start];
+        for placeholder in placeholders(value).map(|(_, range)| range).chain(end) {
+            let part = &value[from..placeholder.start];
             if detect::is_distinctive(part) && !part.contains([' ', '"']) {
-                found.push((name.to_owned(), from..hole.start));
+                secrets.push((name.to_owned(), from..placeholder.start));
             }
-            from = hole.end;
+            from = placeholder.end;
         }
     }
-    for (inner, range) in detect::find(value) {
+    for (inner_name, range) in detect::find(value) {
         // SQL such as `SET token = excluded.token` is not a secret.
         if !value[..range.start].ends_with(" = ") || detect::is_distinctive(&value[range.clone()]) {
-            found.push((format!("{name}_{inner}"), range));
+            secrets.push((format!("{name}_{inner_name}"), range));
         }
     }
-    found.retain(|(_, range)| {
-        !detect::is_ordinary(&value[range.clone()]) && is_literal(value, range)
+    secrets.retain(|(_, range)| {
+        !detect::is_ordinary(&value[range.clone()]) && is_replaceable(value, range)
     });
-    found
+    secrets
 }
 
 /// Whether a reference can replace this range without changing what the process receives.
-fn is_literal(value: &str, range: &Range<usize>) -> bool {
-    !value[..range.start].ends_with('$')
-        && placeholders(value).all(|(_, own)| own.end <= range.start || range.end <= own.start)
+fn is_replaceable(value: &str, range: &Range<usize>) -> bool {
+    let overlaps = |span: Range<usize>| range.start < span.end && span.start < range.end;
+    !value[..range.start].ends_with('$') && !placeholders(value).any(|(_, span)| overlaps(span))
 }
 
-fn with_references(name: &str, value: &str) -> String {
-    let literals = literals(name, value);
+/// The value of a setting, with a reference in place of each literal secret.
+fn replace_literals(name: &str, value: &str) -> String {
+    let literals = literal_secrets(name, value);
     let mut ranges = known::find(value, Scope::Distinctive);
-    ranges.retain(|range| is_literal(value, range));
+    ranges.retain(|range| is_replaceable(value, range));
     ranges.extend(literals.iter().map(|(_, range)| range.clone()));
     let mut text = value.to_owned();
-    for range in merged(ranges).into_iter().rev() {
-        let named = literals.iter().find(|(_, own)| *own == range);
-        let wanted = named.map_or_else(|| format!("{name}_secret"), |(own, _)| own.clone());
-        let variable = remember(&wanted, &value[range.clone()]);
+    for range in merge_ranges(ranges).into_iter().rev() {
+        let preferred_name = match literals.iter().find(|(_, span)| *span == range) {
+            Some((literal_name, _)) => literal_name.clone(),
+            None => format!("{name}_secret"),
+        };
+        let variable = store_literal(&preferred_name, &value[range.clone()]);
         text.replace_range(range, &format!("{{env:{variable}}}"));
     }
     text
 }
 
 /// Stores a literal under a free variable name, and returns that name.
-fn remember(wanted: &str, value: &str) -> String {
-    let words = wanted.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let base = words.collect::<Vec<_>>().join("_").to_ascii_uppercase();
+fn store_literal(preferred_name: &str, value: &str) -> String {
+    let words = preferred_name.split(|c: char| !c.is_ascii_alphanumeric());
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+    let base = words.join("_").to_ascii_uppercase();
     let mut variables = variables();
-    let (mut name, mut number) = (base.clone(), 1);
-    while variables
-        .literals
-        .get(&name)
-        .map_or(variables.reserved.contains(&name), |own| own != value)
-    {
+    let is_taken = |name: &str| match variables.literals.get(name) {
+        Some(stored) => stored != value,
+        None => variables.reserved.contains(name),
+    };
+    let mut name = base.clone();
+    let mut number = 1;
+    while is_taken(&name) {
         number += 1;
         name = format!("{base}_{number}");
     }

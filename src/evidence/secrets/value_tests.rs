@@ -6,8 +6,9 @@ use serde_json::{Value, json};
 
 use super::*;
 
+/// The event as a history would store it.
 fn recorded(event: &Value) -> Value {
-    let line = hide_in_json(json!({"event": event}).to_string());
+    let line = redact_record(json!({"event": event}).to_string());
     serde_json::from_str::<Value>(&line).expect("JSON")["event"].take()
 }
 
@@ -94,7 +95,7 @@ fn literals_become_references_that_resolve_to_the_original() {
 }
 
 #[test]
-fn placeholders_and_ordinary_settings_stay() {
+fn placeholders_and_ordinary_settings_are_not_replaced() {
     for (name, value) in [
         ("PGPASSWORD", "postgres"),
         ("PGPASSWORD", "{database_password}"),
