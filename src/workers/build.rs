@@ -1,6 +1,5 @@
-//! Builds workers with their own language's tools, cached by the content of their inputs.
-//! A manifest and its folder come in; a program that can be started comes out.
-//! It must never build again what is unchanged, nor run an artifact whose inputs have changed.
+//! Builds a worker with the commands in its manifest. The result is cached by the hash of its
+//! inputs, so a worker is rebuilt exactly when they change.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -21,11 +20,11 @@ use crate::evidence::seal::sha256_of;
 use crate::suite::manifest::{Build, Manifest, Toolchain};
 use crate::wait::{self, Seen};
 
-/// After that another run that builds the same worker is taken for stuck.
-const LONGEST_BUILD: Duration = Duration::from_secs(1800);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// After this long, another run that is building the same worker is considered stuck.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(1800);
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A worker that can be started, and what says which one it is.
+/// A worker that is ready to be started.
 #[derive(Debug, Clone)]
 pub struct BuiltWorker {
     pub program: Program,
@@ -33,33 +32,31 @@ pub struct BuiltWorker {
     pub inputs_sha256: String,
 }
 
-/// Gives the worker of a manifest, building it unless it is installed or cached.
-///
-/// # Errors
-/// When the toolchain is missing or the build fails; the error shows the build's last lines.
+/// Builds the worker of a manifest, unless it is installed or cached. The error of a failed build
+/// includes its last lines of output.
 pub async fn build(manifest: &Manifest, folder: &Path) -> Result<BuiltWorker, EnvError> {
     try_build(manifest, folder).await.map_err(Unobtainable::into_error)
 }
 
-/// Like `build`, but the error says which step failed.
+/// Like `build`, but the error identifies the step that failed.
 pub(super) async fn try_build(
     manifest: &Manifest,
     folder: &Path,
 ) -> Result<BuiltWorker, Unobtainable> {
-    let (resolved, source) = resolve(manifest, folder).await?;
-    let (manifest, folder) = (&resolved, source.as_path());
-    let what = format!("worker {}", manifest.name);
-    let (how, toolchain) = match (&manifest.build, &manifest.toolchain, &manifest.image) {
-        (Some(how), Some(toolchain), None) => (how, toolchain),
-        (_, _, Some(image)) => return Ok(in_image(manifest, folder, image).await?),
-        _ => return Err(EnvError::new(what, "the manifest must set `build` or `image`").into()),
+    let (manifest, folder) = resolve(manifest, folder).await?;
+    if let Some(image) = &manifest.image {
+        return Ok(image_worker(&manifest, &folder, image).await?);
+    }
+    let context = format!("worker {}", manifest.name);
+    let (Some(recipe), Some(toolchain)) = (&manifest.build, &manifest.toolchain) else {
+        return Err(EnvError::new(context, "the manifest must set `build` or `image`").into());
     };
-    let error = |e: std::io::Error| EnvError::new(&what, e);
-    let hash = inputs_hash(&manifest.inputs, how, folder).map_err(error)?;
+    let error = |e: std::io::Error| EnvError::new(&context, e);
+    let hash = inputs_hash(&manifest.inputs, recipe, &folder).map_err(error)?;
     let cache = Cache::of(&manifest.name);
-    let paths = Paths { target: cache.target(), folder: folder.to_owned(), artifact: None };
-    let _lock = lock(&cache, &what).await?;
-    let installed = installed::find(manifest, folder).await;
+    let paths = Placeholders { target: cache.target(), folder: folder.clone(), artifact: None };
+    let _lock = wait_for_lock(&cache, &context).await?;
+    let installed = installed::find(&manifest, &folder).await;
     let existing = match &installed {
         Ok(Some(executable)) => Some(executable.clone()),
         Ok(None) | Err(_) => cache.find(&hash).map_err(error)?,
@@ -71,78 +68,77 @@ pub(super) async fn try_build(
                 tracing::warn!("{unusable}; building the worker with cargo instead");
             }
             probe_toolchain(toolchain, &manifest.name).await?;
-            make(manifest, how, &paths, &cache, &hash).await.map_err(Unobtainable::Build)?
+            let built = build_into_cache(&manifest, recipe, &paths, &cache, &hash).await;
+            built.map_err(Unobtainable::Build)?
         }
     };
-    let command = paths.with(artifact).in_command(&manifest.run);
-    let (folder, env) = (folder.to_owned(), Default::default());
-    Ok(BuiltWorker { program: Program { command, folder, env, image: None }, inputs_sha256: hash })
+    let command = paths.with_artifact(artifact).expand_command(&manifest.run);
+    let program = Program { command, folder, env: Default::default(), image: None };
+    Ok(BuiltWorker { program, inputs_sha256: hash })
 }
 
-/// Waits until no other run builds this worker.
-pub(super) async fn lock(cache: &Cache, what: &str) -> Result<Flock<File>, EnvError> {
-    let deadline = Instant::now() + LONGEST_BUILD;
-    wait::until(what, deadline, LOOK_EVERY, || async {
+/// Waits until no other run is building this worker, and takes the lock.
+pub(super) async fn wait_for_lock(cache: &Cache, context: &str) -> Result<Flock<File>, EnvError> {
+    let deadline = Instant::now() + LOCK_TIMEOUT;
+    wait::until(context, deadline, LOCK_POLL_INTERVAL, || async {
         match cache.try_lock() {
             Ok(Some(lock)) => Seen::Done(Ok(lock)),
             Ok(None) => Seen::NotYet(String::from("another run is building this worker")),
-            Err(error) => Seen::Done(Err(EnvError::new(what, error))),
+            Err(error) => Seen::Done(Err(EnvError::new(context, error))),
         }
     })
     .await
-    .map_err(|e| EnvError::new(what, e))?
+    .map_err(|e| EnvError::new(context, e))?
 }
 
-/// Builds a worker and keeps it; a warm-up that fails leaves nothing that could be taken for one.
-async fn make(
+/// The entry is sealed last, so that a failed warm-up leaves no valid entry in the cache.
+async fn build_into_cache(
     manifest: &Manifest,
-    how: &Build,
-    paths: &Paths,
+    recipe: &Build,
+    paths: &Placeholders,
     cache: &Cache,
     hash: &str,
 ) -> Result<PathBuf, EnvError> {
     let worker = manifest.name.as_str();
-    let what = match manifest.clients.values().next().filter(|_| !manifest.is_usual) {
+    let context = match manifest.clients.values().next().filter(|_| !manifest.is_usual) {
         Some(client) => {
             format!("the worker cannot be built with {} {}", client.library, client.version)
         }
         None => format!("building worker {worker}"),
     };
-    let built = PathBuf::from(paths.in_text(&how.artifact));
-    let kept = |e| EnvError::new(&what, format!("cannot cache {}: {e}", built.display()));
-    cache.clear(&built).map_err(kept)?;
-    execute(&what, worker, &how.command, how, paths).await?;
-    let artifact = cache.place(hash, &built).map_err(kept)?;
-    if !how.warm_up.is_empty() {
-        execute(&what, worker, &how.warm_up, how, &paths.with(artifact.clone())).await?;
+    let built = PathBuf::from(paths.expand(&recipe.artifact));
+    let cache_error = |e| EnvError::new(&context, format!("cannot cache {}: {e}", built.display()));
+    cache.clear(&built).map_err(cache_error)?;
+    run_build_command(&context, worker, &recipe.command, recipe, paths).await?;
+    let artifact = cache.place(hash, &built).map_err(cache_error)?;
+    if !recipe.warm_up.is_empty() {
+        let paths = paths.with_artifact(artifact.clone());
+        run_build_command(&context, worker, &recipe.warm_up, recipe, &paths).await?;
     }
-    cache.seal(hash, &artifact).map_err(kept)?;
+    cache.seal(hash, &artifact).map_err(cache_error)?;
     Ok(artifact)
 }
 
-/// The worker that an image has: nothing is built, and the image's own digest says what will run.
-async fn in_image(
+/// A worker in a container image needs no build. The image's digest identifies it.
+async fn image_worker(
     manifest: &Manifest,
     folder: &Path,
     image: &str,
 ) -> Result<BuiltWorker, EnvError> {
-    let found = image::of_worker(&Engine::connect().await?, image).await?;
+    let resolved = image::of_worker(&Engine::connect().await?, image).await?;
     let program = Program {
         command: manifest.run.clone(),
         folder: folder.to_owned(),
         env: Default::default(),
-        image: Some(found.name),
+        image: Some(resolved.name),
     };
-    Ok(BuiltWorker { program, inputs_sha256: found.digest })
+    Ok(BuiltWorker { program, inputs_sha256: resolved.digest })
 }
 
-/// Asks the toolchain for its version.
-///
-/// # Errors
-/// When it is not there; the error names it and the worker that needs it.
+/// Checks that a worker's toolchain is installed, and returns its version.
 pub async fn probe_toolchain(toolchain: &Toolchain, worker: &str) -> Result<String, EnvError> {
-    let what = format!("toolchain {} of worker {worker}", toolchain.name);
-    let error = |e: String| EnvError::new(&what, e);
+    let context = format!("toolchain {} of worker {worker}", toolchain.name);
+    let error = |e: String| EnvError::new(&context, e);
     let (program, arguments) = toolchain
         .probe
         .split_first()
@@ -153,30 +149,30 @@ pub async fn probe_toolchain(toolchain: &Toolchain, worker: &str) -> Result<Stri
         .await
         .map_err(|e| error(format!("cannot run {program}: {e}; install it")))?;
     if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+        let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         let command = toolchain.probe.join(" ");
-        return Err(error(format!("`{command}` failed with {}: {said}", output.status)));
+        return Err(error(format!("`{command}` failed with {}: {stderr}", output.status)));
     }
-    // Some tools paint their version, and say more than it.
-    let said = console::strip_ansi_codes(&String::from_utf8_lossy(&output.stdout)).into_owned();
-    Ok(said.lines().next().unwrap_or_default().trim().to_owned())
+    // Some tools colour their version, and print further lines.
+    let stdout = console::strip_ansi_codes(&String::from_utf8_lossy(&output.stdout)).into_owned();
+    Ok(stdout.lines().next().unwrap_or_default().trim().to_owned())
 }
 
-/// What the words in braces of a manifest stand for.
+/// The values of `{target}`, `{folder}` and `{artifact}` in a manifest.
 #[derive(Clone)]
-struct Paths {
+struct Placeholders {
     target: PathBuf,
     folder: PathBuf,
-    /// Where the artifact is kept, once there is one.
+    /// `None` until the artifact is in the cache.
     artifact: Option<PathBuf>,
 }
 
-impl Paths {
-    fn with(&self, artifact: PathBuf) -> Self {
+impl Placeholders {
+    fn with_artifact(&self, artifact: PathBuf) -> Self {
         Self { artifact: Some(artifact), ..self.clone() }
     }
 
-    fn in_text(&self, text: &str) -> String {
+    fn expand(&self, text: &str) -> String {
         let text = text
             .replace("{target}", &self.target.display().to_string())
             .replace("{folder}", &self.folder.display().to_string());
@@ -186,56 +182,51 @@ impl Paths {
         }
     }
 
-    fn in_command(&self, command: &[String]) -> Vec<String> {
-        command.iter().map(|part| self.in_text(part)).collect()
+    fn expand_command(&self, command: &[String]) -> Vec<String> {
+        command.iter().map(|word| self.expand(word)).collect()
     }
 }
 
-/// Runs one command of a build to its end.
-async fn execute(
-    what: &str,
+async fn run_build_command(
+    context: &str,
     worker: &str,
     command: &[String],
-    how: &Build,
-    paths: &Paths,
+    recipe: &Build,
+    paths: &Placeholders,
 ) -> Result<(), EnvError> {
-    let command = paths.in_command(command);
+    let command = paths.expand_command(command);
     let Some((program, arguments)) = command.split_first() else {
-        return Err(EnvError::new(what, "the manifest's build command is empty"));
+        return Err(EnvError::new(context, "the manifest's build command is empty"));
     };
     let mut build = tokio::process::Command::new(program);
     build.args(arguments).current_dir(&paths.folder);
-    for (name, value) in &how.env {
-        build.env(name, paths.in_text(value));
+    for (name, value) in &recipe.env {
+        build.env(name, paths.expand(value));
     }
-    let mark = tool::mark(&format!("build/{worker}"));
-    tool::run(what, mark, build).await
+    let tag = tool::mark(&format!("build/{worker}"));
+    tool::run(context, tag, build).await
 }
 
-/// SHA-256 over all inputs and over how they are built.
+/// The cache key: a SHA-256 of the input files and the build settings.
 pub(super) fn inputs_hash(
     inputs: &[String],
-    how: &Build,
+    recipe: &Build,
     folder: &Path,
 ) -> std::io::Result<String> {
-    let files = hash_of(inputs, folder)?;
-    let Build { command, env, artifact, warm_up } = how;
-    let how = format!("{files} {command:?} {env:?} {artifact} {warm_up:?}");
-    Ok(sha256_of(how.as_bytes()))
+    let files_hash = hash_files(inputs, folder)?;
+    let Build { command, env, artifact, warm_up } = recipe;
+    let key = format!("{files_hash} {command:?} {env:?} {artifact} {warm_up:?}");
+    Ok(sha256_of(key.as_bytes()))
 }
 
-/// SHA-256 over the paths and bytes of the files that pin the worker's libraries.
-///
-/// # Errors
-/// When one of them cannot be read.
+/// A SHA-256 of the files that pin the worker's libraries: its lock files, or else all its inputs.
 pub fn lock_hash(manifest: &Manifest, folder: &Path) -> std::io::Result<String> {
-    match manifest.lock_files.is_empty() {
-        true => hash_of(&manifest.inputs, folder),
-        false => hash_of(&manifest.lock_files, folder),
-    }
+    let files =
+        if manifest.lock_files.is_empty() { &manifest.inputs } else { &manifest.lock_files };
+    hash_files(files, folder)
 }
 
-fn hash_of(paths: &[String], folder: &Path) -> std::io::Result<String> {
+fn hash_files(paths: &[String], folder: &Path) -> std::io::Result<String> {
     let paths: Vec<PathBuf> = paths.iter().map(|path| folder.join(path)).collect();
     contents::hash_below(&paths, folder)
 }

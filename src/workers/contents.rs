@@ -1,6 +1,5 @@
-//! SHA-256 of files and folders: paths and bytes, in the order of the paths.
-//! Paths come in; one hash comes out, the same wherever the folder stands.
-//! It must never depend on times, owners or the order in which a disk lists files.
+//! Hashes the relative paths and the contents of files and directories with SHA-256.
+//! The hash does not depend on location, times, owners or the order of directory listings.
 
 use std::fs;
 use std::io;
@@ -8,22 +7,16 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
-/// Of a file, or of everything in a folder.
-///
-/// # Errors
-/// When something cannot be read.
+/// Hashes a file, or everything in a directory.
 pub fn hash(path: &Path) -> io::Result<String> {
     hash_below(&[path.to_owned()], path)
 }
 
-/// Of files and folders; names in it are relative to `base`.
-///
-/// # Errors
-/// When something cannot be read.
+/// Hashes files and directories, with their paths relative to `base`.
 pub fn hash_below(paths: &[PathBuf], base: &Path) -> io::Result<String> {
     let mut files = Vec::new();
     for path in paths {
-        collect(path, &mut files)?;
+        list_files(path, &mut files)?;
     }
     files.sort();
     files.dedup();
@@ -35,28 +28,30 @@ pub fn hash_below(paths: &[PathBuf], base: &Path) -> io::Result<String> {
     for file in files {
         let name = file.strip_prefix(base).unwrap_or(&file).display().to_string();
         add(name.as_bytes());
-        add(&read(&file)?);
+        add(&read_regular_file(&file)?);
     }
     Ok(hasher.finalize().iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
-/// A pipe would be waited for, and a name that leads nowhere is worth being told.
-fn read(file: &Path) -> io::Result<Vec<u8>> {
-    let read = match fs::metadata(file) {
-        Ok(about) if !about.is_file() => Err(io::Error::other("not a regular file or directory")),
+/// Rejects other files, because reading a pipe would block. Errors include the path.
+fn read_regular_file(file: &Path) -> io::Result<Vec<u8>> {
+    let result = match fs::metadata(file) {
+        Ok(file_info) if !file_info.is_file() => {
+            Err(io::Error::other("not a regular file or directory"))
+        }
         Ok(_) => fs::read(file),
         Err(error) => Err(error),
     };
-    read.map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", file.display())))
+    result.map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", file.display())))
 }
 
-fn collect(path: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
+fn list_files(path: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     if !path.is_dir() {
         files.push(path.to_owned());
         return Ok(());
     }
     for entry in fs::read_dir(path)? {
-        collect(&entry?.path(), files)?;
+        list_files(&entry?.path(), files)?;
     }
     Ok(())
 }

@@ -1,12 +1,11 @@
-//! One live worker process: its lines in, its messages out, its end.
-//! A spawner, a program and a `Start` come in; what it says arrives on a channel, in order.
-//! It must never block on a worker that does not read, nor keep more than the tail of its log.
+//! A running worker process: writes to its stdin, reads its messages and its log, and signals it.
+//! Each pipe has its own thread, so a worker that does not read cannot block the runner.
 
 mod credit;
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
-use std::fs::File as LogFile;
+use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -16,7 +15,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
 pub use self::credit::Credit;
-use self::credit::Credits;
+use self::credit::CreditPool;
 use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse};
 use crate::env::EnvError;
 use crate::env::family;
@@ -26,34 +25,40 @@ use crate::env::sockets::Holder;
 use crate::evidence::event::{Exit, Process};
 use crate::evidence::secrets::hide;
 
-/// Time after a worker's end in which its pipes have to be at theirs.
-const PIPES: Duration = Duration::from_secs(1);
-/// Lines of stderr that are kept for an error message.
+/// How long to wait for the end of a worker's output after it has exited.
+const PIPE_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+/// Lines of the log that are kept in memory for error messages.
 const TAIL_LINES: usize = 20;
+/// Bytes of a log that are kept on disk. The rest is read and discarded.
+const LOG_BYTES_MAX: u64 = 8 * 1024 * 1024;
+/// A message counts once more for each this many bytes, so that the limit on messages also bounds
+/// their total size. Most messages have a few hundred bytes.
+const BYTES_PER_MESSAGE: u64 = 1024;
+const MESSAGES_PER_CREDIT: u64 = 2048;
 
-/// What came from a worker, in the order in which it came.
+/// An item of a worker's output channel. Items arrive in the order in which they happened.
 #[derive(Debug)]
 pub enum Said {
     Message(Process, FromWorker),
-    /// It broke the protocol; nothing more is read from it.
+    /// The worker wrote an invalid line, with the error. Its further output is discarded.
     Garbage(Process, String),
-    /// It made this many claims and goes on; nothing more is read from it.
+    /// The worker exceeded this limit on messages. Its further output is discarded.
     TooMuch(Process, u64),
-    /// It has ended and was reaped; all of its lines came before.
+    /// The process exited and was reaped. This comes after all of its messages.
     Ended(Process, Exit),
     /// Drop this after handling the earlier messages, so that more can be read.
     Credit(Credit),
 }
 
-/// Where a worker's words go, and how many of them are taken.
+/// Where a worker's output goes.
 #[derive(Debug)]
 pub struct Hearing<'a> {
-    /// What it says on standard output.
+    /// The channel for its messages and its exit.
     pub said: UnboundedSender<Said>,
-    /// Claims after which it is heard no more. An ordinary program makes none: what it prints goes
-    /// into a file beside its log.
+    /// The most messages that it may send. `None` for an unmodified service, whose stdout is
+    /// written to a file next to its log.
     pub claims_max: Option<u64>,
-    /// File for its standard error.
+    /// The file for its stderr.
     pub log: &'a Path,
 }
 
@@ -63,82 +68,77 @@ pub struct LiveWorker {
     pub process: Process,
     pub pid: u32,
     signals: SignalHandle,
-    /// Resident memory at most, in KiB, as it was when the process was told to end.
-    peak_kib: OnceLock<u64>,
-    /// Marks the process and whatever it starts.
-    mark: String,
+    peak_memory_kib: OnceLock<u64>,
+    /// Identifies the process tree. Descendants inherit it in an environment variable.
+    tag: String,
     _group: MarkedGroup,
-    /// Until its standard input is closed.
-    lines: Option<std::sync::mpsc::Sender<String>>,
+    /// Lines for the thread that writes to stdin. `None` once the input is closed.
+    stdin: Option<std::sync::mpsc::Sender<String>>,
     tail: Arc<Mutex<VecDeque<String>>>,
 }
 
 impl LiveWorker {
-    /// Starts a worker that is heard as `hearing` says. `started_as` learns its process id before
-    /// anything that it says can arrive.
-    ///
-    /// # Errors
-    /// When the program cannot be started or its log cannot be written.
+    /// Starts a worker. `on_started` gets its pid before any of its messages can arrive.
     pub async fn start(
         spawner: &Spawner,
         mut program: Program,
         process: Process,
-        mark: &str,
-        hearing: Hearing<'_>,
-        started_as: impl FnOnce(u32) + Send,
+        tag_prefix: &str,
+        output: Hearing<'_>,
+        on_started: impl FnOnce(u32) + Send,
     ) -> Result<Self, EnvError> {
-        let what = format!("worker {process}");
-        let error = |e: &dyn std::fmt::Display| EnvError::new(&what, e);
-        let Hearing { said, claims_max, log } = hearing;
-        let printed = match claims_max {
+        let context = format!("worker {process}");
+        let error = |e: &dyn std::fmt::Display| EnvError::new(&context, e);
+        let Hearing { said: sender, claims_max: limit, log } = output;
+        let stdout_log = match limit {
             Some(_) => None,
-            None => Some(LogFile::create(log.with_extension("stdout")).map_err(|e| error(&e))?),
+            None => Some(File::create(log.with_extension("stdout")).map_err(|e| error(&e))?),
         };
-        let log = LogFile::create(log).map_err(|e| error(&e))?;
-        let mark = format!("{mark}/{process}");
-        program.env.insert(family::MARK.to_owned(), mark.clone());
+        let stderr_log = File::create(log).map_err(|e| error(&e))?;
+        let tag = format!("{tag_prefix}/{process}");
+        program.env.insert(family::MARK.to_owned(), tag.clone());
         let started = spawner.spawn(program).await?;
         let pid = started.process.pid();
-        let _group = MarkedGroup::new(pid, &mark);
+        let _group = MarkedGroup::new(pid, &tag);
         let signals = started.process.signal_handle().map_err(|e| error(&e))?;
-        started_as(pid);
+        on_started(pid);
+
+        let (stdin, stdin_lines) = std::sync::mpsc::channel();
+        std::thread::spawn(move || write_lines(started.stdin, &stdin_lines));
+
         let tail = Arc::new(Mutex::new(VecDeque::new()));
-        let (lines, outbox) = std::sync::mpsc::channel();
-        std::thread::spawn(move || write_lines(started.stdin, &outbox));
-        let heard = Arc::clone(&tail);
-        let (log_read, log_end) = oneshot::channel();
-        std::thread::spawn(move || {
-            keep_log(started.stderr, log, &heard);
-            let _ = log_read.send(());
+        let stderr_tail = Arc::clone(&tail);
+        let stderr_done = spawn_reader(move || copy_log(started.stderr, stderr_log, &stderr_tail));
+
+        let credits = CreditPool::default();
+        let reader = MessageReader {
+            process: process.clone(),
+            sender: sender.clone(),
+            limit: limit.unwrap_or(0),
+            credits: credits.clone(),
+        };
+        let stdout_tail = Arc::clone(&tail);
+        let stdout_done = spawn_reader(move || match stdout_log {
+            Some(file) => copy_log(started.stdout, file, &stdout_tail),
+            None => reader.read(started.stdout),
         });
-        let (name, sender) = (process.clone(), said.clone());
-        let heard = Arc::clone(&tail);
-        let credits = Credits::default();
-        let (reading, claims_max) = (credits.clone(), claims_max.unwrap_or(0));
-        let (all_said, end_of_lines) = oneshot::channel();
-        std::thread::spawn(move || {
-            match printed {
-                Some(printed) => keep_log(started.stdout, printed, &heard),
-                None => read_lines(started.stdout, &name, &sender, claims_max, &reading),
-            }
-            let _ = all_said.send(());
-        });
-        let name = process.clone();
+
         let child = started.process;
+        let child_id = process.clone();
         tokio::spawn(async move {
             let exit = child.wait().await.unwrap_or(Exit::Code(-1));
-            credits.lift();
-            // Its pipes are at their end now: whatever it said goes before its end. A child of it
-            // may hold them open; it is ended with the worker, and not waited for.
-            let pipes = async { (end_of_lines.await, log_end.await) };
-            let _ = tokio::time::timeout(PIPES, pipes).await;
-            let _ = said.send(Said::Ended(name, exit));
+            credits.remove_limit();
+            // The exit must follow the last message. A descendant can keep the pipes open, so the
+            // wait is limited. That descendant is killed with the worker.
+            let pipes_drained = async { (stdout_done.await, stderr_done.await) };
+            let _ = tokio::time::timeout(PIPE_DRAIN_TIMEOUT, pipes_drained).await;
+            let _ = sender.send(Said::Ended(child_id, exit));
         });
-        let peak_kib = OnceLock::new();
-        Ok(Self { process, pid, signals, peak_kib, mark, _group, lines: Some(lines), tail })
+        let peak_memory_kib = OnceLock::new();
+        Ok(Self { process, pid, signals, peak_memory_kib, tag, _group, stdin: Some(stdin), tail })
     }
 
-    /// Sends a message. A worker that is gone does not read it, which its end will show.
+    /// Sends a message. It is not an error if the worker is gone, because its exit is reported.
     pub fn send(&self, message: &ToWorker) {
         match serde_json::to_string(message) {
             Ok(line) => self.say(line),
@@ -146,199 +146,202 @@ impl LiveWorker {
         }
     }
 
-    /// Sends a line as it is.
+    /// Queues a raw line for its stdin.
     pub fn say(&self, line: String) {
-        if let Some(lines) = &self.lines {
-            let _ = lines.send(line);
+        if let Some(stdin) = &self.stdin {
+            let _ = stdin.send(line);
         }
     }
 
-    /// Closes its standard input, once what was sent is written.
+    /// Closes its stdin after the queued lines have been written.
     pub fn close_input(&mut self) {
-        self.lines = None;
+        self.stdin = None;
     }
 
-    /// Sends SIGKILL through the pidfd, and ends whatever the process has started.
-    ///
-    /// # Errors
-    /// When it has been reaped already.
+    /// Sends SIGKILL through the pidfd, and kills its descendants. Fails if it was already reaped.
     pub fn kill(&self) -> std::io::Result<()> {
-        self.note_memory();
-        let killed = self.signals.kill();
+        self.record_peak_memory();
+        let result = self.signals.kill();
         self.end_family();
-        killed
+        result
     }
 
-    /// Ends what the process has started and left behind.
+    /// Kills the remaining processes of its tree, and returns the number of signals sent.
     pub fn end_family(&self) -> usize {
-        family::end(&self.mark)
+        family::end(&self.tag)
     }
 
-    /// The process and everything that it has started, as far as it lives.
+    /// The pids of the living processes of its tree.
     pub fn family(&self) -> Vec<u32> {
-        family::members(&self.mark)
+        family::members(&self.tag)
     }
 
-    /// Their process ids, its own included, each once.
+    /// Like `process_tree`, but always includes the worker's own pid.
     pub fn pids(&self) -> BTreeSet<u32> {
         self.family().into_iter().chain([self.pid]).collect()
     }
 
-    /// Whether the process, or something that it has started, has this end of a connection.
-    pub fn has(&self, holder: &Holder) -> bool {
-        // Without a mark it may still be the process itself, which has cleared its environment.
-        holder.mark.as_ref().map_or_else(|| holder.is(self.pid), |mark| *mark == self.mark)
+    /// Whether the socket's owner is this process or one of its descendants.
+    pub fn has(&self, owner: &Holder) -> bool {
+        // An owner without a tag can still be the process itself, if it cleared its environment.
+        owner.mark.as_ref().map_or_else(|| owner.is(self.pid), |tag| *tag == self.tag)
     }
 
-    /// Stops the process and everything that it has started.
+    /// Sends SIGSTOP to its process tree, and returns the number of signals sent.
     pub fn freeze(&self) -> usize {
-        family::freeze(&self.mark)
+        family::freeze(&self.tag)
     }
 
-    /// Lets them go on.
+    /// Sends SIGCONT to its process tree, and returns the number of signals sent.
     pub fn thaw(&self) -> usize {
-        family::thaw(&self.mark)
+        family::thaw(&self.tag)
     }
 
-    /// Their states by the kernel's letters; `T` is stopped.
+    /// The pid and the kernel's state code of each process of its tree. `T` means stopped.
     pub fn states(&self) -> Vec<(u32, char)> {
-        family::states(&self.mark)
+        family::states(&self.tag)
     }
 
-    /// Sends SIGTERM through the pidfd, and to whatever the process has started.
-    ///
-    /// # Errors
-    /// When it has been reaped already.
+    /// Sends SIGTERM to its process tree. Fails if it was already reaped and has no descendants.
     pub fn terminate(&self) -> std::io::Result<()> {
-        self.note_memory();
+        self.record_peak_memory();
         if self.family().iter().any(|pid| *pid != self.pid) {
-            family::terminate(&self.mark);
+            family::terminate(&self.tag);
             return Ok(());
         }
         self.signals.terminate()
     }
 
-    /// Its resident memory at most, in KiB, if it was told to end while it lived.
+    /// Its peak resident memory in KiB, if it was alive when it was killed or terminated.
     pub fn peak_kib(&self) -> Option<u64> {
-        self.peak_kib.get().copied()
+        self.peak_memory_kib.get().copied()
     }
 
-    /// Afterwards the kernel has forgotten it.
-    fn note_memory(&self) {
+    /// The kernel discards this figure when the process exits, so it is read before the signal.
+    fn record_peak_memory(&self) {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid));
         let peak = status
             .unwrap_or_default()
             .lines()
             .find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next()?.parse().ok());
         if let Some(peak) = peak {
-            let _ = self.peak_kib.set(peak);
+            let _ = self.peak_memory_kib.set(peak);
         }
     }
 
-    /// The last lines of its stderr.
+    /// The last lines of its stderr and, for an unmodified service, of its stdout.
     pub fn log_tail(&self) -> String {
         let tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
         tail.iter().cloned().collect::<Vec<_>>().join("\n")
     }
 }
 
-fn write_lines(mut stdin: impl Write, outbox: &std::sync::mpsc::Receiver<String>) {
-    for line in outbox {
+/// Runs `read` on a new thread. The receiver completes when it has returned.
+fn spawn_reader(read: impl FnOnce() + Send + 'static) -> oneshot::Receiver<()> {
+    let (sender, done) = oneshot::channel();
+    std::thread::spawn(move || {
+        read();
+        let _ = sender.send(());
+    });
+    done
+}
+
+fn write_lines(mut stdin: impl Write, lines: &std::sync::mpsc::Receiver<String>) {
+    for line in lines {
         if stdin.write_all(line.as_bytes()).and_then(|()| stdin.write_all(b"\n")).is_err() {
             return;
         }
     }
-    // Dropping the handle closes the worker's stdin, which tells it to exit.
+    // Dropping the handle closes the worker's stdin, which makes it exit.
 }
 
-/// Bytes of a claim, mostly some hundred.
-const CLAIM_BYTES: u64 = 1024;
-const CLAIMS_PER_CREDIT: u64 = 2048;
+/// Parses a worker's stdout, and forwards its messages to a channel.
+struct MessageReader {
+    process: Process,
+    sender: UnboundedSender<Said>,
+    limit: u64,
+    credits: CreditPool,
+}
 
-fn read_lines(
-    stdout: impl Read,
-    process: &Process,
-    said: &UnboundedSender<Said>,
-    claims_max: u64,
-    credits: &Credits,
-) {
-    let mut reader = BufReader::with_capacity(LINE_BYTES_MAX, stdout);
-    let (mut claims, mut credited, mut line) = (0, 0, Vec::new());
-    loop {
-        if claims - credited >= CLAIMS_PER_CREDIT {
-            credited = claims;
-            let _ = said.send(Said::Credit(credits.take()));
-        }
-        line.clear();
-        let limit = LINE_BYTES_MAX as u64 + 1;
-        match reader.by_ref().take(limit).read_until(b'\n', &mut line) {
-            Ok(0) | Err(_) => return,
-            Ok(_) => {}
-        }
-        let message = if line.len() > LINE_BYTES_MAX {
-            Err(format!("stdout line is longer than {LINE_BYTES_MAX} bytes"))
-        } else {
-            std::str::from_utf8(&line)
-                .map_err(|e| format!("stdout line is not UTF-8: {e}"))
-                .and_then(|text| parse(text.trim_end_matches(['\n', '\r'])))
-        };
-        // A long one counts for several, so that their number bounds what is kept of them.
-        claims += 1 + line.len() as u64 / CLAIM_BYTES;
-        let said_this = match message {
-            Ok(_) if claims > claims_max => Said::TooMuch(process.clone(), claims_max),
-            Ok(message) => Said::Message(process.clone(), message),
-            Err(why) => Said::Garbage(process.clone(), why),
-        };
-        let heard_out = !matches!(said_this, Said::Message(..));
-        if said.send(said_this).is_err() {
-            return;
-        }
-        if heard_out {
-            // Read on so that the worker never blocks on a full pipe, but believe nothing more.
-            let _ = std::io::copy(&mut reader, &mut std::io::sink());
-            return;
+impl MessageReader {
+    fn read(&self, stdout: impl Read) {
+        let mut reader = BufReader::with_capacity(LINE_BYTES_MAX, stdout);
+        let mut count = 0;
+        let mut count_at_last_credit = 0;
+        let mut line = Vec::new();
+        loop {
+            if count - count_at_last_credit >= MESSAGES_PER_CREDIT {
+                count_at_last_credit = count;
+                let _ = self.sender.send(Said::Credit(self.credits.acquire()));
+            }
+            line.clear();
+            match reader.by_ref().take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut line) {
+                Ok(0) | Err(_) => return,
+                Ok(_) => {}
+            }
+            count += 1 + line.len() as u64 / BYTES_PER_MESSAGE;
+            let item = match parse_line(&line) {
+                Ok(_) if count > self.limit => Said::TooMuch(self.process.clone(), self.limit),
+                Ok(message) => Said::Message(self.process.clone(), message),
+                Err(error) => Said::Garbage(self.process.clone(), error),
+            };
+            let is_last = !matches!(item, Said::Message(..));
+            if self.sender.send(item).is_err() {
+                return;
+            }
+            if is_last {
+                // Keep draining the pipe, so that the worker does not block on it.
+                let _ = std::io::copy(&mut reader, &mut std::io::sink());
+                return;
+            }
         }
     }
 }
 
-/// Bytes of a worker's stderr that are kept on disk; the rest is read and thrown away.
-const LOG_BYTES_MAX: u64 = 8 * 1024 * 1024;
+fn parse_line(line: &[u8]) -> Result<FromWorker, String> {
+    if line.len() > LINE_BYTES_MAX {
+        return Err(format!("stdout line is longer than {LINE_BYTES_MAX} bytes"));
+    }
+    let text = std::str::from_utf8(line).map_err(|e| format!("stdout line is not UTF-8: {e}"))?;
+    parse(text.trim_end_matches(['\n', '\r']))
+}
 
-fn keep_log(stderr: impl Read, mut log: LogFile, tail: &Mutex<VecDeque<String>>) {
-    let mut reader = BufReader::new(stderr);
+/// Copies a pipe to a log file with secrets redacted, and keeps its last lines in `tail`.
+fn copy_log(pipe: impl Read, mut log: File, tail: &Mutex<VecDeque<String>>) {
+    let mut reader = BufReader::new(pipe);
     let mut written = 0;
-    let mut carried: Vec<u8> = Vec::new();
+    let mut remainder: Vec<u8> = Vec::new();
     loop {
-        let mut line = std::mem::take(&mut carried);
+        let mut line = std::mem::take(&mut remainder);
         let room = (LINE_BYTES_MAX - line.len()) as u64;
         if reader.by_ref().take(room).read_until(b'\n', &mut line).is_err() || line.is_empty() {
             return;
         }
         // Split a long line between words: half a secret would not be recognised.
         if line.len() == LINE_BYTES_MAX
-            && let Some(at) = line.iter().rposition(|byte| b"\n ,".contains(byte))
+            && let Some(separator) = line.iter().rposition(|byte| b"\n ,".contains(byte))
         {
-            carried = line.split_off(at + 1);
+            remainder = line.split_off(separator + 1);
         }
         let text = String::from_utf8_lossy(&line);
-        let said = hide(&text);
+        let redacted = hide(&text);
         if written < LOG_BYTES_MAX {
-            // As it came, unless something of it is hidden.
-            let kept = if matches!(said, Cow::Owned(_)) { said.as_bytes() } else { &line };
-            // A full disk must not stop the worker; the run's own records will say that it is full.
-            let _ = log.write_all(kept);
+            // A line without secrets keeps its original bytes, even if they are not UTF-8.
+            let bytes = if matches!(redacted, Cow::Owned(_)) { redacted.as_bytes() } else { &line };
+            // A full disk must not stop the worker. Writing the history will report it.
+            let _ = log.write_all(bytes);
             written += line.len() as u64;
         }
-        let shown = shorten(said.trim_end());
+        let shortened = shorten(redacted.trim_end());
         let mut tail = tail.lock().unwrap_or_else(PoisonError::into_inner);
-        tail.push_back(shown);
+        tail.push_back(shortened);
         if tail.len() > TAIL_LINES {
             tail.pop_front();
         }
     }
 }
 
-/// Head and end of a long line: the cause of a failure mostly stands at its end.
+/// Keeps the start and the end of a long line, because the cause of a failure is often at its end.
 fn shorten(line: &str) -> String {
     const HEAD: usize = 160;
     const END: usize = 300;
@@ -355,12 +358,12 @@ fn shorten(line: &str) -> String {
 mod tests {
     use super::*;
 
-    fn heard(text: &str, claims_max: u64) -> Vec<Said> {
+    fn read_all(stdout: &str, limit: u64) -> Vec<Said> {
         let process = Process { worker: String::from("consumer"), incarnation: 1 };
-        let (said, mut hearing) = tokio::sync::mpsc::unbounded_channel();
-        read_lines(text.as_bytes(), &process, &said, claims_max, &Credits::default());
-        drop(said);
-        std::iter::from_fn(|| hearing.try_recv().ok()).collect()
+        let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
+        let reader = MessageReader { process, sender, limit, credits: CreditPool::default() };
+        reader.read(stdout.as_bytes());
+        std::iter::from_fn(|| receiver.try_recv().ok()).collect()
     }
 
     #[test]
@@ -369,35 +372,36 @@ mod tests {
         let file = tempfile::NamedTempFile::new().expect("a file");
         let padding = "x".repeat(LINE_BYTES_MAX - 5);
         let line = format!("{padding} Zq7longLine1");
-        keep_log(line.as_bytes(), file.reopen().expect("a handle"), &Mutex::default());
+        copy_log(line.as_bytes(), file.reopen().expect("a handle"), &Mutex::default());
         let log = std::fs::read_to_string(file.path()).expect("the log");
         assert_eq!(log.strip_prefix(padding.as_str()), Some(" ***"));
     }
 
     #[test]
-    fn claims_are_taken_up_to_the_cap_and_not_one_more() {
+    fn messages_beyond_the_limit_are_discarded() {
         let line = "{\"type\":\"rebalance\",\"kind\":\"lost\",\"partitions\":[]}\n";
-        let all = heard(&line.repeat(5), 5);
-        assert!(all.len() == 5 && all.iter().all(|s| matches!(s, Said::Message(..))), "{all:?}");
-        let cut = heard(&line.repeat(1000), 5);
-        assert_eq!(cut.len(), 6, "{cut:?}");
-        assert!(matches!(cut[5], Said::TooMuch(_, 5)), "{cut:?}");
+        let at_limit = read_all(&line.repeat(5), 5);
+        assert_eq!(at_limit.len(), 5, "{at_limit:?}");
+        assert!(at_limit.iter().all(|item| matches!(item, Said::Message(..))), "{at_limit:?}");
+        let over_limit = read_all(&line.repeat(1000), 5);
+        assert_eq!(over_limit.len(), 6, "{over_limit:?}");
+        assert!(matches!(over_limit[5], Said::TooMuch(_, 5)), "{over_limit:?}");
     }
 
     #[test]
-    fn a_long_claim_counts_for_several() {
+    fn a_long_message_counts_as_several() {
         let partition = format!("{:?}", "p".repeat(4000));
         let line = format!(r#"{{"type":"rebalance","kind":"lost","partitions":[{partition}]}}"#);
-        // Each counts for four.
-        let cut = heard(&format!("{line}\n").repeat(3), 7);
-        assert!(matches!(cut[..], [Said::Message(..), Said::TooMuch(_, 7)]), "{} heard", cut.len());
+        // Each counts as four.
+        let items = read_all(&format!("{line}\n").repeat(3), 7);
+        assert!(matches!(items[..], [Said::Message(..), Said::TooMuch(_, 7)]), "{}", items.len());
     }
 
     #[test]
-    fn garbage_is_garbage_below_and_beyond_the_cap() {
-        for cap in [0, 9] {
-            let heard = heard("no message\n{\"type\":\"ready\"}\n", cap);
-            assert!(matches!(heard.as_slice(), [Said::Garbage(..)]), "{heard:?}");
+    fn an_invalid_line_is_reported_regardless_of_the_limit() {
+        for limit in [0, 9] {
+            let items = read_all("no message\n{\"type\":\"ready\"}\n", limit);
+            assert!(matches!(items.as_slice(), [Said::Garbage(..)]), "{items:?}");
         }
     }
 }

@@ -1,6 +1,5 @@
-//! Workers: separate programs that the runner starts, arms, hears and lets go on.
-//! A program and a `Start` come in; a live worker whose lines arrive as `Said` comes out.
-//! It must never know a language, and never take a worker's word for anything but a claim.
+//! Builds, starts and controls workers: separate processes, in any language, that speak the worker
+//! protocol. Everything that a worker sends is treated as self-reported.
 
 pub mod build;
 pub mod cache;

@@ -1,6 +1,5 @@
-//! The lines between runner and worker, as `docs/worker-protocol.md` defines them.
-//! Typed messages go out, one JSON object a line; lines of a worker come in, parsed strictly.
-//! It must never guess what a worker meant: a line that is no message is an error that teaches.
+//! The messages of the worker protocol (`docs/worker-protocol.md`): one JSON object per line.
+//! Parsing is strict, so that the runner never has to guess what a worker meant.
 
 use std::collections::BTreeMap;
 
@@ -12,48 +11,41 @@ use crate::suite::model::{Limits, OnDeadLetterFailure, SubscriptionType};
 use crate::suite::workload::Attribute;
 use crate::wait::SLOWEST;
 
-/// Version of the protocol that this runner speaks.
 pub const PROTOCOL_VERSION: u32 = 1;
-/// Longest line that is taken from a worker, in bytes; a longer one breaks the protocol.
+/// The longest line that a worker may write.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
 /// The capability of a producer that accepts [`ToWorker::StartStreamed`].
 pub(crate) const STREAMED_WORKLOAD: &str = "streamed_workload";
 
-/// Claims that one delivery may come to: every point of every pattern and the results of its calls
-/// are fewer than this.
-const CLAIMS_PER_DELIVERY: u64 = 16;
-/// Claims a second of the time that a scenario can take: a call that fails is tried again every so
-/// often.
-const CLAIMS_PER_SECOND: u64 = 100;
-/// Claims that belong to neither: hello, options, ready, rebalances, bye.
-const CLAIMS_BESIDE: u64 = 1000;
+/// More than the failpoints and call results of one delivery, in any pattern.
+const MESSAGES_PER_DELIVERY: u64 = 16;
+/// Allows for failed calls, which a worker retries periodically.
+const MESSAGES_PER_SECOND: u64 = 100;
+/// Allows for `hello`, `options`, `ready`, `rebalance` and `bye`.
+const LIFECYCLE_MESSAGES: u64 = 1000;
 
-/// Claims that one worker process may make in a scenario with these limits.
+/// The most messages that one worker process may send in a scenario with these limits.
 pub fn claims_max(limits: &Limits) -> u64 {
-    let of_deliveries = limits.deliveries.saturating_mul(CLAIMS_PER_DELIVERY);
-    let of_time = u64::from(limits.deadline_s * SLOWEST) * CLAIMS_PER_SECOND;
-    of_deliveries.saturating_add(of_time).saturating_add(CLAIMS_BESIDE)
+    let for_deliveries = limits.deliveries.saturating_mul(MESSAGES_PER_DELIVERY);
+    let for_retries = u64::from(limits.deadline_s * SLOWEST) * MESSAGES_PER_SECOND;
+    for_deliveries.saturating_add(for_retries).saturating_add(LIFECYCLE_MESSAGES)
 }
 
-/// Runner to worker.
+/// A message from the runner to a worker.
 #[derive(Debug, Clone, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum ToWorker {
+    /// Configures the worker, after its `hello`.
     Start(Box<Start>),
-    Proceed {
-        point: Point,
-        event: String,
-        delivery: u32,
-    },
+    /// Releases a handler that is paused at a failpoint.
+    Proceed { point: Point, event: String, delivery: u32 },
     /// `Start` for a producer whose workload continues in `Work` messages.
     StartStreamed(Box<Start>),
-    Work {
-        items: Vec<WorkItem>,
-        last: bool,
-    },
+    /// The next part of a streamed workload.
+    Work { items: Vec<WorkItem>, last: bool },
 }
 
-/// Everything that a worker has to know; it learns nothing else.
+/// A worker's whole configuration. Sections that its role does not use are null or empty.
 #[derive(Debug, Clone, Serialize)]
 pub struct Start {
     pub worker: String,
@@ -62,7 +54,7 @@ pub struct Start {
     pub pattern: Option<String>,
     pub broker: BrokerAddress,
     pub database: Option<DatabaseAddress>,
-    /// Only where the story has one.
+    /// The mock payment provider, if the scenario has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub provider: Option<ProviderAddress>,
     pub source: Option<Source>,
@@ -73,7 +65,7 @@ pub struct Start {
     pub armed: Vec<Armed>,
     pub workload: Vec<WorkItem>,
     pub redrive: Option<Redrive>,
-    /// Left out where there is none: few workers know of it.
+    /// Omitted unless used, because few workers support it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outbox: Option<Outbox>,
 }
@@ -92,18 +84,21 @@ pub struct DatabaseAddress {
 
 #[derive(Debug, Clone, Serialize)]
 pub struct ProviderAddress {
-    /// `host:port`, where it speaks HTTP/1.1.
+    /// The `host:port` of its HTTP/1.1 server.
     pub address: String,
 }
 
+/// The topic that a worker consumes.
 #[derive(Debug, Clone, Serialize)]
 pub struct Source {
     pub topic: String,
     pub subscription: String,
     pub subscription_type: Option<SubscriptionType>,
+    /// The name under which effects are stored.
     pub destination: String,
 }
 
+/// The topic that a worker publishes to.
 #[derive(Debug, Clone, Serialize)]
 pub struct Target {
     pub topic: String,
@@ -117,20 +112,21 @@ pub struct DeadLetter {
     pub on_failure: OnDeadLetterFailure,
 }
 
-/// What the handler does with an event beside its pattern; the first rule that is not used up.
+/// Overrides how the handler treats an event. The first rule that is not used up applies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BehaviourRule {
+    /// The keyword of the behaviour, such as `fail`.
     pub does: &'static str,
-    /// Milliseconds, where the word takes a time.
+    /// The duration, for a behaviour that has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ms: Option<u64>,
-    /// Only for so many first handings-over of the event to this process.
+    /// Limits the rule to this many first deliveries of the event to this process.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub times: Option<u32>,
 }
 
 impl BehaviourRule {
-    /// The rule in the protocol's words; relative times are resolved by then.
+    /// Relative durations must already be resolved.
     pub fn of(rule: &HandlerRule) -> Self {
         let does = match rule.does {
             Behaviour::Ok => "ok",
@@ -152,13 +148,13 @@ impl BehaviourRule {
     }
 }
 
-/// Rules by event id; an event without one is handled as the pattern says.
+/// Rules by event id. An event without rules follows the worker's pattern.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct BehaviourTable {
     pub events: BTreeMap<String, Vec<BehaviourRule>>,
 }
 
-/// A point at which the worker has to hold; `None` means any.
+/// A failpoint at which the worker must pause. `None` matches any event or delivery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Armed {
     pub point: Point,
@@ -192,20 +188,20 @@ pub struct ItemAttributes {
 impl ItemAttributes {
     /// The attributes that concern the worker, if any do. The last delay applies.
     pub(crate) fn of(attributes: impl Iterator<Item = Attribute>) -> Option<Self> {
-        let mut own = Self::default();
+        let mut item = Self::default();
         for attribute in attributes {
             match attribute {
-                Attribute::NullValue => own.null_value = true,
+                Attribute::NullValue => item.null_value = true,
                 Attribute::PayloadBytes(_) => {}
-                Attribute::DeliverAfterMs(ms) => own.deliver_after_ms = Some(ms),
-                Attribute::AbortedCopy => own.aborted_copy = true,
+                Attribute::DeliverAfterMs(ms) => item.deliver_after_ms = Some(ms),
+                Attribute::AbortedCopy => item.aborted_copy = true,
             }
         }
-        (own != Self::default()).then_some(own)
+        (item != Self::default()).then_some(item)
     }
 }
 
-/// Where an application writes what is to be published, and a relay finds it.
+/// The outbox table that an application writes to and a relay publishes from.
 #[derive(Debug, Clone, Serialize)]
 pub struct Outbox {
     pub table: String,
@@ -214,11 +210,12 @@ pub struct Outbox {
 #[derive(Debug, Clone, Serialize)]
 pub struct Redrive {
     pub id: String,
+    /// The size of the canary batch.
     pub pilot: u32,
     pub rate_per_s: u32,
 }
 
-/// Worker to runner.
+/// A message from a worker to the runner.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 pub enum FromWorker {
@@ -236,6 +233,7 @@ pub enum FromWorker {
         kind: String,
         partitions: Vec<String>,
     },
+    /// The worker reached a failpoint. If `held`, the handler waits for `Proceed`.
     At {
         point: Point,
         event: String,
@@ -253,6 +251,7 @@ pub enum FromWorker {
         error: Option<String>,
         delivery: Option<u32>,
     },
+    /// A redriver has republished `done` distinct events, out of `of` if it knows the total.
     Progress {
         redrive: String,
         done: u64,
@@ -265,7 +264,7 @@ pub enum FromWorker {
     },
 }
 
-/// A client library as the worker really loaded it.
+/// The client library that a worker actually loaded.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LoadedClient {
@@ -274,16 +273,13 @@ pub struct LoadedClient {
     pub native: Option<String>,
 }
 
-/// Parses one line of a worker.
-///
-/// # Errors
-/// When it is no message; the text shows the line and says what to look at.
+/// Parses one line of a worker's stdout.
 pub fn parse(line: &str) -> Result<FromWorker, String> {
     serde_json::from_str(line).map(without_unknown_offset).map_err(|error| {
-        let shown: String = line.chars().take(200).flat_map(char::escape_default).collect();
+        let excerpt: String = line.chars().take(200).flat_map(char::escape_default).collect();
         format!(
             "stdout line is not a valid protocol {PROTOCOL_VERSION} message: {error}; the line: \
-             {shown}; write log output to stderr (see docs/worker-protocol.md)"
+             {excerpt}; write log output to stderr (see docs/worker-protocol.md)"
         )
     })
 }
@@ -292,7 +288,7 @@ pub fn parse(line: &str) -> Result<FromWorker, String> {
 /// example after a timeout, when only a later batch of an idempotent producer got a response.
 fn without_unknown_offset(mut message: FromWorker) -> FromWorker {
     if let FromWorker::Result { position, .. } = &mut message {
-        position.take_if(|own| matches!(own.place, Place::Offset { offset: ..0, .. }));
+        position.take_if(|position| matches!(position.place, Place::Offset { offset: ..0, .. }));
     }
     message
 }
@@ -309,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_about_a_point_is_read() {
+    fn a_failpoint_message_is_parsed() {
         let line = r#"{"type":"at","point":"before_ack","event":"e-0007","delivery":1,
             "redelivery_count":null,"position":"u-orders/0@6","held":true}"#;
         let message = parse(&line.replace('\n', "")).expect("a message");
@@ -329,21 +325,21 @@ mod tests {
     }
 
     #[test]
-    fn the_cap_of_claims_follows_from_the_limits() {
+    fn the_message_limit_follows_from_the_scenario_limits() {
         let cap = |deliveries, deadline_s| claims_max(&Limits { deadline_s, deliveries });
         assert_eq!(cap(200, 60), 16 * 200 + 100 * 180 + 1000);
         assert_eq!(cap(u64::MAX, 1), u64::MAX);
     }
 
     #[test]
-    fn garbage_is_shown_escaped_and_short() {
+    fn an_invalid_line_is_escaped_and_truncated_in_the_error() {
         let error = parse(&format!("\u{7}hello{}", "x".repeat(100_000))).expect_err("garbage");
         assert!(error.contains("\\u{7}hello") && error.len() < 1000, "{error}");
         assert!(error.contains("stderr"));
     }
 
     #[test]
-    fn an_unknown_field_is_refused() {
+    fn an_unknown_field_is_rejected() {
         assert!(parse(r#"{"type":"ready","colour":"red"}"#).is_err());
     }
 }

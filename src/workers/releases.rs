@@ -1,4 +1,4 @@
-//! Lists the published versions of a client library, and obtains a worker for one of them.
+//! Lists the published versions of a client library, and builds a worker for one of them.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,7 +10,7 @@ use super::build::try_build;
 use crate::env::{EnvError, tool};
 use crate::suite::manifest::{self, Manifest};
 
-/// Why there is no worker for a client version.
+/// The step that failed when a worker was fetched and built for a client version.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unobtainable {
     #[error(transparent)]
@@ -29,39 +29,41 @@ impl Unobtainable {
     }
 }
 
-/// The supported releases, oldest first and without pre-releases. Some may be unobtainable.
+/// The supported releases, oldest first and without pre-releases. Some may fail to build.
 pub(crate) async fn published(
     manifest: &Manifest,
     folder: &Path,
     library: &str,
 ) -> Result<Vec<String>, EnvError> {
-    let error = |why: String| EnvError::new(format!("cannot list the versions of {library}"), why);
+    let error = |e: String| EnvError::new(format!("cannot list the versions of {library}"), e);
     let (_, client) = manifest
         .client_named(library)
         .ok_or_else(|| error(format!("worker `{}` does not use it", manifest.name)))?;
     let mut versions: Vec<String> = Vec::new();
-    if let Some(releases) = client.releases.as_ref().filter(|own| !own.list.is_empty()) {
+    if let Some(releases) = client.releases.as_ref().filter(|releases| !releases.list.is_empty()) {
         let line = releases.list.join(" ");
-        let mark = tool::mark(&format!("versions/{library}"));
-        let output = tool::output(mark, command(&releases.list, folder)).await;
+        let tag = tool::mark(&format!("versions/{library}"));
+        let output = tool::output(tag, command_in(&releases.list, folder)).await;
         let output = output.map_err(|e| error(format!("cannot run `{line}`: {e}")))?;
         let text = String::from_utf8_lossy(&output.stdout);
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !".-+".contains(c));
         let words = words.map(|word| word.trim_start_matches('v'));
         versions.extend(words.filter(|word| client.can_resolve(word)).map(String::from));
         if !output.status.success() || versions.is_empty() {
-            let (status, stderr) = (output.status, String::from_utf8_lossy(&output.stderr));
+            let status = output.status;
+            let stderr = String::from_utf8_lossy(&output.stderr);
             return Err(error(format!("`{line}` returned no list ({status}): {}", stderr.trim())));
         }
     }
-    versions.extend(client.others.iter().map(|other| other.version.clone()));
+    versions.extend(client.others.iter().map(|listed| listed.version.clone()));
     versions.push(client.version.clone());
     let ordered: BTreeMap<Vec<u64>, String> =
-        versions.into_iter().filter_map(|version| Some((numbers(&version)?, version))).collect();
+        versions.into_iter().filter_map(|version| Some((sort_key(&version)?, version))).collect();
     Ok(ordered.into_values().collect())
 }
 
-fn numbers(version: &str) -> Option<Vec<u64>> {
+/// The numeric parts of a version. Returns `None` for a pre-release.
+fn sort_key(version: &str) -> Option<Vec<u64>> {
     version.split('.').map(|part| part.parse().ok()).collect()
 }
 
@@ -72,7 +74,7 @@ pub(crate) async fn obtain(
     library: &str,
     version: &str,
 ) -> Result<(), Unobtainable> {
-    let error = |why: String| EnvError::new(format!("worker {}", manifest.name), why);
+    let error = |e: String| EnvError::new(format!("worker {}", manifest.name), e);
     let folder = folder.canonicalize().map_err(|e| error(e.to_string()))?;
     let template = manifest::load(&folder.join("worker.yaml"))
         .map_err(|problems| error(problems.iter().map(ToString::to_string).collect()))?;
@@ -82,7 +84,7 @@ pub(crate) async fn obtain(
     try_build(&variant, &folder).await.map(drop)
 }
 
-pub(super) fn command(words: &[String], folder: &Path) -> Command {
+pub(super) fn command_in(words: &[String], folder: &Path) -> Command {
     let mut command = Command::new(words.first().map_or("", String::as_str));
     command.args(words.iter().skip(1)).current_dir(folder).stdin(Stdio::null());
     command

@@ -3,15 +3,15 @@
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
-use super::build::{lock, probe_toolchain};
+use super::build::{probe_toolchain, wait_for_lock};
 use super::cache::{self, Cache};
 use super::contents;
-use super::releases::{Unobtainable, command};
+use super::releases::{Unobtainable, command_in};
 use crate::env::{EnvError, tool};
 use crate::evidence::seal::sha256_of;
 use crate::suite::manifest::{Manifest, Releases};
 
-/// The directories of the copy that hold downloads and a local build. The lock covers both.
+/// The directories of the copy that hold downloads and a local build. The lock hash covers both.
 const RESOLVED: &str = "resolved";
 const LOCAL: &str = "local";
 const NOT_COPIED: [&str; 5] = [".git", "__pycache__", "ackproof-out", "node_modules", "target"];
@@ -32,12 +32,12 @@ pub(super) async fn resolve_in(
     let Some((client, releases)) = manifest.unresolved() else {
         return Ok((manifest.clone(), folder.to_owned()));
     };
-    let what = format!("sources of worker {}", manifest.name);
-    let error = |e: io::Error| EnvError::new(&what, e);
-    let _lock = lock(cache, &what).await?;
+    let context = format!("sources of worker {}", manifest.name);
+    let error = |e: io::Error| EnvError::new(&context, e);
+    let _lock = wait_for_lock(cache, &context).await?;
     let draft = cache.target().join("source");
     cache.clear(&draft).map_err(error)?;
-    let key = stage(releases, folder, &draft).map_err(error)?;
+    let key = copy_sources(releases, folder, &draft).map_err(error)?;
     let source = match cache.find(&key).map_err(error)? {
         Some(source) => source,
         None => {
@@ -49,9 +49,9 @@ pub(super) async fn resolve_in(
                 Some(path) => format!("{pin} cannot be built from {}", path.display()),
                 None => format!("{pin} cannot be fetched (check the version and your mirror)"),
             };
-            let mark = tool::mark(&format!("resolve/{}", manifest.name));
-            let ran = tool::run(&failure, mark, command(&releases.resolve, &draft)).await;
-            ran.map_err(Unobtainable::Fetch)?;
+            let tag = tool::mark(&format!("resolve/{}", manifest.name));
+            let result = tool::run(&failure, tag, command_in(&releases.resolve, &draft)).await;
+            result.map_err(Unobtainable::Fetch)?;
             let source = cache.place(&key, &draft).map_err(error)?;
             cache.seal(&key, &source).map_err(error)?;
             source
@@ -66,13 +66,13 @@ pub(super) async fn resolve_in(
 }
 
 /// Copies the worker and the local build, and returns the cache key.
-fn stage(releases: &Releases, folder: &Path, draft: &Path) -> io::Result<String> {
+fn copy_sources(releases: &Releases, folder: &Path, draft: &Path) -> io::Result<String> {
     fs::create_dir_all(draft.join(RESOLVED))?;
     for name in releases.sources.iter().flatten() {
         let mut parts = Path::new(name).components();
         if parts.any(|part| matches!(part, Component::ParentDir | Component::RootDir)) {
-            let why = format!("input `{name}` must be inside the worker's directory");
-            return Err(io::Error::other(why));
+            let message = format!("input `{name}` must be inside the worker's directory");
+            return Err(io::Error::other(message));
         }
         copy(&folder.join(name), &draft.join(name), &[])?;
     }
@@ -84,11 +84,11 @@ fn stage(releases: &Releases, folder: &Path, draft: &Path) -> io::Result<String>
 
 /// Follows symlinks, except those that dangle or lead back to one of `parents`.
 fn copy(from: &Path, to: &Path, parents: &[PathBuf]) -> io::Result<()> {
-    let named = |e: io::Error| io::Error::new(e.kind(), format!("{}: {e}", from.display()));
-    let real = from.canonicalize().map_err(named)?;
+    let with_path = |e: io::Error| io::Error::new(e.kind(), format!("{}: {e}", from.display()));
+    let real = from.canonicalize().map_err(with_path)?;
     if real.is_file() {
         fs::create_dir_all(to.parent().unwrap_or(to))?;
-        return fs::copy(from, to).map(drop).map_err(named);
+        return fs::copy(from, to).map(drop).map_err(with_path);
     }
     // In CI, the cache is often inside the checkout that is being copied.
     if parents.contains(&real) || cache::root().canonicalize().is_ok_and(|root| root == real) {
@@ -98,10 +98,10 @@ fn copy(from: &Path, to: &Path, parents: &[PathBuf]) -> io::Result<()> {
     parents.push(real);
     // Even an empty local build must be visible, or `resolve` would fetch the published release.
     fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from).map_err(named)? {
+    for entry in fs::read_dir(from).map_err(with_path)? {
         let name = entry?.file_name();
         let path = from.join(&name);
-        if (path.is_file() || path.is_dir()) && !NOT_COPIED.iter().any(|own| name == *own) {
+        if (path.is_file() || path.is_dir()) && !NOT_COPIED.iter().any(|skipped| name == *skipped) {
             copy(&path, &to.join(name), &parents)?;
         }
     }

@@ -1,4 +1,4 @@
-//! The Rust reference worker that is built and installed together with the runner.
+//! Finds the Rust reference worker that is installed with the runner, so that it needs no build.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -15,9 +15,7 @@ const CLIENTS: [(&str, &str); 2] =
     [("pulsar", env!("LOCKED_PULSAR")), ("rdkafka", env!("LOCKED_RDKAFKA"))];
 
 /// The installed executable, if it was built from this worker's sources and client versions.
-///
-/// # Errors
-/// When the worker matches, but the executable is missing or comes from another build.
+/// Fails if the worker matches, but the executable is missing or comes from another build.
 pub(crate) async fn find(manifest: &Manifest, folder: &Path) -> Result<Option<PathBuf>, EnvError> {
     if !is_built_in(manifest, folder) {
         return Ok(None);
@@ -26,9 +24,9 @@ pub(crate) async fn find(manifest: &Manifest, folder: &Path) -> Result<Option<Pa
         .and_then(std::fs::canonicalize)
         .map_err(|e| EnvError::new("cannot locate the ackproof executable", e))?;
     let executable = runner.with_file_name(EXECUTABLE);
-    check_build_id(&executable).await.map_err(|why| {
+    check_build_id(&executable).await.map_err(|reason| {
         let fix = format!("install ackproof and {EXECUTABLE} together in one directory");
-        EnvError::new(format!("cannot use {}", executable.display()), format!("{why} ({fix})"))
+        EnvError::new(format!("cannot use {}", executable.display()), format!("{reason} ({fix})"))
     })?;
     Ok(Some(executable))
 }
@@ -51,24 +49,24 @@ fn built_in_hash() -> Option<String> {
 
 fn source_hash(manifest: &Manifest, folder: &Path) -> Option<String> {
     // The first variant has the version placeholders filled in.
-    let filled = manifest.variants().into_iter().next()?;
-    inputs_hash(&filled.inputs, filled.build.as_ref()?, folder).ok()
+    let variant = manifest.variants().into_iter().next()?;
+    inputs_hash(&variant.inputs, variant.build.as_ref()?, folder).ok()
 }
 
 /// `cargo run` and partial upgrades replace the runner but leave an older worker next to it.
 async fn check_build_id(executable: &Path) -> Result<(), String> {
     let mut command = tokio::process::Command::new(executable);
     command.arg("--build-id").stdin(Stdio::null());
-    let mark = tool::mark("probe/installed-worker");
-    let output = tool::output(mark, command).await.map_err(|e| e.to_string())?;
+    let tag = tool::mark("probe/installed-worker");
+    let output = tool::output(tag, command).await.map_err(|e| e.to_string())?;
     if !output.status.success() {
         let stderr = String::from_utf8_lossy(&output.stderr);
         return Err(format!("`--build-id` failed with {}: {}", output.status, stderr.trim()));
     }
-    match String::from_utf8_lossy(&output.stdout).trim() == env!("WORKER_BUILD_ID") {
-        true => Ok(()),
-        false => Err(String::from("it belongs to a different build of ackproof")),
+    if String::from_utf8_lossy(&output.stdout).trim() != env!("WORKER_BUILD_ID") {
+        return Err(String::from("it belongs to a different build of ackproof"));
     }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -87,8 +85,8 @@ mod tests {
         let variants = reference().variants();
         assert!(variants.len() > 1);
         for variant in variants {
-            let found = is_built_in(&variant, Path::new(SOURCES));
-            assert_eq!(found, variant.is_usual, "{}", variant.name);
+            let is_installed = is_built_in(&variant, Path::new(SOURCES));
+            assert_eq!(is_installed, variant.is_usual, "{}", variant.name);
         }
     }
 

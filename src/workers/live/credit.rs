@@ -4,12 +4,12 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 const OUTSTANDING_MAX: u32 = 4;
 
-/// Stands for a batch of messages that have not been handled. Dropping it returns it.
+/// Represents a batch of messages that have not been handled. Dropping it returns it to its pool.
 #[derive(Debug)]
-pub struct Credit(Credits);
+pub struct Credit(CreditPool);
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Credits {
+pub(super) struct CreditPool {
     state: Arc<Mutex<State>>,
     changed: Arc<Condvar>,
 }
@@ -17,26 +17,26 @@ pub(super) struct Credits {
 #[derive(Debug, Default)]
 struct State {
     outstanding: u32,
-    is_lifted: bool,
+    is_unlimited: bool,
 }
 
 impl State {
     fn is_exhausted(&self) -> bool {
-        self.outstanding >= OUTSTANDING_MAX && !self.is_lifted
+        self.outstanding >= OUTSTANDING_MAX && !self.is_unlimited
     }
 }
 
-impl Credits {
+impl CreditPool {
     /// Blocks while too many are outstanding.
-    pub(super) fn take(&self) -> Credit {
+    pub(super) fn acquire(&self) -> Credit {
         let state = self.changed.wait_while(self.lock(), |state| state.is_exhausted());
         state.unwrap_or_else(PoisonError::into_inner).outstanding += 1;
         Credit(self.clone())
     }
 
-    /// Removes the limit, so that the last lines of a process are queued before its exit.
-    pub(super) fn lift(&self) {
-        self.lock().is_lifted = true;
+    /// Lets the last lines of a process be queued before its exit.
+    pub(super) fn remove_limit(&self) {
+        self.lock().is_unlimited = true;
         self.changed.notify_one();
     }
 
@@ -58,14 +58,14 @@ mod tests {
 
     #[test]
     fn a_reader_waits_for_a_credit_or_for_the_exit() {
-        let credits = Credits::default();
-        let mut taken: Vec<Credit> = (0..OUTSTANDING_MAX).map(|_| credits.take()).collect();
-        let reading = credits.clone();
-        let reader = std::thread::spawn(move || reading.take());
+        let credits = CreditPool::default();
+        let mut taken: Vec<Credit> = (0..OUTSTANDING_MAX).map(|_| credits.acquire()).collect();
+        let reader_credits = credits.clone();
+        let reader = std::thread::spawn(move || reader_credits.acquire());
         taken.pop();
         taken.push(reader.join().expect("a credit"));
         assert!(credits.lock().is_exhausted());
-        credits.lift();
+        credits.remove_limit();
         assert!(!credits.lock().is_exhausted());
     }
 }

@@ -1,6 +1,4 @@
-//! What a probe says to a worker: a `start` that would be right, to be changed in one place.
-//! A broker's kind comes in; JSON comes out.
-//! It must never name a server that answers: a probe is over before anything was done.
+//! Builds a valid `start` message, which each protocol probe then breaks in one place.
 
 use std::collections::BTreeMap;
 
@@ -11,14 +9,14 @@ use crate::workers::protocol::{
     BehaviourTable, BrokerAddress, DatabaseAddress, Source, Start, ToWorker,
 };
 
-/// Port 1 of this host: nobody listens there, and a connect is refused at once.
-const NOBODY: &str = "127.0.0.1:1";
+/// A closed port, which refuses connections at once. A probe must not reach a real server.
+const CLOSED_ADDRESS: &str = "127.0.0.1:1";
 
-/// The `start` of a consumer with pattern `inbox` on a broker that is not there.
+/// The `start` message for a consumer with the pattern `inbox` and unreachable servers.
 pub(super) fn start(broker: BrokerKind) -> Value {
     let url = match broker {
-        BrokerKind::Kafka => NOBODY.to_owned(),
-        BrokerKind::Pulsar => format!("pulsar://{NOBODY}"),
+        BrokerKind::Kafka => CLOSED_ADDRESS.to_owned(),
+        BrokerKind::Pulsar => format!("pulsar://{CLOSED_ADDRESS}"),
     };
     let start = Start {
         provider: None,
@@ -28,7 +26,7 @@ pub(super) fn start(broker: BrokerKind) -> Value {
         pattern: Some("inbox".into()),
         broker: BrokerAddress { kind: broker, url },
         database: Some(DatabaseAddress {
-            url: format!("postgres://nobody:nothing@{NOBODY}/nothing"),
+            url: format!("postgres://nobody:nothing@{CLOSED_ADDRESS}/nothing"),
             schema: "nothing".into(),
         }),
         source: Some(Source {
@@ -49,11 +47,11 @@ pub(super) fn start(broker: BrokerKind) -> Value {
         redrive: None,
         outbox: None,
     };
-    // A plain struct of strings and maps always is JSON.
+    // Serialising a plain struct of strings and maps cannot fail.
     serde_json::to_value(ToWorker::Start(Box::new(start))).unwrap_or(Value::Null)
 }
 
-/// A workload, which no consumer has a use for.
+/// A `workload` section, which a consumer must reject.
 pub(super) fn workload() -> Value {
     json!([{"event": "e-0001", "key": null, "payload": "", "properties": {}}])
 }

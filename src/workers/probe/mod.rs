@@ -1,6 +1,5 @@
-//! Probes of the worker protocol: what a worker must do before it has ever met a server.
-//! A program and its manifest come in; an answer a probe, with what to mend, comes out.
-//! It must never start a server: what needs one is a story of `fixtures/conformance`.
+//! Checks that a worker follows the protocol: it sends `hello`, rejects invalid input and exits
+//! when its stdin closes. Checks that need a server are scenarios in `fixtures/conformance`.
 
 mod lines;
 mod talk;
@@ -11,45 +10,39 @@ use serde_json::json;
 
 use crate::env::EnvError;
 use crate::env::process::{Program, Spawner};
+use crate::evidence::event::Exit;
 use crate::names::BrokerKind;
 use crate::suite::manifest::Manifest;
-use crate::workers::protocol::{FromWorker, PROTOCOL_VERSION};
-use talk::{Ended, Talk};
+use crate::workers::protocol::{FromWorker, LoadedClient, PROTOCOL_VERSION};
+use talk::{ProbedWorker, Termination, stderr_clause};
 
-/// Exit code of a worker that was asked for what it does not understand (PROTOCOL, section 1).
-const NOT_UNDERSTOOD: i32 = 64;
-/// Exit code of a worker whose standard input was closed.
-const INPUT_CLOSED: i32 = 74;
-/// A word that no worker knows; it must come back in what the worker says about it.
-const STRANGER: &str = "xylophone";
+/// The exit code for an invalid or unsupported request (section 1 of the protocol).
+const EXIT_INVALID_REQUEST: i32 = 64;
+const EXIT_INPUT_CLOSED: i32 = 74;
+/// A name that no worker knows. The worker's error message must repeat it.
+const BOGUS_NAME: &str = "xylophone";
 
-/// One thing that every worker must do.
+/// A test of one protocol rule that every worker must follow. See `description` for the rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Probe {
-    /// `hello` comes first, before anything was read, and says what the manifest says.
     Hello,
-    /// Standard input closed after `hello` = exit at once.
+    /// Closes stdin after `hello`.
     InputClosed,
-    /// A line that is no JSON.
+    /// Sends a line that is not JSON.
     Garbage,
-    /// A message whose `type` there is not.
     UnknownMessage,
-    /// A field of `start` that there is not.
     UnknownField,
-    /// A pattern that there is not.
     UnknownPattern,
-    /// A client option that there is not.
     UnknownOption,
-    /// A handler behaviour that there is not.
     UnknownBehaviour,
-    /// A section that the role has no use for.
+    /// Sends a section of `start` that does not apply to the worker's role.
     NeedlessSection,
-    /// Standard input closed while the worker connects.
+    /// Closes stdin while the worker is connecting.
     InputClosedConnecting,
 }
 
 impl Probe {
-    /// In the order in which they are made.
+    /// In the order in which they run.
     pub const ALL: [Self; 10] = [
         Self::Hello,
         Self::InputClosed,
@@ -63,7 +56,7 @@ impl Probe {
         Self::InputClosedConnecting,
     ];
 
-    /// What a worker must do, in a few words.
+    /// The required behaviour, for display.
     pub fn about(self) -> &'static str {
         match self {
             Self::Hello => "sends `hello` first, matching its manifest",
@@ -81,7 +74,7 @@ impl Probe {
         }
     }
 
-    /// The section of the protocol that asks for it.
+    /// The section of the protocol that requires it.
     fn section(self) -> &'static str {
         match self {
             Self::Hello => "sections 2 and 4",
@@ -93,18 +86,18 @@ impl Probe {
         }
     }
 
-    /// What is sent after `hello`, if anything.
-    fn line(self, broker: BrokerKind) -> Option<String> {
+    /// The line to send after `hello`, if any.
+    fn input_line(self, broker: BrokerKind) -> Option<String> {
         let mut start = lines::start(broker);
         match self {
             Self::Hello | Self::InputClosed => return None,
-            Self::Garbage => return Some(format!("{STRANGER} is not JSON")),
-            Self::UnknownMessage => return Some(json!({"type": STRANGER}).to_string()),
-            Self::UnknownField => start[STRANGER] = json!(true),
-            Self::UnknownPattern => start["pattern"] = json!(STRANGER),
-            Self::UnknownOption => start["options"] = json!({STRANGER: "1"}),
+            Self::Garbage => return Some(format!("{BOGUS_NAME} is not JSON")),
+            Self::UnknownMessage => return Some(json!({"type": BOGUS_NAME}).to_string()),
+            Self::UnknownField => start[BOGUS_NAME] = json!(true),
+            Self::UnknownPattern => start["pattern"] = json!(BOGUS_NAME),
+            Self::UnknownOption => start["options"] = json!({BOGUS_NAME: "1"}),
             Self::UnknownBehaviour => {
-                start["behaviour"] = json!({"events": {"e-0001": [{"does": STRANGER}]}});
+                start["behaviour"] = json!({"events": {"e-0001": [{"does": BOGUS_NAME}]}});
             }
             Self::NeedlessSection => start["workload"] = lines::workload(),
             Self::InputClosedConnecting => {}
@@ -112,99 +105,97 @@ impl Probe {
         Some(start.to_string())
     }
 
-    /// What the worker's words on standard error have to name.
-    fn named(self) -> Option<&'static str> {
+    /// The name that the worker's error message must contain.
+    fn expected_in_stderr(self) -> Option<&'static str> {
         match self {
             Self::UnknownMessage
             | Self::UnknownField
             | Self::UnknownPattern
             | Self::UnknownOption
-            | Self::UnknownBehaviour => Some(STRANGER),
+            | Self::UnknownBehaviour => Some(BOGUS_NAME),
             Self::NeedlessSection => Some("workload"),
             Self::Hello | Self::InputClosed | Self::InputClosedConnecting | Self::Garbage => None,
         }
     }
 }
 
-/// How a worker answered a probe.
+/// The result of one probe for one broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
     pub probe: Probe,
     pub broker: BrokerKind,
-    /// What is wrong, and where the protocol says so; nothing where all is right.
+    /// How the worker violated the protocol. `None` if it passed.
     pub wrong: Option<String>,
 }
 
 impl Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let sign = if self.wrong.is_none() { "ok  " } else { "FAIL" };
-        write!(f, "{sign} {} on {}", self.probe.about(), self.broker)?;
-        if let Some(wrong) = &self.wrong {
-            write!(
-                f,
-                "\n     {wrong}\n     see docs/worker-protocol.md, {}",
-                self.probe.section()
-            )?;
+        let status = if self.wrong.is_none() { "ok  " } else { "FAIL" };
+        write!(f, "{status} {} on {}", self.probe.about(), self.broker)?;
+        if let Some(violation) = &self.wrong {
+            let section = self.probe.section();
+            write!(f, "\n     {violation}\n     see docs/worker-protocol.md, {section}")?;
         }
         Ok(())
     }
 }
 
-/// Makes one probe: starts the worker under this mark, says its line and hears how it ends.
-///
-/// # Errors
-/// When the program cannot be started.
+/// Runs one probe on a new process with this tag. Fails only if the worker cannot be started.
 pub async fn probe(
     spawner: &Spawner,
     program: &Program,
     manifest: &Manifest,
     (probe, broker): (Probe, BrokerKind),
-    mark: &str,
+    tag: &str,
 ) -> Result<Answer, EnvError> {
-    let mut talk = Talk::begin(spawner, program.clone(), mark).await?;
-    let wrong = match talk.first().await {
-        Err(why) => Some(why),
-        Ok(first) => match difference(&first, manifest) {
-            Some(wrong) => Some(wrong),
-            None => after_hello(&mut talk, probe, broker).await,
+    let mut worker = ProbedWorker::start(spawner, program.clone(), tag).await?;
+    let violation = match worker.first_message().await {
+        Err(error) => Some(error),
+        Ok(first) => match hello_violation(&first, manifest) {
+            Some(violation) => Some(violation),
+            None => violation_after_hello(&mut worker, probe, broker).await,
         },
     };
-    Ok(Answer { probe, broker, wrong })
+    Ok(Answer { probe, broker, wrong: violation })
 }
 
-async fn after_hello(talk: &mut Talk, probe: Probe, broker: BrokerKind) -> Option<String> {
-    if let Some(line) = probe.line(broker) {
-        talk.say(line);
+async fn violation_after_hello(
+    worker: &mut ProbedWorker,
+    probe: Probe,
+    broker: BrokerKind,
+) -> Option<String> {
+    if let Some(line) = probe.input_line(broker) {
+        worker.write_line(line);
     }
-    let expected = match probe {
+    let expected_code = match probe {
         Probe::Hello => return None,
         Probe::InputClosed | Probe::InputClosedConnecting => {
-            talk.close_input();
-            INPUT_CLOSED
+            worker.close_input();
+            EXIT_INPUT_CLOSED
         }
-        _ => NOT_UNDERSTOOD,
+        _ => EXIT_INVALID_REQUEST,
     };
-    match talk.end().await {
-        Err(why) => Some(why),
-        Ok(ended) => wrong_end(&ended, expected, probe.named()),
+    match worker.wait_for_exit().await {
+        Err(error) => Some(error),
+        Ok(termination) => exit_violation(&termination, expected_code, probe),
     }
 }
 
-fn wrong_end(ended: &Ended, expected: i32, named: Option<&str>) -> Option<String> {
-    if let Some(bye) = &ended.bye {
+fn exit_violation(termination: &Termination, expected_code: i32, probe: Probe) -> Option<String> {
+    let Termination { exit, bye, log } = termination;
+    if let Some(bye) = bye {
         return Some(format!("the worker sent `bye` ({bye}), which is only for a clean shutdown"));
     }
-    if ended.exit != crate::evidence::event::Exit::Code(expected) {
-        let said = ended.words();
-        return Some(format!("the worker ended with {}, expected {expected}{said}", ended.exit));
+    let stderr = stderr_clause(log);
+    if *exit != Exit::Code(expected_code) {
+        return Some(format!("the worker ended with {exit}, expected {expected_code}{stderr}"));
     }
-    let named = named?;
-    let silent = !ended.log.contains(named);
-    silent.then(|| format!("stderr does not mention `{named}`{}", ended.words()))
+    let name = probe.expected_in_stderr()?;
+    (!log.contains(name)).then(|| format!("stderr does not mention `{name}`{stderr}"))
 }
 
-/// What of a worker's first message is otherwise than in its manifest.
-fn difference(first: &FromWorker, manifest: &Manifest) -> Option<String> {
+/// How a worker's first message differs from the `hello` that its manifest implies.
+fn hello_violation(first: &FromWorker, manifest: &Manifest) -> Option<String> {
     let FromWorker::Hello { protocol, language, clients, capabilities } = first else {
         return Some(format!("the first message is not `hello`: {first:?}"));
     };
@@ -214,34 +205,33 @@ fn difference(first: &FromWorker, manifest: &Manifest) -> Option<String> {
         ));
     }
     if *language != manifest.language {
-        let own = &manifest.language;
+        let declared = &manifest.language;
         return Some(format!(
-            "the worker reports language `{language}`, but the manifest declares `{own}`"
+            "the worker reports language `{language}`, but the manifest declares `{declared}`"
         ));
     }
     for (broker, client) in &manifest.clients {
-        let Some(loaded) = clients.get(broker) else {
+        let Some(LoadedClient { library, version, .. }) = clients.get(broker) else {
             return Some(format!(
                 "the worker reports no client for {broker}, but the manifest declares one"
             ));
         };
-        let said = (&loaded.library, &loaded.version);
-        if said != (&client.library, &client.version) {
-            let (library, version) = said;
+        if *library != client.library || *version != client.version {
             let pin = format!("{} {}", client.library, client.version);
             return Some(format!(
                 "the worker loaded {library} {version}, but the manifest declares {pin}"
             ));
         }
-        let mut said = capabilities.get(broker).cloned().unwrap_or_default();
-        let mut promised = client.capabilities.clone();
-        said.sort();
-        promised.sort();
-        if said != promised {
-            let (said, promised) = (said.join(", "), promised.join(", "));
+        let mut reported = capabilities.get(broker).cloned().unwrap_or_default();
+        let mut declared = client.capabilities.clone();
+        reported.sort();
+        declared.sort();
+        if reported != declared {
+            let reported = reported.join(", ");
+            let declared = declared.join(", ");
             return Some(format!(
-                "the worker reports capabilities [{said}] on {broker}, but the manifest declares \
-                 [{promised}]"
+                "the worker reports capabilities [{reported}] on {broker}, but the manifest \
+                 declares [{declared}]"
             ));
         }
     }

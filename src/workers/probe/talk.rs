@@ -1,6 +1,5 @@
-//! A talk with one worker process: its first word, what it is told, how it ends.
-//! A program comes in; messages and an end, each within its time, come out.
-//! It must never leave the process behind, whatever the worker does.
+//! Drives one worker process for a protocol probe: waits for its `hello`, writes to its stdin and
+//! waits for its exit.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,69 +13,62 @@ use crate::evidence::event::{Exit, Process};
 use crate::workers::live::{Hearing, LiveWorker, Said};
 use crate::workers::protocol::FromWorker;
 
-/// Time for the first word: the start of a virtual machine or an interpreter, on a busy host.
-const FIRST_WORD: Duration = Duration::from_secs(30);
-/// Time in which a worker has to end once it has a reason to.
-const END: Duration = Duration::from_secs(10);
-/// Lines of standard error that are shown.
-const LAST_WORDS: usize = 3;
-/// Messages that are heard in one probe.
-const CLAIMS: u64 = 1000;
+/// Long enough to start a virtual machine or an interpreter on a busy host.
+const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Few, because a client that is trying to connect repeats itself.
+const STDERR_LINES_SHOWN: usize = 3;
+const MESSAGE_LIMIT: u64 = 1000;
 
-/// A worker that is being probed.
-pub(super) struct Talk {
+/// A worker that is being probed. Dropping it kills the process.
+pub(super) struct ProbedWorker {
     worker: LiveWorker,
-    heard: UnboundedReceiver<Said>,
+    messages: UnboundedReceiver<Said>,
 }
 
-/// How a worker ended.
+/// How a probed worker exited.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Ended {
+pub(super) struct Termination {
     pub(super) exit: Exit,
-    /// Its reason, if it said `bye`.
+    /// The reason in its `bye` message, if it sent one.
     pub(super) bye: Option<String>,
-    /// The last lines of its standard error.
+    /// The last lines of its stderr.
     pub(super) log: String,
 }
 
-impl Ended {
-    /// Its last words, to be put behind a sentence.
-    pub(super) fn words(&self) -> String {
-        match self.log.trim() {
-            "" => "; stderr was empty".to_owned(),
-            log => {
-                // Clients that try to connect repeat themselves.
-                let last: Vec<&str> = log.lines().rev().take(LAST_WORDS).collect();
-                let last: Vec<&str> = last.into_iter().rev().collect();
-                format!("; last stderr output: {}", last.join(" / "))
-            }
-        }
+/// A clause with the end of stderr, to append to an error message.
+pub(super) fn stderr_clause(log: &str) -> String {
+    let lines: Vec<&str> = log.trim().lines().collect();
+    if lines.is_empty() {
+        return "; stderr was empty".to_owned();
     }
+    let last_lines = &lines[lines.len().saturating_sub(STDERR_LINES_SHOWN)..];
+    format!("; last stderr output: {}", last_lines.join(" / "))
 }
 
-impl Talk {
-    /// Starts the worker.
-    pub(super) async fn begin(
+impl ProbedWorker {
+    pub(super) async fn start(
         spawner: &Spawner,
         program: Program,
-        mark: &str,
+        tag: &str,
     ) -> Result<Self, EnvError> {
         let process = Process { worker: "probe".into(), incarnation: 1 };
-        let (said, heard) = unbounded_channel();
-        // Its last lines are kept in memory, and nobody asks for more of a probe.
-        let hearing = Hearing { said, claims_max: Some(CLAIMS), log: Path::new("/dev/null") };
-        let worker = LiveWorker::start(spawner, program, process, mark, hearing, |_pid| {}).await?;
-        Ok(Self { worker, heard })
+        let (sender, messages) = unbounded_channel();
+        // A probe needs only the end of the log, which is kept in memory.
+        let log = Path::new("/dev/null");
+        let output = Hearing { said: sender, claims_max: Some(MESSAGE_LIMIT), log };
+        let worker = LiveWorker::start(spawner, program, process, tag, output, |_pid| {}).await?;
+        Ok(Self { worker, messages })
     }
 
-    /// Its first message, before it was told anything.
-    pub(super) async fn first(&mut self) -> Result<FromWorker, String> {
-        match timeout(FIRST_WORD, self.heard.recv()).await {
+    /// Waits for the message that the worker sends before it has read anything.
+    pub(super) async fn first_message(&mut self) -> Result<FromWorker, String> {
+        match timeout(HELLO_TIMEOUT, self.messages.recv()).await {
             Ok(Some(Said::Message(_, message))) => Ok(message),
-            Ok(Some(Said::Garbage(_, why))) => Err(why),
+            Ok(Some(Said::Garbage(_, error))) => Err(error),
             Ok(Some(Said::Ended(_, exit))) => {
-                let ended = Ended { exit, bye: None, log: self.worker.log_tail() };
-                Err(format!("the worker ended with {} before `hello`{}", ended.exit, ended.words()))
+                let stderr = stderr_clause(&self.worker.log_tail());
+                Err(format!("the worker ended with {exit} before `hello`{stderr}"))
             }
             Ok(Some(Said::TooMuch(..) | Said::Credit(_)) | None) => {
                 Err("no message was received from the worker".into())
@@ -84,53 +76,47 @@ impl Talk {
             Err(_) => Err(format!(
                 "the worker did not send `hello` within {} s; write and flush it before reading \
                  any input",
-                FIRST_WORD.as_secs()
+                HELLO_TIMEOUT.as_secs()
             )),
         }
     }
 
-    /// Tells it a line.
-    pub(super) fn say(&self, line: String) {
+    pub(super) fn write_line(&self, line: String) {
         self.worker.say(line);
     }
 
-    /// Closes its standard input.
     pub(super) fn close_input(&mut self) {
         self.worker.close_input();
     }
 
-    /// Waits until it has ended.
-    pub(super) async fn end(&mut self) -> Result<Ended, String> {
+    pub(super) async fn wait_for_exit(&mut self) -> Result<Termination, String> {
         let mut bye = None;
-        let end = async {
-            while let Some(said) = self.heard.recv().await {
-                match said {
+        let exited = async {
+            while let Some(message) = self.messages.recv().await {
+                match message {
                     Said::Ended(_, exit) => return Ok(exit),
                     Said::Message(_, FromWorker::Bye { reason, .. }) => bye = Some(reason),
-                    Said::Garbage(_, why) => return Err(why),
+                    Said::Garbage(_, error) => return Err(error),
                     Said::Message(..) | Said::TooMuch(..) | Said::Credit(_) => {}
                 }
             }
             Err("the worker's exit status is unknown".into())
         };
-        let exit = match timeout(END, end).await {
+        let exit = match timeout(EXIT_TIMEOUT, exited).await {
             Ok(exit) => exit?,
             Err(_) => {
-                let tail = Ended { exit: Exit::Code(0), bye: None, log: self.worker.log_tail() };
-                let seconds = END.as_secs();
-                return Err(format!(
-                    "the worker was still running after {seconds} s{}",
-                    tail.words()
-                ));
+                let stderr = stderr_clause(&self.worker.log_tail());
+                let seconds = EXIT_TIMEOUT.as_secs();
+                return Err(format!("the worker was still running after {seconds} s{stderr}"));
             }
         };
-        Ok(Ended { exit, bye, log: self.worker.log_tail() })
+        Ok(Termination { exit, bye, log: self.worker.log_tail() })
     }
 }
 
-impl Drop for Talk {
+impl Drop for ProbedWorker {
     fn drop(&mut self) {
-        // It has ended already unless the probe failed.
+        // The kill fails if the worker has already exited, as it usually has.
         let _ = self.worker.kill();
     }
 }

@@ -1,6 +1,4 @@
-//! Probes against small shell scripts that keep the protocol, or break it in one way.
-//! A script comes in; the answer of a probe is compared.
-//! It must never need a server or a client library.
+//! Runs the probes against shell scripts that follow the protocol, or violate it in one way.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -23,17 +21,17 @@ fn manifest() -> Manifest {
     .expect("a manifest")
 }
 
-/// Asks a worker that says hello and then does what the script says.
-async fn asked(asked: Probe, script: &str) -> Option<String> {
+/// Probes a worker that sends `hello` and then runs the script. Returns the violation, if any.
+async fn probe_after_hello(kind: Probe, script: &str) -> Option<String> {
     let script = format!("echo '{HELLO}'\n{script}");
-    raw(asked, &script).await
+    probe_script(kind, &script).await
 }
 
-async fn raw(asked: Probe, script: &str) -> Option<String> {
-    // What carries a mark is ended with it, and tests run side by side.
+async fn probe_script(kind: Probe, script: &str) -> Option<String> {
+    // Processes are killed by tag, and tests run in parallel.
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let serial = NEXT.fetch_add(1, Ordering::Relaxed);
-    let mark = format!("test-{}-probe-{serial}", std::process::id());
+    let tag = format!("test-{}-probe-{serial}", std::process::id());
     let program = Program {
         command: vec!["sh".into(), "-c".into(), script.into()],
         folder: std::env::temp_dir(),
@@ -41,56 +39,57 @@ async fn raw(asked: Probe, script: &str) -> Option<String> {
         image: None,
     };
     let spawner = Spawner::start().expect("a spawner");
-    let asked = (asked, BrokerKind::Kafka);
-    let answer = probe(&spawner, &program, &manifest(), asked, &mark).await.expect("started");
-    assert_eq!(crate::env::family::members(&format!("{mark}/probe/1")), [0_u32; 0]);
-    answer.wrong
+    let case = (kind, BrokerKind::Kafka);
+    let result = probe(&spawner, &program, &manifest(), case, &tag).await.expect("started");
+    assert_eq!(crate::env::family::members(&format!("{tag}/probe/1")), [0_u32; 0]);
+    result.wrong
 }
 
-/// Reads a line and refuses it with all that it holds.
-const REFUSES: &str = r#"read -r line; echo "cannot take $line" >&2; exit 64"#;
+/// Reads a line, and rejects it with an error that quotes it.
+const REJECT_LINE: &str = r#"read -r line; echo "cannot take $line" >&2; exit 64"#;
 
 #[tokio::test]
-async fn a_worker_that_refuses_what_it_does_not_know_is_right() {
-    for probe in Probe::ALL {
-        let script = match probe {
+async fn a_worker_that_rejects_invalid_input_passes() {
+    for kind in Probe::ALL {
+        let script = match kind {
             Probe::Hello | Probe::InputClosed => "read -r line; exit 74",
             Probe::InputClosedConnecting => "read -r line; read -r line; exit 74",
-            _ => REFUSES,
+            _ => REJECT_LINE,
         };
-        assert_eq!(asked(probe, script).await, None, "{probe:?}");
+        assert_eq!(probe_after_hello(kind, script).await, None, "{kind:?}");
     }
 }
 
 #[tokio::test]
-async fn a_worker_that_takes_what_it_does_not_know_is_told_so() {
-    let other = asked(Probe::UnknownField, "read -r line; exit 0").await.expect("wrong");
-    assert!(other.contains("code 0, expected 64"), "{other}");
-    let silent = asked(Probe::UnknownOption, "read -r line; exit 64").await.expect("wrong");
-    assert!(silent.contains("does not mention `xylophone`"), "{silent}");
-    let bye = r#"read -r line; echo '{"type":"bye","reason":"stopped"}'; exit 64"#;
-    let bye = asked(Probe::UnknownPattern, bye).await.expect("wrong");
-    assert!(bye.contains("clean shutdown"), "{bye}");
-}
-
-/// One that takes whatever comes, and ends well, breaks every rule but the first.
-#[tokio::test]
-async fn no_rule_can_be_broken_unseen() {
-    for probe in Probe::ALL.into_iter().filter(|probe| *probe != Probe::Hello) {
-        let wrong = asked(probe, "read -r line; exit 0").await;
-        assert!(wrong.is_some_and(|wrong| wrong.contains("code 0, expected")), "{probe:?}");
+async fn a_wrong_exit_code_a_missing_error_message_or_a_bye_fails() {
+    let sends_bye = r#"read -r line; echo '{"type":"bye","reason":"stopped"}'; exit 64"#;
+    for (kind, script, expected) in [
+        (Probe::UnknownField, "read -r line; exit 0", "code 0, expected 64"),
+        (Probe::UnknownOption, "read -r line; exit 64", "does not mention `xylophone`"),
+        (Probe::UnknownPattern, sends_bye, "clean shutdown"),
+    ] {
+        let violation = probe_after_hello(kind, script).await.expect("a violation");
+        assert!(violation.contains(expected), "{violation}");
     }
 }
 
 #[tokio::test]
-async fn a_worker_that_stays_is_ended() {
-    let stays = asked(Probe::InputClosed, "exec sleep 600").await.expect("wrong");
-    assert!(stays.contains("still running after"), "{stays}");
+async fn a_worker_that_accepts_anything_fails_every_probe_but_hello() {
+    for kind in Probe::ALL.into_iter().filter(|kind| *kind != Probe::Hello) {
+        let violation = probe_after_hello(kind, "read -r line; exit 0").await;
+        assert!(violation.is_some_and(|text| text.contains("code 0, expected")), "{kind:?}");
+    }
 }
 
 #[tokio::test]
-async fn a_hello_that_is_not_the_manifests_is_told_apart() {
-    let said = |from: &str, to: &str| format!("echo '{}'", HELLO.replace(from, to));
+async fn a_worker_that_does_not_exit_fails_and_is_killed() {
+    let violation = probe_after_hello(Probe::InputClosed, "exec sleep 600").await;
+    let violation = violation.expect("a violation");
+    assert!(violation.contains("still running after"), "{violation}");
+}
+
+#[tokio::test]
+async fn a_missing_or_mismatched_hello_is_explained() {
     for (from, to, expected) in [
         ("\"protocol\":1", "\"protocol\":2", "version 2"),
         ("\"shell\"", "\"fish\"", "reports language `fish`"),
@@ -98,13 +97,17 @@ async fn a_hello_that_is_not_the_manifests_is_told_apart() {
         ("[\"manual_commit\"]", "[]", "[] on kafka, but the manifest declares [manual_commit]"),
         ("\"kafka\":{", "\"pulsar\":{", "reports no client for kafka"),
     ] {
-        let wrong = raw(Probe::Hello, &said(from, to)).await.expect("wrong");
-        assert!(wrong.contains(expected), "{wrong}");
+        let script = format!("echo '{}'", HELLO.replace(from, to));
+        let violation = probe_script(Probe::Hello, &script).await.expect("a violation");
+        assert!(violation.contains(expected), "{violation}");
     }
-    let first = raw(Probe::Hello, r#"echo '{"type":"ready"}'"#).await.expect("wrong");
-    assert!(first.contains("not `hello`"), "{first}");
-    let ended = raw(Probe::Hello, "echo no toolchain >&2; exit 3").await.expect("wrong");
-    assert!(ended.contains("code 3 before `hello`") && ended.contains("no toolchain"), "{ended}");
-    let people = raw(Probe::Hello, "echo Welcome").await.expect("wrong");
-    assert!(people.contains("stderr"), "{people}");
+    for (script, expected) in [
+        (r#"echo '{"type":"ready"}'"#, "not `hello`"),
+        ("echo no toolchain >&2; exit 3", "code 3 before `hello`"),
+        ("echo no toolchain >&2; exit 3", "no toolchain"),
+        ("echo Welcome", "stderr"),
+    ] {
+        let violation = probe_script(Probe::Hello, script).await.expect("a violation");
+        assert!(violation.contains(expected), "{violation}");
+    }
 }

@@ -29,7 +29,7 @@ clients:
       resolve: [sh, -c, "test -d local || cp REGISTRY/{NAME.version} resolved"]
 "#;
 
-/// Each test needs its own name, because a tool's processes are ended by name.
+/// Each test needs its own name, because a tool's processes are killed by name.
 fn worker(name: &str) -> (TempDir, Manifest) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("worker.yaml");
@@ -39,7 +39,11 @@ fn worker(name: &str) -> (TempDir, Manifest) {
     (dir, manifest::load(&path).unwrap())
 }
 
-async fn locked(variant: &Manifest, dir: &TempDir, cache: &str) -> Result<String, Unobtainable> {
+async fn resolved_lock_hash(
+    variant: &Manifest,
+    dir: &TempDir,
+    cache: &str,
+) -> Result<String, Unobtainable> {
     let cache = Cache::at(dir.path().join(cache));
     let (resolved, source) = resolve_in(&cache, variant, dir.path()).await?;
     Ok(lock_hash(&resolved, &source).unwrap())
@@ -60,15 +64,15 @@ async fn the_list_has_supported_releases_in_numeric_order() {
 async fn a_release_is_fetched_once_and_the_lock_covers_it() {
     let (dir, manifest) = worker("fetched");
     let variant = manifest.pinned("fetched", "1.3.0", None).unwrap();
-    let error = locked(&variant, &dir, "cache").await.unwrap_err();
+    let error = resolved_lock_hash(&variant, &dir, "cache").await.unwrap_err();
     assert!(matches!(error, Unobtainable::Fetch(_)), "{error}");
     assert!(error.to_string().starts_with("fetched 1.3.0 cannot be fetched"), "{error}");
     fs::write(dir.path().join("1.3.0"), "original").unwrap();
-    let first = locked(&variant, &dir, "cache").await.unwrap();
-    assert_eq!(locked(&variant, &dir, "second-cache").await.unwrap(), first);
+    let first = resolved_lock_hash(&variant, &dir, "cache").await.unwrap();
+    assert_eq!(resolved_lock_hash(&variant, &dir, "second-cache").await.unwrap(), first);
     fs::write(dir.path().join("1.3.0"), "replaced").unwrap();
-    assert_eq!(locked(&variant, &dir, "cache").await.unwrap(), first);
-    assert_ne!(locked(&variant, &dir, "third-cache").await.unwrap(), first);
+    assert_eq!(resolved_lock_hash(&variant, &dir, "cache").await.unwrap(), first);
+    assert_ne!(resolved_lock_hash(&variant, &dir, "third-cache").await.unwrap(), first);
 }
 
 #[tokio::test]
@@ -78,9 +82,9 @@ async fn a_changed_local_build_is_resolved_again() {
     fs::create_dir_all(checkout.join(".git")).unwrap();
     std::os::unix::fs::symlink(".", checkout.join("cycle")).unwrap();
     let variant = manifest.pinned("edited", "1.9.0", Some(&checkout)).unwrap();
-    let first = locked(&variant, &dir, "cache").await.unwrap();
+    let first = resolved_lock_hash(&variant, &dir, "cache").await.unwrap();
     fs::write(checkout.join(".git/HEAD"), "ignored").unwrap();
-    assert_eq!(locked(&variant, &dir, "cache").await.unwrap(), first);
+    assert_eq!(resolved_lock_hash(&variant, &dir, "cache").await.unwrap(), first);
     fs::write(checkout.join("client"), "fixed").unwrap();
-    assert_ne!(locked(&variant, &dir, "cache").await.unwrap(), first);
+    assert_ne!(resolved_lock_hash(&variant, &dir, "cache").await.unwrap(), first);
 }
