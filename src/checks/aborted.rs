@@ -7,7 +7,7 @@ use crate::evidence::History;
 use crate::evidence::event::ReadWhy;
 use crate::names::{Position, TopicRole};
 
-/// By event: the position of an aborted record that was processed.
+/// For each affected event, the position of an aborted record that was processed.
 pub(crate) fn aborted_reads(history: &History) -> BTreeMap<&str, &Position> {
     let mut aborted = written(history, TopicRole::Source).filter(|entry| entry.aborted).peekable();
     if aborted.peek().is_none() {
@@ -15,17 +15,24 @@ pub(crate) fn aborted_reads(history: &History) -> BTreeMap<&str, &Position> {
     }
     let deliveries = handed_over(history);
     let committed = || entries(history, TopicRole::Source);
-    // A read during an open transaction cannot tell it from an aborted one.
-    let positions: BTreeSet<_> = committed().map(|entry| &entry.position).collect();
-    let events: BTreeSet<_> = committed().filter_map(|entry| entry.event.as_deref()).collect();
-    let effects: BTreeSet<_> = history.audit(ReadWhy::Final).map(|row| &*row.event).collect();
-    let read = aborted.filter(|entry| !positions.contains(&entry.position)).filter_map(|entry| {
-        let event = entry.event.as_deref()?;
-        let mut received = deliveries.get(event).into_iter().flatten();
-        // A program reports no positions, but an effect without a committed record shows the read.
-        let was_read = received.any(|own| own.at.position.as_ref() == Some(&entry.position))
-            || effects.contains(event) && !events.contains(event);
-        was_read.then_some((event, &entry.position))
-    });
-    read.collect()
+    let committed_positions: BTreeSet<_> = committed().map(|entry| &entry.position).collect();
+    let committed_events: BTreeSet<_> =
+        committed().filter_map(|entry| entry.event.as_deref()).collect();
+    let events_with_effect: BTreeSet<_> =
+        history.audit(ReadWhy::Final).map(|row| &*row.event).collect();
+    let mut reads = BTreeMap::new();
+    // A log read during an open transaction marks its records as aborted, even if it commits later.
+    for entry in aborted.filter(|entry| !committed_positions.contains(&entry.position)) {
+        let Some(event) = entry.event.as_deref() else { continue };
+        let mut event_deliveries = deliveries.get(event).into_iter().flatten();
+        let was_delivered =
+            event_deliveries.any(|delivery| delivery.at.position.as_ref() == Some(&entry.position));
+        // An unmodified consumer reports no positions, but an effect can still prove the read.
+        let has_uncommitted_effect =
+            events_with_effect.contains(event) && !committed_events.contains(event);
+        if was_delivered || has_uncommitted_effect {
+            reads.insert(event, &entry.position);
+        }
+    }
+    reads
 }

@@ -1,22 +1,21 @@
-//! How long the runner itself was not there, around a stretch of time that a check measures.
-//! The health track of a history comes in; the longest absence that touches a stretch comes out.
-//! It must never say that the runner was there where its health was not recorded.
+//! Finds the runner's own scheduling stalls, which limit the accuracy of the durations that checks
+//! measure.
 
 use crate::evidence::History;
 use crate::evidence::event::{Event, GAP_US};
 
-/// Stretches in which the runner itself did not run as it should have.
+/// The periods in which the runner was not scheduled on time.
 pub(super) struct Absence {
-    /// (end, length) in microseconds.
-    known: Vec<(u64, u64)>,
-    /// The longest one that has no record of its own: it may have been anywhere.
-    somewhere_us: u64,
+    /// Each stall's end time and duration, in microseconds.
+    recorded: Vec<(u64, u64)>,
+    /// The longest possible stall without a record. It could have happened at any time.
+    unrecorded_us: u64,
 }
 
 impl Absence {
-    /// What its health track says; `None` where it was not recorded.
+    /// `None` if the runner's health was not recorded, so that stalls cannot be ruled out.
     pub(super) fn of(history: &History) -> Option<Self> {
-        let known: Vec<_> = history
+        let recorded: Vec<_> = history
             .records()
             .iter()
             .filter_map(|record| match record.event {
@@ -28,16 +27,16 @@ impl Absence {
             Event::Health { largest_gap_us, .. } => Some(*largest_gap_us),
             _ => None,
         })?;
-        let recorded = known.iter().any(|(_, length_us)| *length_us >= largest_us);
-        let somewhere_us = if recorded { GAP_US } else { largest_us };
-        Some(Self { known, somewhere_us })
+        let is_largest_recorded = recorded.iter().any(|(_, length_us)| *length_us >= largest_us);
+        let unrecorded_us = if is_largest_recorded { GAP_US } else { largest_us };
+        Some(Self { recorded, unrecorded_us })
     }
 
-    /// The longest one that touches this stretch, in microseconds.
+    /// The longest stall that may overlap the interval, in microseconds.
     pub(super) fn around(&self, from_us: u64, to_us: u64) -> u64 {
-        let touching = self.known.iter().filter(|(end_us, length_us)| {
+        let overlapping = self.recorded.iter().filter(|(end_us, length_us)| {
             *end_us >= from_us && end_us.saturating_sub(*length_us) <= to_us
         });
-        touching.map(|(_, length_us)| *length_us).max().unwrap_or(0).max(self.somewhere_us)
+        overlapping.map(|(_, length_us)| *length_us).fold(self.unrecorded_us, u64::max)
     }
 }

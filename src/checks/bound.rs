@@ -1,6 +1,4 @@
-//! Bounds: how often something may be seen, as a scenario says it.
-//! A number, or the least and the most that it can be, comes in; inside, outside or open comes out.
-//! It must never decide on a number of which only a part is known, unless all of it is on one side.
+//! The `exactly`, `at_least` and `at_most` bounds that scenarios put on counts.
 
 use std::fmt;
 
@@ -31,19 +29,18 @@ impl Bound {
         }
     }
 
-    /// Whether a number of which only the least and the most are known is inside the bound;
-    /// `None` where it may be either. `u64::MAX` as the most: no greatest number is known.
-    pub(super) fn decides(self, least: u64, most: u64) -> Option<bool> {
-        let outside = match self {
-            Self::Exactly(bound) => bound < least || most < bound,
-            Self::AtLeast(bound) => most < bound,
-            Self::AtMost(bound) => bound < least,
-        };
-        match (self.admits(least) && self.admits(most), outside) {
-            (true, _) => Some(true),
-            (_, true) => Some(false),
-            _ => None,
+    /// Tests a number that is only known to lie in `min..=max`. Returns `None` if the range is
+    /// partly inside the bound. A `max` of `u64::MAX` means that no upper limit is known.
+    pub(super) fn decides(self, min: u64, max: u64) -> Option<bool> {
+        if self.admits(min) && self.admits(max) {
+            return Some(true);
         }
+        let is_outside = match self {
+            Self::Exactly(bound) => bound < min || max < bound,
+            Self::AtLeast(bound) => max < bound,
+            Self::AtMost(bound) => bound < min,
+        };
+        is_outside.then_some(false)
     }
 
     /// The bound with a noun: `exactly 1 effect`, `at most 2 deliveries`.
@@ -52,7 +49,7 @@ impl Bound {
         format!("{self} {}", inflected(number, noun))
     }
 
-    /// Whether nothing at all is outside the bound.
+    /// Whether the bound requires at least one.
     pub fn needs_some(self) -> bool {
         !self.admits(0)
     }
@@ -73,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bounds_include_their_number_and_no_other_side() {
+    fn bounds_are_inclusive() {
         let admitted = |bound: Bound| (0..5).filter(|n| bound.admits(*n)).collect::<Vec<_>>();
         assert_eq!(admitted(Bound::Exactly(2)), [2]);
         assert_eq!(admitted(Bound::AtLeast(3)), [3, 4]);
@@ -86,11 +83,12 @@ mod tests {
     }
 
     #[test]
-    fn a_range_decides_where_all_of_it_is_on_one_side() {
+    fn range_is_decided_only_if_wholly_inside_or_outside() {
         let decided = |bound: Bound, ranges: &[(u64, u64)]| {
-            ranges.iter().map(|(least, most)| bound.decides(*least, *most)).collect::<Vec<_>>()
+            ranges.iter().map(|(min, max)| bound.decides(*min, *max)).collect::<Vec<_>>()
         };
-        let (yes, no) = (Some(true), Some(false));
+        let yes = Some(true);
+        let no = Some(false);
         let any = u64::MAX;
         let ranges = [(2, 2), (1, 1), (3, 3), (0, 1), (3, any), (1, 2), (2, 3), (1, 3), (0, any)];
         let exactly = decided(Bound::Exactly(2), &ranges);

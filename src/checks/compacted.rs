@@ -1,6 +1,5 @@
-//! What the newest message of a key has made way for, on a topic that keeps no more than that.
-//! The topic's settings and its final log come in; messages that may be gone come out.
-//! It must never excuse a gap in a topic that has to keep every message.
+//! Determines which messages log compaction may have removed from the source topic, so that checks
+//! do not report them as lost.
 
 use std::collections::BTreeMap;
 
@@ -9,42 +8,46 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, ReadWhy};
 use crate::names::{Place, Position, Properties, TopicRole};
 
-/// Of each key the last place in each partition of a compacted topic, which is the one that has to
-/// stay: what another partition has makes no way.
+/// The newest message of each key in a compacted topic. Compaction works per partition, so a key
+/// has one for each partition that it appears in.
 pub(super) struct Newest<'a> {
-    keys: BTreeMap<&'a str, &'a str>,
-    last: BTreeMap<(&'a str, Option<i32>), Position>,
+    keys_by_event: BTreeMap<&'a str, &'a str>,
+    newest_positions: BTreeMap<(&'a str, Option<i32>), Position>,
 }
 
 impl<'a> Newest<'a> {
-    /// `None` where the broker has to keep every message: that it need not is a setting of the
-    /// topic, as the broker has said it.
+    /// `None` unless the broker reported that the source topic is compacted.
     pub(super) fn of_keys(history: &'a History) -> Option<Self> {
-        let key = crate::evidence::setting_key("cleanup.policy", TopicRole::Source);
-        let compacts =
-            |values: &Properties| values.get(&key).is_some_and(|v| v.contains("compact"));
-        let told = |event: &Event| matches!(event, Event::Settings { values } if compacts(values));
-        if !history.events().any(told) {
+        let policy_key = crate::evidence::setting_key("cleanup.policy", TopicRole::Source);
+        let compacts = |settings: &Properties| {
+            settings.get(&policy_key).is_some_and(|policy| policy.contains("compact"))
+        };
+        let is_compacted = history
+            .events()
+            .any(|event| matches!(event, Event::Settings { values } if compacts(values)));
+        if !is_compacted {
             return None;
         }
-        let mut last = BTreeMap::new();
-        let read = entries(history, TopicRole::Source);
-        for entry in read.filter(|entry| entry.why == ReadWhy::Final) {
+        let mut newest_positions = BTreeMap::new();
+        let log = entries(history, TopicRole::Source);
+        for entry in log.filter(|entry| entry.why == ReadWhy::Final) {
             let Some(key) = entry.key.as_deref() else { continue };
             let position = message(&entry.position);
-            let place = last.entry((key, partition(&position))).or_insert_with(|| position.clone());
-            if *place < position {
-                *place = position;
+            let slot = newest_positions.entry((key, partition(&position)));
+            let newest = slot.or_insert_with(|| position.clone());
+            if *newest < position {
+                *newest = position;
             }
         }
         let keys = history.planned().map(|planned| (planned.event.as_str(), planned.key.as_str()));
-        Some(Self { keys: keys.collect(), last })
+        Some(Self { keys_by_event: keys.collect(), newest_positions })
     }
 
-    /// Whether the event at this place has made way for another one of its key.
+    /// Whether the partition has a newer message with this event's key.
     pub(super) fn is_behind(&self, event: &str, position: &Position) -> bool {
-        let last = self.keys.get(event).and_then(|key| self.last.get(&(*key, partition(position))));
-        last.is_some_and(|last| position < last)
+        let Some(&key) = self.keys_by_event.get(event) else { return false };
+        let newest = self.newest_positions.get(&(key, partition(position)));
+        newest.is_some_and(|newest| position < newest)
     }
 }
 

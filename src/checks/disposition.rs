@@ -1,13 +1,12 @@
-//! Disposition of each event for each destination: the place that says what became of it.
-//! A sealed history comes in; an account per event and destination comes out, lost or accounted.
-//! It must never call an event lost that some position would still bring back, nor one that may not
-//! exist.
+//! Determines each event's final state for each consumer group or subscription: an effect, a dead
+//! letter, backlog and so on. A published event with no such disposition is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 
+use self::dlq::{DeadLetterState, FinalDlq};
 use super::Scope;
 use super::compacted::Newest;
 use super::deliveries::claims;
@@ -18,76 +17,78 @@ use super::observed::{
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, LogEntry, ReadWhy};
-use crate::names::{Operation, Position, RowStatus, TopicRole};
+use crate::names::{RowStatus, TopicRole};
 
-/// The result that an inbox stores for what came after a newer fact.
+mod dlq;
+
+/// The inbox result of an event that arrived after a newer one with the same key.
 const SUPERSEDED: &str = "superseded";
 
-/// What became of an event for one destination; closed, because every event must have one.
+/// A final state that accounts for an event, for one consumer group or subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Disposition {
-    /// An effect of it stands in the domain.
+    /// Its effect is in the database.
     Effect,
-    /// A newer fact was there before it.
+    /// It was skipped because a newer event with the same key had been applied.
     Superseded,
-    /// The domain said no, on the record.
+    /// The application rejected it and recorded the rejection.
     Rejected,
-    /// Set apart, with both fingerprints.
+    /// A copy was quarantined because its fingerprint conflicts with that of another copy.
     Quarantined,
-    /// On the dead letter topic, where a redriver or a reader would still find it, or dead in an
-    /// outbox, where an operator would: accounted for, and unresolved.
+    /// It is retained in the DLQ, or marked as dead in an outbox. It is not lost, but unresolved.
     DeadLettered,
-    /// In the source or on the client's retry topic and not acknowledged, or waiting in an outbox:
-    /// it would be handed out.
+    /// It is unacknowledged in the source or retry topic, or waiting in an outbox.
     Backlog,
-    /// Handed out and neither acknowledged nor returned. After settle there are no workers left,
-    /// so the final reads show such a message as backlog.
+    /// Delivered, but neither acknowledged nor nacked. All workers have stopped before the final
+    /// reads, so those show such a message as backlog.
     InFlight,
-    /// Given up by a declared rule: the topic keeps the newest message of a key, and this one was
-    /// gone before anybody had it in hand.
+    /// Log compaction removed it before any consumer received it, as the topic's policy allows.
     DeclaredDiscard,
 }
 
-/// What the dispositions come to.
+/// The conclusion from an event's dispositions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fate {
+    /// A disposition accounts for it.
     Accounted,
-    /// Never confirmed and never seen: it may exist, so it can be neither lost nor doubled.
+    /// It may never have been published, so it counts as neither lost nor duplicated.
     MayExist,
-    /// Published, without any disposition; the text says what it is behind of.
+    /// It was published but has no disposition. The string gives the reason.
     Lost(&'static str),
-    /// What would decide it was not read.
+    /// The evidence is insufficient. The string gives the reason.
     Undecided(&'static str),
 }
 
-/// One event for one destination.
+/// The final state of one event for one consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
+    /// Whether the event is known to have been published.
     pub publication: Publication,
-    /// Changes of the domain; more than one is a doubled event.
+    /// The number of database changes. More than one means that it was processed twice.
     pub effects: u64,
     pub dispositions: BTreeSet<Disposition>,
     pub fate: Fate,
 }
 
-/// Two dispositions that one event may have at once, and why.
+/// Two dispositions that an event may have at the same time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Overlap {
+    /// The pair, in the order in which [`Disposition`] declares them.
     pub of: (Disposition, Disposition),
     pub when: OverlapWhen,
     pub reason: &'static str,
 }
 
-/// When such an overlap is legal.
+/// The scenarios in which two dispositions may overlap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OverlapWhen {
     Always,
-    /// Only where the scenario does not say that everything is acknowledged at its end.
+    /// Only scenarios that may end with unacknowledged messages.
     NotDrained,
 }
 
-/// All legal overlaps; any other pair breaks conservation.
+/// Any other pair of dispositions fails the `conserved` check.
 pub const LEGAL_OVERLAPS: [Overlap; 7] = [
     Overlap {
         of: (Disposition::Effect, Disposition::Backlog),
@@ -127,52 +128,55 @@ pub const LEGAL_OVERLAPS: [Overlap; 7] = [
 ];
 
 impl Account {
-    /// Whether users still miss it: it was published, and has neither an effect nor a no, nor a
-    /// newer one in its place.
+    /// Whether the event was published but not applied, rejected, superseded or compacted away.
     pub fn is_unresolved(&self) -> bool {
-        let answers = [
+        let resolutions = [
             Disposition::Effect,
             Disposition::Superseded,
             Disposition::Rejected,
             Disposition::DeclaredDiscard,
         ];
-        self.fate != Fate::MayExist && answers.iter().all(|own| !self.dispositions.contains(own))
+        let is_resolved = resolutions.iter().any(|state| self.dispositions.contains(state));
+        self.fate != Fate::MayExist && !is_resolved
     }
 
-    /// Whether its dead letter waits for somebody.
+    /// Whether the event has a dead letter that still awaits a redrive or an operator.
     pub fn waits_dead(&self) -> bool {
         self.dispositions.contains(&Disposition::DeadLettered)
     }
 
-    /// The first pair of dispositions that must not be together.
+    /// The first pair of dispositions that [`LEGAL_OVERLAPS`] does not allow.
     pub fn illegal_overlap(&self, scope: &Scope) -> Option<(Disposition, Disposition)> {
-        let all: Vec<_> = self.dispositions.iter().copied().collect();
-        let pairs =
-            all.iter().enumerate().flat_map(|(at, a)| all[at + 1..].iter().map(move |b| (*a, *b)));
-        let legal = |pair: &(Disposition, Disposition)| {
+        let is_legal = |pair: (Disposition, Disposition)| {
             LEGAL_OVERLAPS.iter().any(|overlap| {
-                overlap.of == *pair && (overlap.when == OverlapWhen::Always || !scope.drained)
+                overlap.of == pair && (overlap.when == OverlapWhen::Always || !scope.drained)
             })
         };
-        pairs.into_iter().find(|pair| !legal(pair))
+        for &first in &self.dispositions {
+            for &second in &self.dispositions {
+                if first < second && !is_legal((first, second)) {
+                    return Some((first, second));
+                }
+            }
+        }
+        None
     }
 }
 
-/// What became of each event for each destination.
 pub(crate) type Accounts = BTreeMap<EventAt, Account>;
 
-/// The [`accounts`], computed once for the first scope that a history is judged with.
+/// The [`accounts`], cached for the first scope that a history is judged with.
 pub(crate) fn shared_accounts(history: &History, scope: &Scope) -> Result<Arc<Accounts>, String> {
     let build = || accounts(history, scope).map(Arc::new);
     let slot = history.cached(|_| OnceLock::new());
-    let (first, known) = slot.get_or_init(|| (scope.clone(), build()));
-    if first == scope { known.clone() } else { build() }
+    let (cached_scope, cached) = slot.get_or_init(|| (scope.clone(), build()));
+    if cached_scope == scope { cached.clone() } else { build() }
 }
 
-/// Accounts of all planned events for all destinations.
+/// The final state of every planned event for every consumer group or subscription.
 ///
 /// # Errors
-/// What was not read, where that leaves every event undecided.
+/// Names the missing final read, if that leaves every event undecided.
 pub fn accounts(history: &History, scope: &Scope) -> Result<BTreeMap<EventAt, Account>, String> {
     if !final_reads_done(history) {
         return Err(String::from("the final reads did not complete"));
@@ -181,109 +185,138 @@ pub fn accounts(history: &History, scope: &Scope) -> Result<BTreeMap<EventAt, Ac
         return Err(String::from("the source topic was not fully read"));
     };
     let cursors = final_cursors(history, &scope.destinations)?;
-    let letters = Letters::of(history, scope);
-    let changes = history.cached(changes);
-    let (quarantined, rejected) = (quarantined(history), rejections(history));
-    let (put_off, rows) = (put_off(history), outbox_rows(history));
-    let superseded = superseded(history, &changes);
-    let discarded = discarded(history);
-    let payloads = history.planned().filter(|_| !quarantined.is_empty());
+    let dlq = FinalDlq::new(history, scope);
+    let effects = history.cached(changes);
+    let quarantined = quarantined_copies(history);
+    let rejected = rejections(history);
+    let outbox = outbox_rows(history);
+    let superseded = superseded_events(history, &effects);
+    let compacted = compacted_events(history);
+    let backlog = topic_backlog(history, &log, &cursors);
+    // Payloads are compared only with quarantined copies, so most units skip this map.
+    let planned = history.planned().filter(|_| !quarantined.is_empty());
     let payloads: BTreeMap<&str, &str> =
-        payloads.map(|one| (one.event.as_str(), one.payload_sha256.as_str())).collect();
-    let unacknowledged = cursors.iter().flat_map(|(destination, cursor)| {
-        let left = log.iter().filter(move |entry| would_come_again(cursor, entry));
-        left.map(move |entry| (*entry, *destination))
-    });
-    let backlog: BTreeSet<(&str, &str)> = unacknowledged
-        .chain(put_off)
-        .filter_map(|(entry, destination)| Some((entry.event.as_deref()?, destination)))
-        .collect();
+        planned.map(|planned| (planned.event.as_str(), planned.payload_sha256.as_str())).collect();
     let mut accounts = Vec::new();
     for (event, &publication) in history.cached(publications).iter() {
-        let row = rows.get(event.as_str()).and_then(|row| row.last()).map(|last| last.status);
-        let first = accounts.len();
+        let last_outbox_step = outbox.get(event.as_str()).and_then(|steps| steps.last());
+        let outbox_status = last_outbox_step.map(|step| step.status);
+        let is_dead_in_outbox = outbox_status == Some(RowStatus::Dead);
+        let payload = payloads.get(event.as_str());
+        let first_index = accounts.len();
         for destination in cursors.keys() {
             let key = (event.clone(), (*destination).to_owned());
-            let apart = quarantined.get(&key);
-            let seen = Seen {
+            let fingerprints = quarantined.get(&key);
+            let dead_letter = if is_dead_in_outbox {
+                DeadLetterState::Retained
+            } else {
+                dlq.event_state(event, fingerprints)
+            };
+            let evidence = EventEvidence {
                 publication,
-                changes: changes.get(&key),
-                quarantined: apart.is_some(),
-                itself_apart: payloads
-                    .get(event.as_str())
-                    .is_some_and(|own| apart.is_some_and(|apart| apart.contains(own))),
+                changes: effects.get(&key),
+                quarantined: fingerprints.is_some(),
+                original_quarantined: fingerprints
+                    .zip(payload)
+                    .is_some_and(|(fingerprints, payload)| fingerprints.contains(payload)),
                 superseded: superseded.contains(&key),
-                discarded: discarded.contains(event.as_str()),
+                compacted: compacted.contains(event.as_str()),
                 rejected: rejected.contains(&key),
                 backlog: backlog.contains(&(event.as_str(), *destination))
-                    || row.is_some_and(RowStatus::waits),
-                letter: match row {
-                    Some(RowStatus::Dead) => Letter::Kept,
-                    _ => letters.state(event, apart),
-                },
-                destinations: cursors.len(),
+                    || outbox_status.is_some_and(RowStatus::waits),
+                dead_letter,
+                group_count: cursors.len(),
             };
-            accounts.push((key, seen.account()));
+            accounts.push((key, evidence.into_account()));
         }
-        if row != Some(RowStatus::Dead) && cursors.len() > 1 {
-            letters.divide(event, &mut accounts[first..]);
+        if !is_dead_in_outbox && cursors.len() > 1 {
+            dlq.mark_ambiguous(event, &mut accounts[first_index..]);
         }
     }
     Ok(accounts.into_iter().collect())
 }
 
-/// Events that came after a newer one of their key, as the inbox has it and the newer one's effect
-/// shows: the row is the worker's own word.
-fn superseded(history: &History, changes: &BTreeMap<EventAt, Changes>) -> BTreeSet<EventAt> {
+/// The events that a group would still receive from the source or retry topic, with that group.
+fn topic_backlog<'a>(
+    history: &'a History,
+    source_log: &[&'a LogEntry],
+    cursors: &BTreeMap<&'a str, &Cursor>,
+) -> BTreeSet<(&'a str, &'a str)> {
+    let mut pending = put_off(history);
+    for (&destination, cursor) in cursors {
+        for &entry in source_log {
+            if would_be_delivered(cursor, entry) {
+                pending.push((entry, destination));
+            }
+        }
+    }
+    pending
+        .into_iter()
+        .filter_map(|(entry, destination)| Some((entry.event.as_deref()?, destination)))
+        .collect()
+}
+
+/// A deleted Pulsar subscription receives nothing, but a Kafka group without a committed offset can
+/// still read the log.
+fn would_be_delivered(cursor: &Cursor, entry: &LogEntry) -> bool {
+    let needs_subscription = entry.position.place.broker().semantics().needs_subscription;
+    let is_unsubscribed = needs_subscription && *cursor == Cursor::Absent;
+    !is_unsubscribed && !cursor.acknowledges(&entry.position)
+}
+
+/// The events that the inbox marks as superseded. The worker writes that row itself, so it counts
+/// only if a newer event with the same key has an effect.
+fn superseded_events(history: &History, effects: &BTreeMap<EventAt, Changes>) -> BTreeSet<EventAt> {
     let rows = history.events().filter_map(|event| match event {
         Event::InboxRow { event, destination, result: Some(result), .. } => {
             (result == SUPERSEDED).then(|| (event.clone(), destination.clone()))
         }
         _ => None,
     });
-    let mut rows: BTreeSet<EventAt> = rows.collect();
-    if rows.is_empty() {
-        return rows;
+    let mut superseded: BTreeSet<EventAt> = rows.collect();
+    if superseded.is_empty() {
+        return superseded;
     }
-    let places = history.planned().enumerate();
-    let places: BTreeMap<&str, (&str, usize)> =
-        places.map(|(nth, one)| (one.event.as_str(), (one.key.as_str(), nth))).collect();
-    let mut newest: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-    for ((event, destination), changes) in changes {
-        if let Some((key, nth)) = places.get(event.as_str()).filter(|_| changes.standing > 0) {
-            let known = newest.entry((*key, destination)).or_default();
-            *known = (*known).max(*nth);
+    let mut key_and_index: BTreeMap<&str, (&str, usize)> = BTreeMap::new();
+    for (index, planned) in history.planned().enumerate() {
+        key_and_index.insert(planned.event.as_str(), (planned.key.as_str(), index));
+    }
+    let mut newest_applied: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+    for ((event, destination), changes) in effects {
+        if changes.standing > 0
+            && let Some(&(key, index)) = key_and_index.get(event.as_str())
+        {
+            let newest = newest_applied.entry((key, destination.as_str())).or_default();
+            *newest = index.max(*newest);
         }
     }
-    let is_behind = |event: &str, destination: &str| {
-        let (key, nth) = places.get(event)?;
-        newest.get(&(*key, destination)).map(|newest| nth < newest)
-    };
-    rows.retain(|(event, destination)| is_behind(event, destination) == Some(true));
-    rows
+    superseded.retain(|(event, destination)| {
+        let Some(&(key, index)) = key_and_index.get(event.as_str()) else { return false };
+        newest_applied.get(&(key, destination.as_str())).is_some_and(|newest| index < *newest)
+    });
+    superseded
 }
 
-/// Events that have made way for newer ones of their key before anybody received them.
-fn discarded(history: &History) -> BTreeSet<String> {
-    let Some(newest) = Newest::of_keys(history) else { return BTreeSet::new() };
-    let received = history.cached(claims);
+/// The events that log compaction removed before any consumer received them.
+fn compacted_events(history: &History) -> BTreeSet<String> {
+    let Some(compaction) = Newest::of_keys(history) else { return BTreeSet::new() };
+    let delivered = history.cached(claims);
     let read: BTreeSet<_> =
         entries(history, TopicRole::Source).filter_map(|entry| entry.event.as_deref()).collect();
-    let confirmed = history.confirmed().into_iter().filter(|(event, positions)| {
-        let mut positions = positions.iter().map(message);
-        !received.contains_key(event)
+    let compacted = history.confirmed().into_iter().filter(|(event, positions)| {
+        !delivered.contains_key(event)
             && !read.contains(event.as_str())
-            && positions.len() > 0
-            && positions.all(|position| newest.is_behind(event, &position))
+            && !positions.is_empty()
+            && positions.iter().all(|position| compaction.is_behind(event, &message(position)))
     });
-    confirmed.map(|(event, _)| event).collect()
+    compacted.map(|(event, _)| event).collect()
 }
 
-/// Fingerprints of copies that were set apart.
-type SetApart<'a> = BTreeSet<&'a str>;
+/// The payload hashes of an event's quarantined copies.
+type Fingerprints<'a> = BTreeSet<&'a str>;
 
-fn quarantined(history: &History) -> BTreeMap<EventAt, SetApart<'_>> {
-    let mut copies: BTreeMap<EventAt, SetApart<'_>> = BTreeMap::new();
+fn quarantined_copies(history: &History) -> BTreeMap<EventAt, Fingerprints<'_>> {
+    let mut copies: BTreeMap<EventAt, Fingerprints<'_>> = BTreeMap::new();
     for event in history.events() {
         if let Event::QuarantineRow { event, destination, fingerprint } = event {
             let key = (event.clone(), destination.clone());
@@ -293,31 +326,23 @@ fn quarantined(history: &History) -> BTreeMap<EventAt, SetApart<'_>> {
     copies
 }
 
-/// Whether the broker would hand this message to the destination again. A Pulsar subscription that
-/// is gone gets nothing; a Kafka group without a committed offset can still read the log.
-fn would_come_again(cursor: &Cursor, entry: &LogEntry) -> bool {
-    let nobody =
-        entry.position.place.broker().semantics().needs_subscription && *cursor == Cursor::Absent;
-    !nobody && !cursor.acknowledges(&entry.position)
-}
-
-/// Everything that decides one account.
-struct Seen<'a> {
+/// The evidence about one event for one consumer group or subscription.
+struct EventEvidence<'a> {
     publication: Publication,
     changes: Option<&'a Changes>,
     quarantined: bool,
-    /// The event as it was planned was set apart, and not only a copy with other contents.
-    itself_apart: bool,
+    /// The workload's own payload was quarantined, and not only a conflicting copy.
+    original_quarantined: bool,
     rejected: bool,
     superseded: bool,
-    discarded: bool,
+    compacted: bool,
     backlog: bool,
-    letter: Letter,
-    destinations: usize,
+    dead_letter: DeadLetterState,
+    group_count: usize,
 }
 
-impl Seen<'_> {
-    fn account(self) -> Account {
+impl EventEvidence<'_> {
+    fn into_account(self) -> Account {
         let mut dispositions = BTreeSet::new();
         if self.changes.is_some_and(|changes| changes.standing > 0) {
             dispositions.insert(Disposition::Effect);
@@ -334,159 +359,28 @@ impl Seen<'_> {
         if self.backlog {
             dispositions.insert(Disposition::Backlog);
         }
-        // A letter does not say whose it is: with several destinations, one that had its effect
-        // takes it for another's.
-        let another = self.destinations > 1 && dispositions.contains(&Disposition::Effect);
-        if self.letter == Letter::Kept && !another {
+        // A dead letter does not name its group. If this group has the effect, assume another's.
+        let is_from_other_group =
+            self.group_count > 1 && dispositions.contains(&Disposition::Effect);
+        if self.dead_letter == DeadLetterState::Retained && !is_from_other_group {
             dispositions.insert(Disposition::DeadLettered);
         }
-        if self.discarded && dispositions.is_empty() {
+        if self.compacted && dispositions.is_empty() {
             dispositions.insert(Disposition::DeclaredDiscard);
         }
-        // Where a copy went says nothing of the event itself.
-        let is_missing = dispositions.is_empty()
-            || !self.itself_apart && dispositions == BTreeSet::from([Disposition::Quarantined]);
-        let fate = match (is_missing, self.publication, self.letter) {
-            (false, _, _) => Fate::Accounted,
-            (true, Publication::Unknown | Publication::Refused, _) => Fate::MayExist,
-            (true, _, Letter::Unread) => Fate::Undecided("the DLQ was not read"),
-            (true, _, letter) => Fate::Lost(letter.lost_because()),
+        // Quarantining a conflicting copy does not account for the original.
+        let has_only_quarantined_copy = !self.original_quarantined
+            && dispositions == BTreeSet::from([Disposition::Quarantined]);
+        let fate = if !dispositions.is_empty() && !has_only_quarantined_copy {
+            Fate::Accounted
+        } else if matches!(self.publication, Publication::Unknown | Publication::Refused) {
+            Fate::MayExist
+        } else if self.dead_letter == DeadLetterState::Unread {
+            Fate::Undecided("the DLQ was not read")
+        } else {
+            Fate::Lost(self.dead_letter.loss_reason())
         };
         let effects = self.changes.map_or(0, |changes| changes.made);
         Account { publication: self.publication, effects, dispositions, fate }
-    }
-}
-
-/// What the dead letter topic says about an event.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Letter {
-    None,
-    Unread,
-    Kept,
-    /// Readable, and behind the position of the redriver: it does not come back by itself.
-    PassedBy,
-    /// On a topic that keeps nothing for anybody.
-    Unsubscribed,
-}
-
-impl Letter {
-    fn lost_because(self) -> &'static str {
-        match self {
-            Self::PassedBy => {
-                "it has no database effect, and the redriver has moved past its dead letter"
-            }
-            Self::Unsubscribed => {
-                "it has no database effect, and the DLQ has no subscription to retain it"
-            }
-            Self::None | Self::Unread | Self::Kept => {
-                "it has no database effect, is not in the DLQ, and will not be redelivered"
-            }
-        }
-    }
-}
-
-/// The dead letter topic at the end.
-struct Letters<'a> {
-    /// By event.
-    log: Option<BTreeMap<&'a str, Vec<&'a LogEntry>>>,
-    redriver: Option<&'a Cursor>,
-    redriver_unread: bool,
-    subscribed: bool,
-    /// The unit has a dead letter topic at all.
-    concerned: bool,
-    /// Workers by the place of what they wrote, where the broker told it to them.
-    writers: BTreeMap<Position, &'a str>,
-}
-
-impl<'a> Letters<'a> {
-    fn of(history: &'a History, scope: &Scope) -> Self {
-        let cursor = |name: &String| history.cursor(TopicRole::DeadLetter, name, ReadWhy::Final);
-        let redriver = scope.redriver.as_ref().and_then(cursor);
-        let counts = history.counts(TopicRole::DeadLetter, ReadWhy::Final);
-        let subscribed = counts.is_some_and(|counts| !counts.subscriptions.is_empty())
-            || redriver.is_some_and(|cursor| *cursor != Cursor::Absent);
-        let claimed = history.results(Operation::DeadLetter).next().is_some();
-        let written = history.results(Operation::DeadLetter);
-        let written = written.filter_map(|one| Some((one.position.as_ref()?, &one.process.worker)));
-        let concerned =
-            scope.redriver.is_some() || claimed || history.events().any(is_about_letters);
-        Self {
-            log: history.log(TopicRole::DeadLetter, ReadWhy::Final).map(by_event),
-            redriver,
-            redriver_unread: scope.redriver.is_some() && redriver.is_none(),
-            subscribed,
-            concerned,
-            writers: written.map(|(at, worker)| (message(at), worker.as_str())).collect(),
-        }
-    }
-
-    /// The letter of a copy that was set apart is that copy's, and says nothing of the event.
-    fn state(&self, event: &str, apart: Option<&SetApart<'_>>) -> Letter {
-        let Some(log) = &self.log else {
-            return if self.concerned { Letter::Unread } else { Letter::None };
-        };
-        let is_apart =
-            |entry: &LogEntry| apart.is_some_and(|a| a.contains(entry.payload_sha256.as_str()));
-        let copies = log.get(event).into_iter().flatten().filter(|entry| !is_apart(entry));
-        // The best of its copies counts: one that is kept is enough.
-        copies
-            .map(|entry| self.copy(entry))
-            .min_by_key(|letter| *letter != Letter::Kept)
-            .unwrap_or(Letter::None)
-    }
-
-    /// A letter is one destination's, and does not say whose: with fewer of them than destinations
-    /// that have nothing else, one of these has lost the event. What one worker has written twice
-    /// is one destination's all the same.
-    fn divide(&self, event: &str, accounts: &mut [(EventAt, Account)]) {
-        let only = BTreeSet::from([Disposition::DeadLettered]);
-        let dead =
-            accounts.iter_mut().map(|(_, own)| own).filter(|account| account.dispositions == only);
-        let dead: Vec<&mut Account> = dead.collect();
-        let letters = self.log.iter().filter_map(|log| log.get(event)).flatten();
-        let whose = letters.map(|letter| {
-            let position = message(&letter.position);
-            self.writers.get(&position).map_or(position.to_string(), |&worker| worker.to_owned())
-        });
-        if dead.len() > 1 && whose.collect::<BTreeSet<_>>().len() < dead.len() {
-            for account in dead {
-                account.fate = Fate::Undecided(
-                    "fewer dead letters than groups or subscriptions with no effect",
-                );
-            }
-        }
-    }
-
-    fn copy(&self, entry: &LogEntry) -> Letter {
-        if self.redriver.is_some_and(|cursor| cursor.acknowledges(&entry.position)) {
-            return Letter::PassedBy;
-        }
-        let by_subscription = entry.position.place.broker().semantics().needs_subscription;
-        match (by_subscription && !self.subscribed, self.redriver_unread) {
-            (true, _) => Letter::Unsubscribed,
-            (false, true) => Letter::Unread,
-            (false, false) => Letter::Kept,
-        }
-    }
-}
-
-fn by_event(log: Vec<&LogEntry>) -> BTreeMap<&str, Vec<&LogEntry>> {
-    let mut copies: BTreeMap<&str, Vec<&LogEntry>> = BTreeMap::new();
-    for entry in log {
-        if let Some(event) = &entry.event {
-            copies.entry(event).or_default().push(entry);
-        }
-    }
-    copies
-}
-
-fn is_about_letters(event: &Event) -> bool {
-    match event {
-        Event::LogEntry(entry) => entry.topic == TopicRole::DeadLetter,
-        Event::Stands { topic, .. } | Event::LogRead { topic, .. } => {
-            *topic == TopicRole::DeadLetter
-        }
-        Event::TopicCounts(counts) => counts.topic == TopicRole::DeadLetter,
-        _ => false,
     }
 }

@@ -1,124 +1,121 @@
-//! How a finding is put together, so that no check passes on nothing or forgets an event.
-//! Broken and undecided events with a count come in; a `Finding` with its result comes out.
-//! It must never hold on `examined: 0`, and never let an undecided event hide a broken one.
+//! Builds a check's `Finding` from its per-event results, and formats the counts in its text.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use super::{Finding, FindingResult};
 use crate::names::Grade;
 
-/// Events that a sentence names before it only counts the rest; `Finding::events` has them all.
-const NAMED: usize = 10;
-/// Ends a finding that has neither items nor anything to report.
+/// How many events or reasons a message lists. `Finding::events` is not truncated.
+const MAX_LISTED: usize = 10;
 const NO_ITEMS: &str = "; no items were checked";
 
-/// What a check has gathered while it looked at one thing after the other.
+/// Collects the failed and undecided items of one check.
 #[derive(Debug)]
 pub(super) struct Tally {
     check: &'static str,
     expected: String,
     grade: Grade,
-    examined: u64,
-    broken: BTreeSet<String>,
-    undecided: BTreeSet<String>,
-    breaches: u64,
-    doubts: u64,
-    why: Vec<String>,
+    item_count: u64,
+    failed_events: BTreeSet<String>,
+    undecided_events: BTreeSet<String>,
+    has_general_failure: bool,
+    has_general_unknown: bool,
+    reasons: Vec<String>,
 }
 
 impl Tally {
-    /// An empty tally; `grade` is the best that the check can rest on.
+    /// `grade` is the strongest evidence source that the check can report.
     pub(super) fn new(check: &'static str, expected: String, grade: Grade) -> Self {
         Self {
             check,
             expected,
             grade,
-            examined: 0,
-            broken: BTreeSet::new(),
-            undecided: BTreeSet::new(),
-            breaches: 0,
-            doubts: 0,
-            why: Vec::new(),
+            item_count: 0,
+            failed_events: BTreeSet::new(),
+            undecided_events: BTreeSet::new(),
+            has_general_failure: false,
+            has_general_unknown: false,
+            reasons: Vec::new(),
         }
     }
 
-    /// One more thing was looked at.
+    /// Counts one examined item, whatever its result.
     pub(super) fn examined(&mut self) {
-        self.examined += 1;
+        self.item_count += 1;
     }
 
-    /// It rests on evidence of this grade too; the weakest counts.
+    /// Notes an evidence source that the check used. The finding reports the weakest one.
     pub(super) fn rests_on(&mut self, grade: Grade) {
         self.grade = self.grade.min(grade);
     }
 
-    /// This event breaks the rule.
     pub(super) fn broken(&mut self, event: &str) {
-        self.broken.insert(event.to_owned());
+        self.failed_events.insert(event.to_owned());
     }
 
-    /// This event breaks the rule, and this is how.
-    pub(super) fn broken_because(&mut self, event: &str, why: impl std::fmt::Display) {
+    pub(super) fn broken_because(&mut self, event: &str, reason: impl Display) {
         self.broken(event);
-        self.why.push(format!("{event}: {why}"));
+        self.reasons.push(format!("{event}: {reason}"));
     }
 
-    /// Nothing can be said about this event, and why not.
-    pub(super) fn undecided(&mut self, event: &str, why: impl std::fmt::Display) {
-        self.undecided.insert(event.to_owned());
-        self.why.push(format!("{event}: {why}"));
+    pub(super) fn undecided(&mut self, event: &str, reason: impl Display) {
+        self.undecided_events.insert(event.to_owned());
+        self.reasons.push(format!("{event}: {reason}"));
     }
 
-    /// The rule is broken in a way that is no event's.
-    pub(super) fn breach(&mut self, why: impl std::fmt::Display) {
-        self.breaches += 1;
-        self.why.push(why.to_string());
+    /// Records a failure that concerns no particular event.
+    pub(super) fn breach(&mut self, reason: impl Display) {
+        self.has_general_failure = true;
+        self.reasons.push(reason.to_string());
     }
 
-    /// Something is unknown that is no event's.
-    pub(super) fn doubt(&mut self, why: impl std::fmt::Display) {
-        self.doubts += 1;
-        self.why.push(why.to_string());
+    /// Records missing evidence that concerns no particular event.
+    pub(super) fn doubt(&mut self, reason: impl Display) {
+        self.has_general_unknown = true;
+        self.reasons.push(reason.to_string());
     }
 
-    /// Nothing can be said at all, and why not.
-    pub(super) fn unknown(self, why: impl std::fmt::Display) -> Finding {
+    /// Ends the check early with an indeterminate finding.
+    pub(super) fn unknown(self, reason: impl Display) -> Finding {
         Finding {
             check: self.check.to_owned(),
             result: FindingResult::Indeterminate,
-            examined: self.examined,
+            examined: self.item_count,
             expected: self.expected,
-            observed: format!("insufficient evidence: {why}"),
-            events: self.undecided,
+            observed: format!("insufficient evidence: {reason}"),
+            events: self.undecided_events,
             grade: self.grade,
         }
     }
 
-    /// The finding: violated by any broken event, else indeterminate by any undecided one or by
-    /// nothing examined, else it holds.
-    pub(super) fn decide(self, observed: impl std::fmt::Display) -> Finding {
-        let (result, events) = if !self.broken.is_empty() || self.breaches > 0 {
-            (FindingResult::Violated, self.broken)
-        } else if !self.undecided.is_empty() || self.doubts > 0 || self.examined == 0 {
-            (FindingResult::Indeterminate, self.undecided)
+    /// Builds the finding. A failure takes precedence over undecided items, and a check that
+    /// examined nothing does not pass.
+    pub(super) fn decide(self, summary: impl Display) -> Finding {
+        let has_failed = !self.failed_events.is_empty() || self.has_general_failure;
+        let is_undecided = !self.undecided_events.is_empty() || self.has_general_unknown;
+        let (result, events) = if has_failed {
+            (FindingResult::Violated, self.failed_events)
+        } else if is_undecided || self.item_count == 0 {
+            (FindingResult::Indeterminate, self.undecided_events)
         } else {
             (FindingResult::Holds, BTreeSet::new())
         };
-        let mut observed = observed.to_string();
-        if self.examined == 0 {
+        let mut observed = summary.to_string();
+        if self.item_count == 0 {
             observed.push_str(NO_ITEMS);
         }
-        for why in self.why.iter().take(NAMED) {
+        for reason in self.reasons.iter().take(MAX_LISTED) {
             observed.push_str("; ");
-            observed.push_str(why);
+            observed.push_str(reason);
         }
-        if let Some(more) = self.why.len().checked_sub(NAMED).filter(|more| *more > 0) {
-            observed.push_str(&format!("; and {more} more"));
+        if self.reasons.len() > MAX_LISTED {
+            observed.push_str(&format!("; and {} more", self.reasons.len() - MAX_LISTED));
         }
         Finding {
             check: self.check.to_owned(),
             result,
-            examined: self.examined,
+            examined: self.item_count,
             expected: self.expected,
             observed,
             events,
@@ -127,41 +124,49 @@ impl Tally {
     }
 }
 
-/// One finding from those of all slices. `base` is the finding for the global records alone.
+/// Merges one check's findings for the key slices of a large history. `base` is its finding for
+/// the global records alone, which every slice includes.
 pub(crate) fn merged(base: Finding, mut slices: Vec<Finding>) -> Finding {
-    if slices.iter().all(|own| *own == base) {
+    if slices.iter().all(|slice| *slice == base) {
         return base;
     }
     let total = slices.len();
-    let own: u64 = slices.iter().map(|own| own.examined.saturating_sub(base.examined)).sum();
-    let grade = slices.iter().map(|own| own.grade).min().unwrap_or(base.grade);
-    // A slice without any of the events that the check is about decides nothing.
-    slices.retain(|own| {
-        !(own.result == FindingResult::Indeterminate
-            && own.examined == 0
-            && own.observed.ends_with(NO_ITEMS))
-    });
-    let Some(result) = slices.iter().map(|own| own.result).min() else { return base };
-    slices.retain(|own| own.result == result);
-    let (count, first) = (slices.len(), slices[0].observed.clone());
-    let events: BTreeSet<String> = slices.into_iter().flat_map(|own| own.events).collect();
-    let (examined, listed) = (base.examined + own, counted(events.len() as u64, "event"));
-    let what = match result {
+    let slice_items = slices.iter().map(|slice| slice.examined.saturating_sub(base.examined));
+    let examined = base.examined + slice_items.sum::<u64>();
+    let grade = slices.iter().map(|slice| slice.grade).min().unwrap_or(base.grade);
+    // A slice may contain none of the events that the check selects.
+    slices.retain(|slice| !has_no_items(slice));
+    let Some(result) = slices.iter().map(|slice| slice.result).min() else { return base };
+    slices.retain(|slice| slice.result == result);
+    let count = slices.len();
+    let first = slices[0].observed.clone();
+    let events: BTreeSet<String> = slices.into_iter().flat_map(|slice| slice.events).collect();
+    let event_count = counted(events.len() as u64, "event");
+    let summary = match result {
         FindingResult::Holds => format!("{} passed", counted(examined, "item")),
-        FindingResult::Violated => format!("{listed} failed"),
-        FindingResult::Indeterminate => format!("{listed} undecided"),
+        FindingResult::Violated => format!("{event_count} failed"),
+        FindingResult::Indeterminate => format!("{event_count} undecided"),
     };
-    let observed = format!("{what} in {count} of {total} key slices; first such slice: {first}");
+    let observed = format!("{summary} in {count} of {total} key slices; first such slice: {first}");
     Finding { result, examined, observed, events, grade, ..base }
+}
+
+/// Whether the finding has neither items nor reasons.
+fn has_no_items(finding: &Finding) -> bool {
+    finding.result == FindingResult::Indeterminate
+        && finding.examined == 0
+        && finding.observed.ends_with(NO_ITEMS)
 }
 
 /// `e-0001, e-0002 and 3 more`, or `none`.
 pub(crate) fn named<'a>(ids: impl IntoIterator<Item = &'a String>) -> String {
     let ids: Vec<&str> = ids.into_iter().map(String::as_str).collect();
-    match ids.len().checked_sub(NAMED) {
-        _ if ids.is_empty() => String::from("none"),
-        Some(more) if more > 0 => format!("{} and {more} more", ids[..NAMED].join(", ")),
-        _ => ids.join(", "),
+    if ids.is_empty() {
+        String::from("none")
+    } else if ids.len() > MAX_LISTED {
+        format!("{} and {} more", ids[..MAX_LISTED].join(", "), ids.len() - MAX_LISTED)
+    } else {
+        ids.join(", ")
     }
 }
 
@@ -179,19 +184,16 @@ pub(super) fn inflected(number: u64, noun: &str) -> String {
     }
 }
 
-/// `2 events with 1 effect`, by number; publications that may not exist come last.
-pub(super) fn spread(by_number: &BTreeMap<u64, u64>, noun: &str, may_exist: u64) -> String {
-    let with = by_number
-        .iter()
-        .map(|(number, of)| format!("{} with {}", counted(*of, "event"), counted(*number, noun)));
-    let mut parts: Vec<String> = with.collect();
-    if may_exist > 0 {
-        parts.push(format!("{} possibly never published", counted(may_exist, "event")));
+/// `2 events with 1 effect, 1 event with 2 effects, 1 event possibly never published`.
+pub(super) fn spread(events_by_count: &BTreeMap<u64, u64>, noun: &str, unsent: u64) -> String {
+    let mut parts = Vec::new();
+    for (&count, &events) in events_by_count {
+        parts.push(format!("{} with {}", counted(events, "event"), counted(count, noun)));
     }
-    match parts.is_empty() {
-        true => String::from("no events"),
-        false => parts.join(", "),
+    if unsent > 0 {
+        parts.push(format!("{} possibly never published", counted(unsent, "event")));
     }
+    if parts.is_empty() { String::from("no events") } else { parts.join(", ") }
 }
 
 #[cfg(test)]
@@ -203,14 +205,14 @@ mod tests {
     }
 
     #[test]
-    fn nothing_examined_never_holds() {
+    fn check_without_items_does_not_pass() {
         let finding = tally().decide("nothing");
         assert_eq!(finding.result, FindingResult::Indeterminate);
         assert!(finding.observed.contains("no items were checked"), "{}", finding.observed);
     }
 
     #[test]
-    fn a_broken_event_wins_over_an_undecided_one() {
+    fn failure_takes_precedence_over_an_undecided_event() {
         let mut tally = tally();
         tally.examined();
         tally.undecided("a", "unread");
@@ -225,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn long_lists_name_the_first_and_count_the_rest() {
+    fn long_lists_are_truncated_with_a_count() {
         let ids: Vec<String> = (0..12).map(|n| n.to_string()).collect();
         assert_eq!(named(&ids), "0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more");
         assert_eq!(named(&ids[..10]), "0, 1, 2, 3, 4, 5, 6, 7, 8, 9");

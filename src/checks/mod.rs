@@ -1,6 +1,5 @@
-//! Checks: rules over a sealed history, one a file, pure.
-//! A `CheckSpec` and a `History` come in; a `Finding` that says what it examined comes out.
-//! A check must never reach a broker, a clock or another check, and never pass on nothing examined.
+//! The checks, one per file, and the types that they share. A check is a pure function from a
+//! unit's recorded history to a [`Finding`]: it uses no broker, clock or other check's result.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -72,23 +71,23 @@ pub mod within_limit;
 pub use bound::Bound;
 pub(crate) use finding::{counted, merged, named};
 
-/// What a check says about a history.
+/// The result of applying one check to a history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Finding {
-    /// Wire name of the check.
+    /// The check's name in YAML.
     pub check: String,
     pub result: FindingResult,
-    /// How many things were looked at; zero never holds.
+    /// The number of items checked. A check with none does not pass.
     pub examined: u64,
-    /// What was expected, as a sentence.
+    /// The expectation, as a sentence.
     pub expected: String,
-    /// What was observed, as a sentence with numbers.
+    /// The observation, as a sentence with counts.
     pub observed: String,
-    /// The events that break the rule (or that could not be decided), all of them; for a hazard
-    /// that was shown, the events that are gone.
+    /// All failed events or, if none failed, all undecided ones. When an expected loss is
+    /// observed, the lost events.
     pub events: BTreeSet<String>,
-    /// The weakest evidence that it rests on.
+    /// The weakest evidence source that the check used.
     pub grade: Grade,
 }
 
@@ -106,56 +105,56 @@ pub enum FindingResult {
     Holds,
 }
 
-/// A rule over a history. Pure: the same history gives the same finding, today and from disk.
+/// A pure rule: a history gives the same finding during the run and when it is loaded later.
 pub trait Check {
-    /// Wire name, the same as in YAML.
+    /// The check's name in YAML.
     fn name(&self) -> &'static str;
-    /// The rule applied.
+    /// Applies the check to a history.
     fn examine(&self, history: &History, scope: &Scope) -> Finding;
 }
 
-/// What a check may know beside the history: what the plan says about this unit.
+/// The parts of a unit's plan that checks need in addition to the history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Scope {
-    /// Destinations of the source topic, each of which must have its own effects.
+    /// The consumer groups or subscriptions of the source topic. Each must process every event.
     pub destinations: BTreeSet<String>,
-    /// The redriver's subscription or group on the dead letter topic, if there is one.
+    /// The redriver's group or subscription on the DLQ.
     pub redriver: Option<String>,
-    /// The configured ack timeout of the consumers in milliseconds, if one is configured.
+    /// The consumers' ack timeout, if one is configured.
     pub ack_timeout_ms: Option<u64>,
-    /// The scenario says that everything is acknowledged at its end.
+    /// Whether the scenario expects every message to be acknowledged at the end.
     pub drained: bool,
-    /// Every fault must have left a receipt.
+    /// The planned faults, each of which needs a receipt.
     pub faults: Vec<FaultSpec>,
-    /// Who must have attested which version.
+    /// The versions that the servers and clients must report.
     pub pins: Vec<Pin>,
-    /// The versions between which a server is exchanged, if a fault does that.
+    /// The upgrade path, if a fault changes a server's version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<PathSpec>,
-    /// Handings-over after which it counts as a hot loop.
+    /// More deliveries than this, in total, count as a hot loop.
     pub delivery_cap: u64,
 }
 
-/// Something whose version the plan pins.
+/// The required version of a server or client library.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Pin {
     pub subject: PinSubject,
-    /// A full version, or a major that any version of it satisfies (`17`).
+    /// A full version, or a major version (`17`) that matches all of its releases.
     pub version: String,
 }
 
-/// What a pin is about.
+/// The server or library that a pin applies to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum PinSubject {
     Server(ServerKind),
-    /// The client library of every worker process of the unit, but for producers with another one.
+    /// The client library of all workers that have no more specific pin.
     Client(String),
-    /// The client library of the producers, where that is another one.
+    /// The producers' client library, if it differs from the other workers'.
     Producer(String),
-    /// The client library of one worker, where that has a version of its own.
+    /// The client library of a worker whose version is pinned separately.
     Worker {
         name: String,
         library: String,
@@ -163,7 +162,7 @@ pub enum PinSubject {
 }
 
 impl PinSubject {
-    /// Whether `--pin` calls it that: a server or a library.
+    /// Whether `name`, as given to `--pin`, refers to this server or library.
     pub fn is_called(&self, name: &str) -> bool {
         match self {
             Self::Server(server) => server.to_string() == name,
@@ -171,7 +170,7 @@ impl PinSubject {
         }
     }
 
-    /// The client library that it is about, if it is about one.
+    /// The client library's name, or `None` for a server.
     pub fn library(&self) -> Option<&String> {
         match self {
             Self::Server(_) => None,
@@ -183,19 +182,20 @@ impl PinSubject {
 }
 
 impl Pin {
-    /// The one of the client that a worker process has to have loaded.
+    /// The most specific client pin that applies to a worker process.
     pub fn of_client<'a>(
         pins: &'a [Self],
         process: &Process,
         role: Option<Role>,
     ) -> Option<&'a Self> {
-        let find = |is: &dyn Fn(&PinSubject) -> bool| pins.iter().find(|pin| is(&pin.subject));
-        let is_own =
-            |of: &PinSubject| matches!(of, PinSubject::Worker { name, .. } if process.is_of(name));
+        let worker_pin = pins.iter().find(
+            |pin| matches!(&pin.subject, PinSubject::Worker { name, .. } if process.is_of(name)),
+        );
         let publishes = role.is_some_and(Role::publishes);
-        find(&is_own)
-            .or_else(|| find(&|of| publishes && matches!(of, PinSubject::Producer(_))))
-            .or_else(|| find(&|of| matches!(of, PinSubject::Client(_))))
+        let producer_pin =
+            pins.iter().find(|pin| publishes && matches!(pin.subject, PinSubject::Producer(_)));
+        let client_pin = pins.iter().find(|pin| matches!(pin.subject, PinSubject::Client(_)));
+        worker_pin.or(producer_pin).or(client_pin)
     }
 }
 
@@ -210,7 +210,7 @@ impl fmt::Display for PinSubject {
     }
 }
 
-/// Makes the list below into the type that YAML is read as, with its names and rules.
+/// Generates `CheckSpec`, `CHECKS` and the dispatch to each check from one list.
 macro_rules! checks {
     ($($(#[$($about:tt)+])+ $file:ident: $variant:ident($spec:ident),)+) => {
         /// A check that a scenario applies.
@@ -233,7 +233,7 @@ macro_rules! checks {
     };
 }
 
-// Adding a check is one file and one entry here. The file is called as the check is in YAML.
+// To add a check, add an entry here and a file with the check's YAML name.
 checks! {
     /// Counts the effects in the audit table, per event and consumer group or subscription.
     effects: Effects(EffectsSpec),
@@ -317,15 +317,14 @@ checks! {
     recovery: Recovery(RecoverySpec),
 }
 
-/// Every name that a finding can have: those of the scenarios' checks, then of the rules that
-/// always apply. A control's `caught_by` is one of them.
+/// The names of all checks, followed by the always-on ones. A control's `caught_by` must be one.
 pub fn check_names() -> Vec<&'static str> {
-    let always = AlwaysOn::ALL.iter().map(|rule| rule.name());
-    CHECKS.iter().copied().chain(always).collect()
+    let always_on = AlwaysOn::ALL.iter().map(|rule| rule.name());
+    CHECKS.iter().copied().chain(always_on).collect()
 }
 
 impl CheckSpec {
-    /// Wire name of the check, the same as in YAML.
+    /// The check's name in YAML.
     pub fn name(&self) -> &'static str {
         self.rule().name()
     }
@@ -335,7 +334,7 @@ impl CheckSpec {
         self.rule().examine(history, scope)
     }
 
-    /// What has to be observed for its sake alone.
+    /// The additional evidence that the runner must record for this check.
     pub fn needs(&self) -> Option<Need<'_>> {
         match self {
             Self::Effects(spec) => spec.after.as_deref().map(Need::AuditAfter),
@@ -350,18 +349,18 @@ impl CheckSpec {
     }
 }
 
-/// What a check can need beside that which is observed in every unit.
+/// Evidence that the runner records only if a check requires it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need<'a> {
-    /// The audit trail as it is when this phase has ended.
+    /// The audit table at the end of the named phase.
     AuditAfter(&'a str),
-    /// What it costs the database to look an event up, at the end of each phase.
+    /// The database cost of looking up an event, at the end of each phase.
     Lookups,
-    /// The statements on the links to the database.
+    /// The SQL statements that pass through the database proxy.
     Statements,
-    /// The settings that the scenario has made on the broker, as they are at the end of each phase.
+    /// The broker settings that the scenario made, at the end of each phase.
     Settings,
-    /// The end of this worker, which gives up: else that would be trouble.
+    /// The named worker's fatal exit, which the runner would otherwise treat as an error.
     End(&'a str),
     /// Each group's offsets and backlog, at short intervals.
     Samples,
@@ -387,7 +386,7 @@ pub enum AlwaysOn {
 }
 
 impl AlwaysOn {
-    /// All of them, in the order of the reports.
+    /// All always-on checks, in report order.
     pub const ALL: [Self; 4] = [Self::Published, Self::Settled, Self::LinksOnly, Self::HotLoop];
 
     fn rule(self) -> &'static dyn Check {
@@ -399,12 +398,12 @@ impl AlwaysOn {
         }
     }
 
-    /// Wire name of the rule.
+    /// The check's name in YAML and in reports.
     pub fn name(self) -> &'static str {
         self.rule().name()
     }
 
-    /// Applies the rule to a history.
+    /// Applies the check to a history.
     pub fn examine(self, history: &History, scope: &Scope) -> Finding {
         self.rule().examine(history, scope)
     }
@@ -415,14 +414,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_list_of_checks_is_the_one_that_yaml_takes() {
+    fn list_of_checks_matches_the_accepted_yaml_keys() {
         let error = serde_json::from_str::<CheckSpec>("\"?\"").expect_err("no check").to_string();
-        let taken: Vec<&str> = error.split('`').skip(3).step_by(2).collect();
-        assert_eq!(taken, CHECKS);
+        let accepted: Vec<&str> = error.split('`').skip(3).step_by(2).collect();
+        assert_eq!(accepted, CHECKS);
     }
 
     #[test]
-    fn every_name_is_the_yaml_name_of_one_check() {
+    fn every_check_is_named_after_its_yaml_key() {
         let specs = r#"[
             {"effects": {"of": "all", "count": {"exactly": 1}}},
             {"deliveries": {"of": "all", "count": {"at_most": 1}}},
