@@ -1,6 +1,5 @@
-//! Check `acknowledged`: messages of each event that the broker shows as acknowledged at the end.
-//! Positions of the final read come in; events with another number of them come out.
-//! It must never take an ACK call that returned for an ACK.
+//! The `acknowledged` check: counts each event's acknowledged messages. It uses the broker's final
+//! offsets and cursors, because an ACK call that returned may not have taken effect.
 
 use std::collections::BTreeMap;
 
@@ -37,25 +36,26 @@ impl Check for AcknowledgedSpec {
         }
         let cursors = match final_cursors(history, &scope.destinations) {
             Ok(cursors) => cursors,
-            Err(why) => return tally.unknown(why),
+            Err(reason) => return tally.unknown(reason),
         };
-        let positions = history.cached(source_positions);
-        let mut by_count: BTreeMap<u64, u64> = BTreeMap::new();
+        let positions_by_event = history.cached(source_positions);
+        let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
         for event in history.ids(self.of) {
-            let Some(own) = positions.get(&event) else {
+            let Some(positions) = positions_by_event.get(&event) else {
                 tally.undecided(&event, "its position in the source topic is unknown");
                 continue;
             };
             for (destination, cursor) in &cursors {
-                let done = own.iter().filter(|position| cursor.acknowledges(position)).count();
-                let done = done as u64;
+                let acked = positions.iter().filter(|position| cursor.acknowledges(position));
+                let count = acked.count() as u64;
                 tally.examined();
-                *by_count.entry(done).or_default() += 1;
-                if !self.count.admits(done) {
-                    tally.broken_because(&event, format!("{done} acknowledged by `{destination}`"));
+                *events_by_count.entry(count).or_default() += 1;
+                if !self.count.admits(count) {
+                    let reason = format!("{count} acknowledged by `{destination}`");
+                    tally.broken_because(&event, reason);
                 }
             }
         }
-        tally.decide(spread(&by_count, "ACK", 0))
+        tally.decide(spread(&events_by_count, "ACK", 0))
     }
 }

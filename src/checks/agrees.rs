@@ -1,6 +1,4 @@
-//! Check `agrees`: a read model has of each key what its newest effect says.
-//! Snapshots and the audit trail come in; the events of keys that have drifted come out.
-//! It must never take the last effect for the newest: what came late is older all the same.
+//! The `agrees` check: each key in a read model must match that key's newest effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,65 +37,72 @@ impl Check for AgreesSpec {
                 _ => None,
             })
             .collect();
-        let mut wrong = BTreeSet::new();
-        for ((destination, entity), newest) in newest(history, &mut tally) {
+        let mut drifted_keys = BTreeSet::new();
+        for ((destination, key), newest) in newest_effects(history, &mut tally) {
             tally.examined();
-            let known = read_model.get(&(destination.as_str(), entity.as_str()));
-            let is_right = |(version, amount): &(i64, i64)| {
-                *amount == newest.amount && newest.version.is_none_or(|newest| *version == newest)
-            };
-            if !known.is_some_and(is_right) {
-                let shown =
-                    |(version, amount): &(i64, i64)| format!("{amount} at version {version}");
-                let known = known.map_or(String::from("missing"), shown);
-                let right = match newest.version {
-                    Some(version) => shown(&(version, newest.amount)),
-                    None => newest.amount.to_string(),
-                };
-                tally.breach(format!("{entity} is {known} for `{destination}`, expected {right}"));
-                wrong.insert(entity);
+            let snapshot = read_model.get(&(destination.as_str(), key.as_str())).copied();
+            if snapshot.is_some_and(|(version, amount)| newest.matches(version, amount)) {
+                continue;
             }
+            let actual = match snapshot {
+                Some((version, amount)) => describe(amount, Some(version)),
+                None => String::from("missing"),
+            };
+            let expected = describe(newest.amount, newest.version);
+            tally.breach(format!("{key} is {actual} for `{destination}`, expected {expected}"));
+            drifted_keys.insert(key);
         }
-        let own = history.planned().filter(|planned| wrong.contains(&planned.key));
-        own.for_each(|planned| tally.broken(&planned.event));
+        for planned in history.planned().filter(|planned| drifted_keys.contains(&planned.key)) {
+            tally.broken(&planned.event);
+        }
         tally.decide(counted(read_model.len() as u64, "snapshot"))
     }
 }
 
-/// The newest effect of a key; in the database it is called the entity.
-struct Newest {
-    /// Its event's place in the workload.
-    nth: usize,
-    /// As its message says; none where it does not.
+fn describe(amount: i64, version: Option<i64>) -> String {
+    match version {
+        Some(version) => format!("{amount} at version {version}"),
+        None => amount.to_string(),
+    }
+}
+
+/// The message property that holds the version of the message's key.
+const VERSION_PROPERTY: &str = "ce_sequence";
+
+#[derive(Clone, Copy)]
+struct Effect {
+    workload_index: usize,
+    /// `None` if the message has no version.
     version: Option<i64>,
     amount: i64,
 }
 
-/// The property that says which version of its key a message has.
-const VERSION: &str = "ce_sequence";
+impl Effect {
+    fn matches(self, version: i64, amount: i64) -> bool {
+        amount == self.amount && self.version.is_none_or(|expected| version == expected)
+    }
+}
 
-/// By destination and key, in the order in which the workload has the events.
-fn newest(history: &History, tally: &mut Tally) -> BTreeMap<(String, String), Newest> {
-    let places: BTreeMap<&str, (usize, Option<i64>)> = history
-        .planned()
-        .enumerate()
-        .map(|(nth, planned)| {
-            let version = planned.properties.get(VERSION).and_then(|text| text.parse().ok());
-            (planned.event.as_str(), (nth, version))
-        })
-        .collect();
-    let mut newest: BTreeMap<(String, String), Newest> = BTreeMap::new();
+/// The newest effect by group and key. "Newest" follows the workload's order and not the commit
+/// order, because an old event can be processed late.
+fn newest_effects(history: &History, tally: &mut Tally) -> BTreeMap<(String, String), Effect> {
+    let mut workload: BTreeMap<&str, (usize, Option<i64>)> = BTreeMap::new();
+    for (index, planned) in history.planned().enumerate() {
+        let version = planned.properties.get(VERSION_PROPERTY).and_then(|text| text.parse().ok());
+        workload.insert(planned.event.as_str(), (index, version));
+    }
+    let mut effects: BTreeMap<(String, String), Effect> = BTreeMap::new();
     for row in history.audit(ReadWhy::Final).filter(|row| row.operation == "INSERT") {
-        let Some((nth, version)) = places.get(row.event.as_str()).copied() else { continue };
-        let Some(Amount { entity, amount, .. }) = Amount::of(row) else {
+        let Some(&(workload_index, version)) = workload.get(row.event.as_str()) else { continue };
+        let Some(Amount { entity: key, amount, .. }) = Amount::of(row) else {
             tally.undecided(&row.event, "its audit row has no per-event amount");
             continue;
         };
-        let known = newest.entry((row.destination.clone(), entity));
-        let known = known.or_insert(Newest { nth, version, amount });
-        if known.nth <= nth {
-            *known = Newest { nth, version, amount };
+        let effect = Effect { workload_index, version, amount };
+        let newest = effects.entry((row.destination.clone(), key)).or_insert(effect);
+        if newest.workload_index <= workload_index {
+            *newest = effect;
         }
     }
-    newest
+    effects
 }

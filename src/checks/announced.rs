@@ -1,7 +1,5 @@
-//! Check `announced`: what an application has committed is published, and nothing else is.
-//! Committed orders and outbox rows, the log and the effects come in; orders that nobody hears of,
-//! and messages that nobody ordered, come out.
-//! It must never take a message for missing that was acknowledged and trimmed.
+//! The `announced` check: an event must be published if and only if the application committed its
+//! order. This detects dual writes and broken outboxes.
 
 use std::collections::BTreeSet;
 
@@ -38,38 +36,42 @@ impl Check for AnnouncedSpec {
         if !final_reads_done(history) || history.log(TopicRole::Source, ReadWhy::Final).is_none() {
             return tally.unknown("the final reads did not complete");
         }
-        let ordered = ordered(history);
-        if ordered.is_empty() {
+        let orders = ordered(history);
+        if orders.is_empty() {
             return tally.unknown("the application committed no orders");
         }
-        let rows = outbox_rows(history);
-        let effects = changes(history).into_keys().map(|(event, _)| event);
-        let read = entries(history, TopicRole::Source).filter_map(|entry| entry.event.clone());
-        let seen: BTreeSet<String> = read.chain(effects).collect();
-        let confirmed = history.confirmed();
-        let (mut orders, mut refused) = (0, 0);
+        let outbox = outbox_rows(history);
+        // An acknowledged message may have been trimmed, so an effect also proves the publish.
+        let with_effect = changes(history).into_keys().map(|(event, _)| event);
+        let in_log = entries(history, TopicRole::Source).filter_map(|entry| entry.event.clone());
+        let observed: BTreeSet<String> = in_log.chain(with_effect).collect();
+        let producer_acks = history.confirmed();
+        let mut committed = 0;
+        let mut uncommitted = 0;
         for event in history.ids(self.of) {
             tally.examined();
-            let is_seen = seen.contains(&event);
-            if !is_seen && confirmed.contains_key(&event) {
+            let is_observed = observed.contains(&event);
+            let is_published = is_observed || producer_acks.contains_key(&event);
+            if is_published && !is_observed {
                 tally.rests_on(Grade::Claimed);
             }
-            match (ordered.get(event.as_str()), is_seen || confirmed.contains_key(&event)) {
-                (None, false) => refused += 1,
-                (None, true) => tally.broken_because(&event, "published without a committed order"),
-                (Some(_), false) => {
-                    orders += 1;
-                    tally.broken_because(&event, "order committed but never published");
+            let Some(transactions) = orders.get(event.as_str()) else {
+                if is_published {
+                    tally.broken_because(&event, "published without a committed order");
+                } else {
+                    uncommitted += 1;
                 }
-                (Some(transactions), true) => {
-                    orders += 1;
-                    let row = rows.get(event.as_str()).and_then(|row| row.first());
-                    if row.is_some_and(|first| !transactions.contains(&first.transaction)) {
-                        tally.broken_because(&event, "order and outbox row committed separately");
-                    }
-                }
+                continue;
+            };
+            committed += 1;
+            let outbox_insert = outbox.get(event.as_str()).and_then(|steps| steps.first());
+            if !is_published {
+                tally.broken_because(&event, "order committed but never published");
+            } else if outbox_insert.is_some_and(|step| !transactions.contains(&step.transaction)) {
+                tally.broken_because(&event, "order and outbox row committed separately");
             }
         }
-        tally.decide(format!("{} committed, {refused} not committed", counted(orders, "order")))
+        let committed = counted(committed, "order");
+        tally.decide(format!("{committed} committed, {uncommitted} not committed"))
     }
 }

@@ -1,7 +1,5 @@
-//! Check `answers`: what became of an event can be asked for by its id.
-//! Inbox rows of the final read come in; events without a stored result come out.
-//! It must never take an inbox row without a result for an answer, nor ask for one of an event that
-//! may not exist.
+//! The `answers` check: the inbox must store a result under each event's id. An inbox row without
+//! a result does not count.
 
 use std::collections::BTreeSet;
 
@@ -43,29 +41,30 @@ impl Check for AnswersSpec {
                 _ => None,
             })
             .collect();
-        let with_answer: BTreeSet<&str> = stored.iter().map(|(event, _)| *event).collect();
-        let publications = publications(history);
-        let (mut answered, mut may_exist) = (0, 0);
+        let with_result: BTreeSet<&str> = stored.iter().map(|(event, _)| *event).collect();
+        let publishes = publications(history);
+        let mut results = 0;
+        let mut unsent = 0;
         for event in history.ids(self.of) {
-            // Nobody knows whether there was anything to answer for.
-            let is_answered = with_answer.contains(event.as_str());
-            if publications.get(&event).is_some_and(|own| own.may_be_unsent(scope)) && !is_answered
-            {
-                may_exist += 1;
+            let may_be_unsent =
+                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
+            if may_be_unsent && !with_result.contains(event.as_str()) {
+                unsent += 1;
                 continue;
             }
             for destination in &scope.destinations {
                 tally.examined();
-                match stored.contains(&(event.as_str(), destination.as_str())) {
-                    true => answered += 1,
-                    false => tally.broken_because(&event, format!("no result for `{destination}`")),
+                if stored.contains(&(event.as_str(), destination.as_str())) {
+                    results += 1;
+                } else {
+                    tally.broken_because(&event, format!("no result for `{destination}`"));
                 }
             }
         }
-        let answers = counted(answered, "stored result");
-        tally.decide(match may_exist {
-            0 => answers,
-            _ => format!("{answers}, {} possibly never published", counted(may_exist, "event")),
-        })
+        let mut summary = counted(results, "stored result");
+        if unsent > 0 {
+            summary = format!("{summary}, {} possibly never published", counted(unsent, "event"));
+        }
+        tally.decide(summary)
     }
 }

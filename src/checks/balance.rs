@@ -1,6 +1,5 @@
-//! Check `balance`: the sum of a key's amounts never falls below a number.
-//! Effects in the order of the audit trail come in; those that took a sum below it come out.
-//! It must never judge by the final sum alone: likes and unlikes come to the same in any order.
+//! The `balance` check: a key's running balance must stay at or above a minimum. It replays the
+//! effects in commit order, because the final sum is the same in any order.
 
 use std::collections::BTreeMap;
 
@@ -35,25 +34,25 @@ impl Check for BalanceSpec {
         }
         let mut rows: Vec<&AuditRow> = history.audit(ReadWhy::Final).collect();
         rows.sort_by_key(|row| row.audit_seq);
-        let mut sums: BTreeMap<(&str, String), i64> = BTreeMap::new();
-        // What each row holds now, to be taken back when it is changed.
-        let mut held: BTreeMap<i64, i64> = BTreeMap::new();
+        let mut balances: BTreeMap<(&str, String), i64> = BTreeMap::new();
+        // An update or delete must first undo the row's previous amount.
+        let mut amounts_by_row: BTreeMap<i64, i64> = BTreeMap::new();
         for row in rows {
             let Some(values) = Amount::of(row) else {
                 tally.undecided(&row.event, "its audit row has no per-event amount");
                 continue;
             };
             tally.examined();
-            let before = held.remove(&values.id).unwrap_or(0);
             let amount = if row.operation == "DELETE" { 0 } else { values.amount };
-            held.insert(values.id, amount);
-            let sum = sums.entry((&row.destination, values.entity.clone())).or_default();
-            *sum = sum.saturating_add(amount).saturating_sub(before);
-            if *sum < self.never_below {
-                let why = format!("{} reached {sum} for `{}`", values.entity, row.destination);
-                tally.broken_because(&row.event, why);
+            let previous = amounts_by_row.insert(values.id, amount).unwrap_or(0);
+            let balance = balances.entry((&row.destination, values.entity.clone())).or_default();
+            *balance = balance.saturating_add(amount).saturating_sub(previous);
+            if *balance < self.never_below {
+                let key = &values.entity;
+                let reason = format!("{key} reached {balance} for `{}`", row.destination);
+                tally.broken_because(&row.event, reason);
             }
         }
-        tally.decide(format!("{} tracked", counted(sums.len() as u64, "balance")))
+        tally.decide(format!("{} tracked", counted(balances.len() as u64, "balance")))
     }
 }

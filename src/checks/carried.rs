@@ -1,6 +1,5 @@
-//! What a dead letter carries beside its message: properties, and what each of them must say.
-//! A letter and what its history knows of the origin come in; right, wrong or unknown comes out.
-//! It must never call a value wrong that nothing outside of the letter can refute.
+//! Verifies the properties (headers) that a check's `carries` key requires of a message, usually a
+//! dead letter. If the history has no independent evidence for a value, it is undecided.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,233 +41,265 @@ pub enum Carried {
     Text(String),
 }
 
-/// What can be said about one property.
+/// The result of checking one property or field of a message.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Answer {
-    Right,
-    Wrong(String),
-    Unknown(String),
+pub(super) enum FieldCheck {
+    Passed,
+    Failed(String),
+    Undecided(String),
 }
 
-/// What a history knows of where letters come from.
-pub(super) struct Origins<'a> {
-    topics: BTreeSet<&'a str>,
-    /// Messages of each event in the source topic.
-    positions: BTreeMap<&'a str, BTreeSet<Position>>,
-    /// Events that a read of the source topic has seen.
-    read: BTreeSet<&'a str>,
-    /// Their payloads there.
-    payloads: BTreeSet<(&'a str, &'a str)>,
+/// Checks properties against the history's evidence about the original messages.
+pub(super) struct PropertyVerifier<'a> {
+    source_topics: BTreeSet<&'a str>,
+    source_positions: BTreeMap<&'a str, BTreeSet<Position>>,
+    /// The events that the runner read from the source topic.
+    read_events: BTreeSet<&'a str>,
+    /// The event id and payload hash of each message that it read there.
+    read_payloads: BTreeSet<(&'a str, &'a str)>,
     subscriptions: BTreeSet<&'a str>,
-    /// The broker listed them.
-    listed: bool,
-    handed: BTreeMap<&'a str, Vec<HandedOver<'a>>>,
-    /// Failed handlings, and letters that were confirmed, with the numbers of their records.
-    failed: BTreeMap<(&'a str, &'a Process, Option<u32>), u64>,
-    written: BTreeMap<&'a Position, u64>,
-    /// A claim does not say for which of several destinations it is.
-    one_destination: bool,
-    /// The first and the last moment of the history, in milliseconds since 1970.
-    span_ms: Option<(i64, i64)>,
+    broker_lists_subscriptions: bool,
+    deliveries: BTreeMap<&'a str, Vec<HandedOver<'a>>>,
+    /// The history sequence number of each handler failure, by event, process and delivery.
+    failure_seqs: BTreeMap<(&'a str, &'a Process, Option<u32>), u64>,
+    /// The history sequence number of each acknowledged DLQ publish.
+    dlq_publish_seqs: BTreeMap<&'a Position, u64>,
+    /// Worker reports do not name the group, so attempts can be counted only if there is just one.
+    has_single_group: bool,
+    time_span_ms: Option<(i64, i64)>,
 }
 
-impl<'a> Origins<'a> {
-    pub(super) fn of(history: &'a History, scope: &Scope) -> Self {
-        let handed = handed_over(history);
-        let read = entries(history, TopicRole::Source)
-            .filter_map(|entry| Some((entry.event.as_deref()?, &entry.position)));
-        let published =
-            history.results(Operation::Publish).chain(history.results(Operation::Redrive));
-        let published = published.filter(|result| result.outcome == CallOutcome::Ok);
-        let published = published.filter_map(|r| Some((r.event.as_str(), r.position.as_ref()?)));
-        let in_source: Vec<(&str, &Position)> = read.chain(published).collect();
-        let topics: BTreeSet<&str> = in_source.iter().map(|(_, p)| p.topic.as_str()).collect();
-        // What is handed over from a retry topic is not where the event comes from.
-        let received = handed.iter().flat_map(|(event, handed)| {
-            handed.iter().filter_map(move |one| Some((*event, one.at.position.as_ref()?)))
-        });
-        let received = received.filter(|(_, position)| topics.contains(position.topic.as_str()));
-        let mut positions: BTreeMap<&str, BTreeSet<Position>> = BTreeMap::new();
-        for (event, position) in in_source.iter().copied().chain(received) {
-            positions.entry(event).or_default().insert(message(position));
+impl<'a> PropertyVerifier<'a> {
+    pub(super) fn new(history: &'a History, scope: &Scope) -> Self {
+        let deliveries = handed_over(history);
+        let mut source_topics: BTreeSet<&str> = BTreeSet::new();
+        let mut source_positions: BTreeMap<&str, BTreeSet<Position>> = BTreeMap::new();
+        for (event, position) in source_messages(history) {
+            source_topics.insert(position.topic.as_str());
+            source_positions.entry(event).or_default().insert(message(position));
         }
-        let results = history.records().iter().filter_map(|record| match &record.event {
-            Event::ClaimResult(result) => Some((record.seq, result)),
-            _ => None,
-        });
-        let (mut failed, mut written) = (BTreeMap::new(), BTreeMap::new());
-        for (seq, result) in results {
-            if is_failed(result) {
-                failed.entry((&*result.event, &result.process, result.delivery)).or_insert(seq);
+        for (&event, event_deliveries) in &deliveries {
+            for delivery in event_deliveries {
+                // A position in a retry topic is not the event's origin.
+                if let Some(position) = &delivery.at.position
+                    && source_topics.contains(position.topic.as_str())
+                {
+                    source_positions.entry(event).or_default().insert(message(position));
+                }
             }
-            if (result.operation, result.outcome) == (Operation::DeadLetter, CallOutcome::Ok)
+        }
+        let mut failure_seqs = BTreeMap::new();
+        let mut dlq_publish_seqs = BTreeMap::new();
+        for record in history.records() {
+            let Event::ClaimResult(result) = &record.event else { continue };
+            if is_handler_failure(result) {
+                let key = (result.event.as_str(), &result.process, result.delivery);
+                failure_seqs.entry(key).or_insert(record.seq);
+            }
+            if result.operation == Operation::DeadLetter
+                && result.outcome == CallOutcome::Ok
                 && let Some(position) = &result.position
             {
-                written.entry(position).or_insert(seq);
+                dlq_publish_seqs.entry(position).or_insert(record.seq);
             }
         }
-        let listed = listed(history);
-        let payloads = entries(history, TopicRole::Source)
-            .filter_map(|entry| Some((entry.event.as_deref()?, entry.payload_sha256.as_str())));
+        let read_payloads: BTreeSet<(&str, &str)> = entries(history, TopicRole::Source)
+            .filter_map(|entry| Some((entry.event.as_deref()?, entry.payload_sha256.as_str())))
+            .collect();
+        let listed = listed_subscriptions(history);
         Self {
-            read: entries(history, TopicRole::Source).filter_map(|e| e.event.as_deref()).collect(),
-            payloads: payloads.collect(),
-            listed: !listed.is_empty(),
-            subscriptions: if listed.is_empty() { stated(history) } else { listed },
-            failed,
-            written,
-            one_destination: scope.destinations.len() < 2,
-            span_ms: span_ms(history),
-            topics,
-            positions,
-            handed,
+            source_topics,
+            source_positions,
+            read_events: read_payloads.iter().map(|(event, _)| *event).collect(),
+            read_payloads,
+            broker_lists_subscriptions: !listed.is_empty(),
+            subscriptions: if listed.is_empty() { reported_groups(history) } else { listed },
+            deliveries,
+            failure_seqs,
+            dlq_publish_seqs,
+            has_single_group: scope.destinations.len() < 2,
+            time_span_ms: time_span_ms(history),
         }
     }
 
-    /// Whether a property of the letter says what it must.
-    pub(super) fn answer(
+    /// Checks that the property `name` of a message has the required value.
+    pub(super) fn verify(
         &self,
         name: &str,
-        must: &Carried,
-        letter: &'a LogEntry,
+        required: &Carried,
+        entry: &'a LogEntry,
         planned: &'a PlannedEvent,
-    ) -> Answer {
-        let Some(value) = letter.properties.get(name) else {
-            return Answer::Wrong(format!("property '{name}' is missing"));
+    ) -> FieldCheck {
+        let Some(value) = entry.properties.get(name) else {
+            return FieldCheck::Failed(format!("property '{name}' is missing"));
         };
-        let shown: String = value.chars().take(80).collect();
-        let equal = |right: bool, what: &str| match right {
-            true => Answer::Right,
-            false => Answer::Wrong(format!("property '{name}' is '{shown}', expected {what}")),
+        let require = |is_correct: bool, expected: &str| {
+            if is_correct { FieldCheck::Passed } else { mismatch(name, value, expected) }
         };
         let event = planned.event.as_str();
-        match must {
-            Carried::OriginalId => equal(value == event, "the event id"),
+        match required {
+            Carried::OriginalId => require(value == event, "the event id"),
             Carried::Fingerprint => {
-                let right = self.fingerprint(letter, planned);
-                equal(value == right, "the SHA-256 of the payload")
+                let fingerprint = self.expected_fingerprint(entry, planned);
+                require(value == fingerprint, "the SHA-256 of the payload")
             }
-            Carried::SecondsAfter(seconds) => match self.span_ms {
-                None => Answer::Unknown(String::from("the unit's start time is unknown")),
+            Carried::SecondsAfter(seconds) => match self.time_span_ms {
+                None => undecided("the unit's start time is unknown"),
                 Some(span) => {
-                    let what = format!("a timestamp {seconds} s after a time within the unit");
-                    equal(is_after(value, *seconds, span), &what)
+                    let expected = format!("a timestamp {seconds} s after a time within the unit");
+                    require(is_seconds_after(value, *seconds, span), &expected)
                 }
             },
-            Carried::Any => equal(!value.is_empty(), "a non-empty value"),
-            Carried::Text(text) => equal(value == text, &format!("'{text}'")),
-            Carried::SourceTopic if self.topics.is_empty() => {
-                Answer::Unknown(String::from("the name of the source topic is unknown"))
+            Carried::Any => require(!value.is_empty(), "a non-empty value"),
+            Carried::Text(text) => require(value == text, &format!("'{text}'")),
+            Carried::SourceTopic if self.source_topics.is_empty() => {
+                undecided("the name of the source topic is unknown")
             }
-            Carried::SourceTopic => equal(self.is_source(value), "the source topic"),
+            Carried::SourceTopic => require(self.is_source_topic(value), "the source topic"),
             Carried::SourceSubscription if self.subscriptions.is_empty() => {
-                Answer::Unknown(String::from("the source topic's subscriptions are unknown"))
+                undecided("the source topic's subscriptions are unknown")
             }
             Carried::SourceSubscription => {
-                equal(self.subscriptions.contains(value.as_str()), "a source subscription")
+                require(self.subscriptions.contains(value.as_str()), "a source subscription")
             }
-            Carried::SourcePosition => match self.positions.get(event) {
-                None => Answer::Unknown(String::from("the event's source position is unknown")),
-                Some(known) => {
-                    equal(known.iter().any(|p| self.is_at(value, p)), "the source position")
+            Carried::SourcePosition => match self.source_positions.get(event) {
+                None => undecided("the event's source position is unknown"),
+                Some(positions) => {
+                    let is_correct = positions.iter().any(|position| refers_to(value, position));
+                    require(is_correct, "the source position")
                 }
             },
-            Carried::Attempts => self.attempts(name, value, letter, event),
+            Carried::Attempts => self.verify_attempts(name, value, entry, event),
         }
     }
 
-    /// That of the letter itself where such a payload was published under the event's id (a
-    /// conflict is), else that of the workload.
-    fn fingerprint(&self, letter: &'a LogEntry, planned: &'a PlannedEvent) -> &'a str {
-        match self.payloads.contains(&(planned.event.as_str(), letter.payload_sha256.as_str())) {
-            true => &letter.payload_sha256,
-            false => &planned.payload_sha256,
+    /// The message's own hash if that payload was published under the event's id, as a conflicting
+    /// copy is. Otherwise the hash of the workload's payload.
+    fn expected_fingerprint(&self, entry: &'a LogEntry, planned: &'a PlannedEvent) -> &'a str {
+        if self.read_payloads.contains(&(planned.event.as_str(), entry.payload_sha256.as_str())) {
+            &entry.payload_sha256
+        } else {
+            &planned.payload_sha256
         }
     }
 
-    /// What supports an answer.
-    pub(super) fn grade(&self, must: &Carried, event: &str) -> Grade {
-        let by_broker = match must {
+    /// The evidence source that `verify` uses for this requirement.
+    pub(super) fn grade(&self, required: &Carried, event: &str) -> Grade {
+        let is_from_broker = match required {
             Carried::Attempts => false,
-            Carried::SourcePosition => self.read.contains(event),
-            Carried::SourceSubscription => self.listed,
-            Carried::SourceTopic => !self.read.is_empty(),
+            Carried::SourcePosition => self.read_events.contains(event),
+            Carried::SourceSubscription => self.broker_lists_subscriptions,
+            Carried::SourceTopic => !self.read_events.is_empty(),
             Carried::OriginalId
             | Carried::Fingerprint
             | Carried::SecondsAfter(_)
             | Carried::Any
             | Carried::Text(_) => true,
         };
-        if by_broker { Grade::Broker } else { Grade::Claimed }
+        if is_from_broker { Grade::Broker } else { Grade::Claimed }
     }
 
-    fn is_source(&self, topic: &str) -> bool {
-        self.topics.contains(topic) || self.topics.contains(bare(topic))
+    fn is_source_topic(&self, topic: &str) -> bool {
+        self.source_topics.contains(topic) || self.source_topics.contains(base_topic(topic))
     }
 
-    fn is_at(&self, value: &str, position: &Position) -> bool {
-        if value.contains('/') {
-            let stated = value.parse::<Position>().map(|stated| message(&stated));
-            return stated.is_ok_and(|stated| {
-                stated.place == position.place && bare(&stated.topic) == position.topic
-            });
-        }
-        let numbers: Option<Vec<i64>> = value.split(':').map(|part| part.parse().ok()).collect();
-        match (position.place, numbers.as_deref()) {
-            (Place::Entry { ledger, entry, .. }, Some([of, at, _] | [of, at, _, _])) => {
-                u64::try_from(*of) == Ok(ledger) && *at == entry
-            }
-            _ => false,
-        }
-    }
-
-    fn attempts(&self, name: &str, value: &str, letter: &LogEntry, event: &str) -> Answer {
-        let handed = self.handed.get(event).map(Vec::as_slice).unwrap_or_default();
-        let Ok(stated) = value.parse::<u64>() else {
-            let shown: String = value.chars().take(80).collect();
-            return Answer::Wrong(format!("property '{name}' is '{shown}', expected a number"));
-        };
-        if !self.one_destination || handed.is_empty() {
-            return Answer::Unknown(String::from("worker reports do not give the attempt count"));
-        }
-        let written = self.written.get(&letter.position);
-        let until = written.copied().unwrap_or(u64::MAX);
-        let counts = self.attempts_until(event, handed, until);
-        if counts.iter().any(|(failed, received)| (*failed..=*received).contains(&stated)) {
-            return Answer::Right;
-        }
-        let most = counts.iter().map(|(_, received)| *received).max().unwrap_or(0);
-        if written.is_none() && (1..=most).contains(&stated) {
-            return Answer::Unknown(String::from("the dead letter's publish time is unknown"));
-        }
-        Answer::Wrong(format!("property '{name}' is {stated}, but the delivery count was {most}"))
-    }
-
-    /// Failed handlings (one at least) and handings-over before a record, of each message of the
-    /// event, and of all of them together.
-    fn attempts_until(
+    fn verify_attempts(
         &self,
+        name: &str,
+        value: &str,
+        entry: &LogEntry,
         event: &str,
-        handed: &[HandedOver<'_>],
-        until: u64,
-    ) -> Vec<(u64, u64)> {
-        let mut by_message: BTreeMap<Option<&Position>, (u64, u64)> = BTreeMap::new();
-        let mut all = (0, 0);
-        let before = handed.iter().filter(|one| one.seq < until);
-        for one in before {
-            let failed = self.failed.get(&(event, &one.at.process, Some(one.at.delivery)));
-            let failed = failed.is_some_and(|seq| *seq < until);
-            for counts in [by_message.entry(one.at.position.as_ref()).or_default(), &mut all] {
-                *counts = (counts.0 + u64::from(failed), counts.1 + 1);
-            }
+    ) -> FieldCheck {
+        let Ok(attempts) = value.parse::<u64>() else {
+            return mismatch(name, value, "a number");
+        };
+        if !self.has_single_group || !self.deliveries.contains_key(event) {
+            return undecided("worker reports do not give the attempt count");
         }
-        by_message.into_values().chain([all]).map(|(f, received)| (f.max(1), received)).collect()
+        let publish_seq = self.dlq_publish_seqs.get(&entry.position).copied();
+        let counts = self.attempts_before(event, publish_seq.unwrap_or(u64::MAX));
+        if counts.iter().any(|count| count.allows(attempts)) {
+            return FieldCheck::Passed;
+        }
+        let max = counts.iter().map(|count| count.deliveries).max().unwrap_or(0);
+        if publish_seq.is_none() && (1..=max).contains(&attempts) {
+            return undecided("the dead letter's publish time is unknown");
+        }
+        let reason = format!("property '{name}' is {attempts}, but the delivery count was {max}");
+        FieldCheck::Failed(reason)
+    }
+
+    /// The attempts before a history record: for each copy of the event, then for all together.
+    fn attempts_before(&self, event: &str, end_seq: u64) -> Vec<AttemptCount> {
+        let mut by_position: BTreeMap<Option<&Position>, AttemptCount> = BTreeMap::new();
+        let mut total = AttemptCount::default();
+        let deliveries = self.deliveries.get(event).into_iter().flatten();
+        for delivery in deliveries.filter(|delivery| delivery.seq < end_seq) {
+            let key = (event, &delivery.at.process, Some(delivery.at.delivery));
+            let has_failed = self.failure_seqs.get(&key).is_some_and(|seq| *seq < end_seq);
+            by_position.entry(delivery.at.position.as_ref()).or_default().add_delivery(has_failed);
+            total.add_delivery(has_failed);
+        }
+        by_position.into_values().chain([total]).collect()
     }
 }
 
-/// A failure that counts as an attempt, by the worker protocol: one of the handler, not one of the
-/// database behind it.
-fn is_failed(result: &CallResult) -> bool {
+#[derive(Default)]
+struct AttemptCount {
+    failures: u64,
+    deliveries: u64,
+}
+
+impl AttemptCount {
+    fn add_delivery(&mut self, has_failed: bool) {
+        self.failures += u64::from(has_failed);
+        self.deliveries += 1;
+    }
+
+    fn allows(&self, attempts: u64) -> bool {
+        (self.failures.max(1)..=self.deliveries).contains(&attempts)
+    }
+}
+
+fn mismatch(name: &str, value: &str, expected: &str) -> FieldCheck {
+    let truncated: String = value.chars().take(80).collect();
+    FieldCheck::Failed(format!("property '{name}' is '{truncated}', expected {expected}"))
+}
+
+fn undecided(reason: &str) -> FieldCheck {
+    FieldCheck::Undecided(reason.to_owned())
+}
+
+/// The event and position of each source message that was read or acknowledged to its publisher.
+fn source_messages(history: &History) -> impl Iterator<Item = (&str, &Position)> {
+    let read = entries(history, TopicRole::Source)
+        .filter_map(|entry| Some((entry.event.as_deref()?, &entry.position)));
+    let results = history.results(Operation::Publish).chain(history.results(Operation::Redrive));
+    let published = results
+        .filter(|result| result.outcome == CallOutcome::Ok)
+        .filter_map(|result| Some((result.event.as_str(), result.position.as_ref()?)));
+    read.chain(published)
+}
+
+/// Whether `value` spells this position in one of the forms of [`Carried::SourcePosition`].
+fn refers_to(value: &str, position: &Position) -> bool {
+    if value.contains('/') {
+        let Ok(parsed) = value.parse::<Position>() else { return false };
+        let parsed = message(&parsed);
+        return parsed.place == position.place && base_topic(&parsed.topic) == position.topic;
+    }
+    let Place::Entry { ledger, entry, .. } = position.place else { return false };
+    let numbers: Option<Vec<i64>> = value.split(':').map(|part| part.parse().ok()).collect();
+    match numbers.as_deref() {
+        Some([ledger_id, entry_id, _] | [ledger_id, entry_id, _, _]) => {
+            u64::try_from(*ledger_id) == Ok(ledger) && *entry_id == entry
+        }
+        _ => false,
+    }
+}
+
+/// The worker protocol counts a handler's failure as an attempt, but not a database failure.
+fn is_handler_failure(result: &CallResult) -> bool {
     let by_handler = match result.outcome {
         CallOutcome::Conflict => true,
         CallOutcome::Error => {
@@ -279,17 +310,17 @@ fn is_failed(result: &CallResult) -> bool {
     result.operation == Operation::Effect && by_handler
 }
 
-/// Who reads the source topic, as the broker lists them.
-fn listed(history: &History) -> BTreeSet<&str> {
+/// The source topic's subscriptions, as the broker lists them.
+fn listed_subscriptions(history: &History) -> BTreeSet<&str> {
     let counts = history.counts(TopicRole::Source, ReadWhy::Final);
     counts.into_iter().flat_map(|counts| &counts.subscriptions).map(String::as_str).collect()
 }
 
-/// The groups that consumers name, where no broker lists them by topic.
-fn stated(history: &History) -> BTreeSet<&str> {
-    let others = other_roles(history);
+/// The group ids that consumers report, for a broker that does not list groups by topic.
+fn reported_groups(history: &History) -> BTreeSet<&str> {
+    let non_consumers = other_roles(history);
     let groups = history.events().filter_map(|event| match event {
-        Event::ClaimOptions { process, effective } if !others.contains(process) => {
+        Event::ClaimOptions { process, effective } if !non_consumers.contains(process) => {
             effective.get("group.id").map(String::as_str)
         }
         _ => None,
@@ -297,30 +328,30 @@ fn stated(history: &History) -> BTreeSet<&str> {
     groups.collect()
 }
 
-/// From the moment at which the unit was recorded to the last record.
-fn span_ms(history: &History) -> Option<(i64, i64)> {
+/// The unit's start and the time of its last record, in Unix milliseconds.
+fn time_span_ms(history: &History) -> Option<(i64, i64)> {
     let records = history.records();
     let (began_us, began_ms) = records.iter().find_map(|record| match record.event {
         Event::Unit { began_ms, .. } => Some((record.at_us, began_ms?)),
         _ => None,
     })?;
-    let took_us = records.last()?.at_us.saturating_sub(began_us);
-    Some((began_ms, began_ms.saturating_add_unsigned(took_us / 1000)))
+    let elapsed_us = records.last()?.at_us.saturating_sub(began_us);
+    Some((began_ms, began_ms.saturating_add_unsigned(elapsed_us / 1000)))
 }
 
-/// Whether this is a time so many seconds after a moment between two others, these in milliseconds
-/// since 1970. Some write whole seconds, so one more is allowed on both sides.
-fn is_after(value: &str, seconds: u32, (first_ms, last_ms): (i64, i64)) -> bool {
-    let Ok(stated) = value.parse::<Timestamp>() else { return false };
-    let moment = stated.as_millisecond().saturating_sub(i64::from(seconds) * 1000);
-    (first_ms.saturating_sub(1000)..=last_ms.saturating_add(1000)).contains(&moment)
+/// Whether `value` is a timestamp `seconds` after some time in the span (Unix milliseconds). Some
+/// clients write whole seconds, so there is a tolerance of one second on each side.
+fn is_seconds_after(value: &str, seconds: u32, (start_ms, end_ms): (i64, i64)) -> bool {
+    let Ok(timestamp) = value.parse::<Timestamp>() else { return false };
+    let origin_ms = timestamp.as_millisecond().saturating_sub(i64::from(seconds) * 1000);
+    (start_ms.saturating_sub(1000)..=end_ms.saturating_add(1000)).contains(&origin_ms)
 }
 
-/// A topic's name without the scheme before it and the number of a partition after it.
-fn bare(topic: &str) -> &str {
+/// A topic name without Pulsar's scheme prefix and partition suffix.
+fn base_topic(topic: &str) -> &str {
     let name = topic.strip_prefix("persistent://").unwrap_or(topic);
     match name.rsplit_once("-partition-") {
-        Some((whole, number)) if number.parse::<u32>().is_ok() => whole,
+        Some((base, partition)) if partition.parse::<u32>().is_ok() => base,
         _ => name,
     }
 }
@@ -330,9 +361,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_is_so_long_after_a_moment_in_any_zone() {
-        // The first five seconds of a year.
-        let after = |value: &str| is_after(value, 60, (1_767_225_600_000, 1_767_225_605_000));
+    fn delayed_timestamp_is_accepted_in_any_time_zone() {
+        // The first five seconds of 2026.
+        let span_ms = (1_767_225_600_000, 1_767_225_605_000);
+        let after = |value: &str| is_seconds_after(value, 60, span_ms);
         assert!(after("2026-01-01T00:01:00Z"));
         assert!(after("2026-01-01T00:00:59+00:00"));
         assert!(after("2026-01-01T01:01:06.000+01:00"));
@@ -344,14 +376,14 @@ mod tests {
     }
 
     #[test]
-    fn a_bare_topic_has_neither_scheme_nor_partition() {
+    fn base_topic_has_neither_scheme_nor_partition() {
         assert_eq!(
-            bare("persistent://public/default/orders-partition-12"),
+            base_topic("persistent://public/default/orders-partition-12"),
             "public/default/orders"
         );
-        assert_eq!(bare("orders"), "orders");
-        assert_eq!(bare("orders-partition-"), "orders-partition-");
-        assert_eq!(bare("orders-partition-x"), "orders-partition-x");
-        assert_eq!(bare("a-partition-1-b"), "a-partition-1-b");
+        assert_eq!(base_topic("orders"), "orders");
+        assert_eq!(base_topic("orders-partition-"), "orders-partition-");
+        assert_eq!(base_topic("orders-partition-x"), "orders-partition-x");
+        assert_eq!(base_topic("a-partition-1-b"), "a-partition-1-b");
     }
 }

@@ -1,6 +1,5 @@
-//! Check `charges`: how often somebody outside of the database was made to charge for each event.
-//! The provider's own books come in; events outside the bound come out.
-//! It must never count a request that was answered with an earlier charge.
+//! The `charges` check: counts each event's charges in the payment provider's own records. A
+//! request that the provider answered with an earlier charge does not count.
 
 use std::collections::BTreeMap;
 
@@ -35,31 +34,32 @@ impl Check for ChargesSpec {
         if !final_reads_done(history) {
             return tally.unknown("the final reads did not complete, so charges may be missing");
         }
-        let (mut made, mut requests) = (BTreeMap::<&str, u64>::new(), 0);
+        let mut charges_by_event: BTreeMap<&str, u64> = BTreeMap::new();
+        let mut requests = 0;
         for event in history.events() {
             if let Event::ChargeAsked { event, charged, .. } = event {
                 requests += 1;
-                *made.entry(event).or_default() += u64::from(*charged);
+                *charges_by_event.entry(event).or_default() += u64::from(*charged);
             }
         }
-        let publications = publications(history);
-        let (mut by_count, mut may_exist) = (BTreeMap::new(), 0);
+        let publishes = publications(history);
+        let mut events_by_count = BTreeMap::new();
+        let mut unsent = 0;
         for event in history.ids(self.of) {
-            let made = made.get(event.as_str()).copied().unwrap_or(0);
-            if made == 0 && publications.get(&event).is_some_and(|own| own.may_be_unsent(scope)) {
-                may_exist += 1;
+            let charges = charges_by_event.get(event.as_str()).copied().unwrap_or(0);
+            let may_be_unsent =
+                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
+            if charges == 0 && may_be_unsent {
+                unsent += 1;
                 continue;
             }
             tally.examined();
-            *by_count.entry(made).or_default() += 1;
-            if !self.count.admits(made) {
-                tally.broken_because(&event, format!("charged {}", counted(made, "time")));
+            *events_by_count.entry(charges).or_default() += 1;
+            if !self.count.admits(charges) {
+                tally.broken_because(&event, format!("charged {}", counted(charges, "time")));
             }
         }
-        tally.decide(format!(
-            "{}; {}",
-            counted(requests, "request"),
-            spread(&by_count, "charge", may_exist)
-        ))
+        let distribution = spread(&events_by_count, "charge", unsent);
+        tally.decide(format!("{}; {distribution}", counted(requests, "request")))
     }
 }

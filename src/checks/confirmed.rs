@@ -1,6 +1,5 @@
-//! Check `confirmed`: publications that the producer reported as confirmed by the broker.
-//! Results of publications come in; events with another number of confirmations come out.
-//! It must never take an unknown result for a confirmation, nor for none.
+//! The `confirmed` check: counts the producer acknowledgments that workers reported for each event.
+//! A publish with an unknown result could count either way.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,68 +35,69 @@ impl Check for ConfirmedSpec {
         let expected =
             format!("{} per event (set `{}`)", self.count.of("producer acknowledgment"), self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
-        let reports = reports(history);
-        if reports.is_empty() {
+        let results_by_event = publish_results(history);
+        if results_by_event.is_empty() {
             return tally.unknown("no producer reported a publish result");
         }
         let read: BTreeSet<(&str, Position)> = entries(history, TopicRole::Source)
             .filter_map(|entry| Some((entry.event.as_deref()?, message(&entry.position))))
             .collect();
-        let mut by_count: BTreeMap<u64, u64> = BTreeMap::new();
-        let mut unknown = 0;
+        let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
+        let mut total_unknown = 0;
         for event in history.ids(self.of) {
-            let reports = reports.get(event.as_str()).cloned().unwrap_or_default();
-            let confirmed = reports.confirmed.len() as u64 + reports.nowhere;
+            let results = results_by_event.get(event.as_str()).cloned().unwrap_or_default();
+            let acked = results.acked_positions.len() as u64 + results.acked_without_position;
+            let unknown = results.unknown;
             tally.examined();
-            *by_count.entry(confirmed).or_default() += 1;
-            unknown += reports.unknown;
-            // The read-back makes more than a claim of it.
+            *events_by_count.entry(acked).or_default() += 1;
+            total_unknown += unknown;
+            // An acknowledgment is only self-reported until the runner reads the message back.
             let is_read = |position: &&Position| read.contains(&(&event, message(position)));
-            if confirmed == 0 || reports.nowhere > 0 || !reports.confirmed.iter().all(is_read) {
+            let is_verified = acked > 0
+                && results.acked_without_position == 0
+                && results.acked_positions.iter().all(is_read);
+            if !is_verified {
                 tally.rests_on(Grade::Claimed);
             }
-            if let Some(bound) = self.unknown.filter(|bound| !bound.admits(reports.unknown)) {
-                let so_many = counted(reports.unknown, "unknown result");
-                tally.broken_because(&event, format!("{so_many}, expected {bound}"));
+            if let Some(bound) = self.unknown.filter(|bound| !bound.admits(unknown)) {
+                let actual = counted(unknown, "unknown result");
+                tally.broken_because(&event, format!("{actual}, expected {bound}"));
             }
-            match self.count.decides(confirmed, confirmed + reports.unknown) {
+            match self.count.decides(acked, acked + unknown) {
                 Some(true) => {}
-                Some(false) => tally.broken_because(&event, counted(confirmed, "acknowledgment")),
-                None => {
-                    let unknown = reports.unknown;
-                    tally.undecided(&event, format!("{confirmed} acknowledged, {unknown} unknown"));
-                }
+                Some(false) => tally.broken_because(&event, counted(acked, "acknowledgment")),
+                None => tally.undecided(&event, format!("{acked} acknowledged, {unknown} unknown")),
             }
         }
-        let spread = spread(&by_count, "acknowledgment", 0);
-        tally.decide(match unknown {
-            0 => spread,
-            _ => format!("{spread}; {}", counted(unknown, "unknown result")),
-        })
+        let mut summary = spread(&events_by_count, "acknowledgment", 0);
+        if total_unknown > 0 {
+            summary = format!("{summary}; {}", counted(total_unknown, "unknown result"));
+        }
+        tally.decide(summary)
     }
 }
 
-/// What a producer said about one event.
+/// The publish results that producers reported for one event.
 #[derive(Debug, Clone, Default)]
-struct Reports<'a> {
-    confirmed: BTreeSet<&'a Position>,
-    /// Confirmed by a client that does not say where.
-    nowhere: u64,
+struct PublishResults<'a> {
+    acked_positions: BTreeSet<&'a Position>,
+    /// Some clients do not report the position of an acknowledged message.
+    acked_without_position: u64,
     unknown: u64,
 }
 
-fn reports(history: &History) -> BTreeMap<&str, Reports<'_>> {
-    let mut reports: BTreeMap<&str, Reports<'_>> = BTreeMap::new();
+fn publish_results(history: &History) -> BTreeMap<&str, PublishResults<'_>> {
+    let mut results_by_event: BTreeMap<&str, PublishResults<'_>> = BTreeMap::new();
     for result in history.results(Operation::Publish) {
-        let of = reports.entry(&result.event).or_default();
+        let results = results_by_event.entry(&result.event).or_default();
         match (result.outcome, &result.position) {
             (CallOutcome::Ok, Some(position)) => {
-                of.confirmed.insert(position);
+                results.acked_positions.insert(position);
             }
-            (CallOutcome::Ok, None) => of.nowhere += 1,
-            (CallOutcome::Unknown, _) => of.unknown += 1,
+            (CallOutcome::Ok, None) => results.acked_without_position += 1,
+            (CallOutcome::Unknown, _) => results.unknown += 1,
             _ => {}
         }
     }
-    reports
+    results_by_event
 }

@@ -1,6 +1,5 @@
-//! Check `conserved`: every event has a disposition for every destination; none is lost or doubled.
-//! Accounts by event and destination come in; lost, doubled and contradictory events come out.
-//! It must never count an unknown publication as lost, nor pass one by where a read is missing.
+//! The `conserved` check: for every consumer group or subscription, no published event is lost,
+//! processed twice or left in two contradictory states.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,62 +24,59 @@ impl Check for ConservedSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = match scope.drained {
-            true => "every published event accounted for exactly once per group or subscription",
-            false => {
-                "every published event accounted for, with at most 1 effect, per group or \
-                 subscription"
-            }
+        let expected = if scope.drained {
+            "every published event accounted for exactly once per group or subscription"
+        } else {
+            "every published event accounted for, with at most 1 effect, per group or subscription"
         };
         let mut tally = Tally::new(self.name(), expected.to_owned(), Grade::Ledger);
         let accounts = match shared_accounts(history, scope) {
             Ok(accounts) => accounts,
-            Err(why) => return tally.unknown(why),
+            Err(reason) => return tally.unknown(reason),
         };
-        let mut sums = Sums::default();
+        let mut totals = Totals::default();
         for ((event, destination), account) in accounts.iter() {
-            sums.add(event, account);
+            totals.add(event, account);
             if account.fate == Fate::MayExist {
                 continue;
             }
             tally.examined();
             if account.effects > 1 {
-                tally.broken_because(
-                    event,
-                    format!("{} effects for `{destination}`", account.effects),
-                );
+                let reason = format!("{} effects for `{destination}`", account.effects);
+                tally.broken_because(event, reason);
             }
             match (&account.fate, account.illegal_overlap(scope)) {
-                (Fate::Lost(why), _) => {
-                    tally.broken_because(event, format!("lost for `{destination}`: {why}"));
+                (Fate::Lost(reason), _) => {
+                    tally.broken_because(event, format!("lost for `{destination}`: {reason}"));
                 }
-                (Fate::Undecided(why), _) => tally.undecided(event, why),
-                (_, Some((a, b))) => {
-                    let (a, b) = (wire_name(&a), wire_name(&b));
-                    tally
-                        .broken_because(event, format!("both `{a}` and `{b}` for `{destination}`"));
+                (Fate::Undecided(reason), _) => tally.undecided(event, reason),
+                (_, Some((first, second))) => {
+                    let first = wire_name(&first);
+                    let second = wire_name(&second);
+                    let reason = format!("both `{first}` and `{second}` for `{destination}`");
+                    tally.broken_because(event, reason);
                 }
                 _ => {}
             }
         }
-        tally.decide(sums.sentence())
+        tally.decide(totals.summary())
     }
 }
 
 #[derive(Default)]
-struct Sums {
+struct Totals {
     by_disposition: BTreeMap<String, u64>,
-    may_exist: u64,
+    unsent: u64,
     lost: BTreeSet<String>,
 }
 
-impl Sums {
+impl Totals {
     fn add(&mut self, event: &str, account: &Account) {
         for disposition in &account.dispositions {
             *self.by_disposition.entry(wire_name(disposition)).or_default() += 1;
         }
         match account.fate {
-            Fate::MayExist => self.may_exist += 1,
+            Fate::MayExist => self.unsent += 1,
             Fate::Lost(_) => {
                 self.lost.insert(event.to_owned());
             }
@@ -88,14 +84,14 @@ impl Sums {
         }
     }
 
-    fn sentence(&self) -> String {
+    fn summary(&self) -> String {
         let mut parts: Vec<String> = self
             .by_disposition
             .iter()
             .map(|(disposition, events)| format!("{events} `{disposition}`"))
             .collect();
-        if self.may_exist > 0 {
-            parts.push(format!("{} possibly never published", counted(self.may_exist, "event")));
+        if self.unsent > 0 {
+            parts.push(format!("{} possibly never published", counted(self.unsent, "event")));
         }
         parts.push(format!("lost: {}", named(&self.lost)));
         parts.join(", ")

@@ -1,13 +1,12 @@
-//! Check `dead_letters`: which letters are on the dead letter topic, how many copies, how faithful.
-//! Reads of the dead letter topic come in; missing, extra, surplus and altered letters come out.
-//! It must never take a letter for missing that may have been redriven and trimmed.
+//! The `dead_letters` check: the DLQ must hold exactly the expected events, with the right number
+//! of copies and with their contents intact.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::carried::{Answer, Carried, Origins};
+use super::carried::{Carried, FieldCheck, PropertyVerifier};
 use super::finding::{Tally, counted, named};
 use super::kept::Kept;
 use super::observed::{entries, is_unsent_in_chaos, keeps_acknowledged, message};
@@ -52,172 +51,167 @@ impl Check for DeadLettersSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let mut tally = Tally::new(self.name(), self.expected(), Grade::Broker);
-        let Some(kept) = history.log(TopicRole::DeadLetter, ReadWhy::Final) else {
+        let Some(final_log) = history.log(TopicRole::DeadLetter, ReadWhy::Final) else {
             return tally.unknown("the DLQ was not fully read");
         };
-        let kept: BTreeSet<String> =
-            kept.iter().filter_map(|letter| letter.event.clone()).collect();
-        let letters = letters(history);
-        let planned: BTreeMap<_, _> = history.planned().map(|p| (p.event.as_str(), p)).collect();
-        let by_payload: BTreeMap<&str, &str> =
-            planned.iter().rev().map(|(id, own)| (own.payload_sha256.as_str(), *id)).collect();
-        let set = history.ids(self.of);
-        let redriven = redriven(history);
-        let origins = (!self.carries.is_empty()).then(|| Origins::of(history, scope));
-        let keeps = keeps_acknowledged(history);
-        for event in set.iter().filter(|event| !is_unsent_in_chaos(history, scope, event)) {
-            let copies = letters.get(event.as_str()).map_or(0, BTreeMap::len) as u64;
+        let retained: BTreeSet<&str> =
+            final_log.iter().filter_map(|entry| entry.event.as_deref()).collect();
+        let dead_letters = dead_letters_by_event(history);
+        let selected = history.ids(self.of);
+        let redriven = redriven_events(history);
+        let broker_trims = !keeps_acknowledged(history);
+        for event in selected.iter().filter(|event| !is_unsent_in_chaos(history, scope, event)) {
+            let copies = dead_letters.get(event.as_str()).map_or(0, BTreeMap::len) as u64;
+            let was_redriven = redriven.contains(event.as_str());
             tally.examined();
-            if copies == 0 && redriven.contains(event.as_str()) && !keeps {
+            if copies == 0 && was_redriven && broker_trims {
                 tally.undecided(event, "redriven, so its dead letter may have been trimmed");
-            } else if !self.admits(copies) {
+            } else if !self.allows_copies(copies) {
                 tally.broken_because(event, counted(copies, "dead letter"));
-            } else if copies > 0 && !kept.contains(event) && !redriven.contains(event.as_str()) {
+            } else if copies > 0 && !retained.contains(event.as_str()) && !was_redriven {
                 tally.broken_because(event, "disappeared from the DLQ without being redriven");
             }
         }
-        for (event, copies) in &letters {
-            match renamed(&by_payload, copies).filter(|_| !planned.contains_key(event)) {
-                Some(own) => tally.broken_because(own, format!("dead-lettered under id {event}")),
-                None if !set.contains(*event) => {
-                    tally.broken_because(event, "unexpectedly in the DLQ");
-                }
-                None => {}
+        let workload: BTreeMap<_, _> =
+            history.planned().map(|planned| (planned.event.as_str(), planned)).collect();
+        // In reverse, so that the lowest id wins if events share a payload.
+        let ids_by_payload: BTreeMap<&str, &str> = workload
+            .iter()
+            .rev()
+            .map(|(id, planned)| (planned.payload_sha256.as_str(), *id))
+            .collect();
+        let verifier = (!self.carries.is_empty()).then(|| PropertyVerifier::new(history, scope));
+        for (event, copies) in &dead_letters {
+            if !workload.contains_key(event)
+                && let Some(original) = identify_by_payload(&ids_by_payload, copies)
+            {
+                tally.broken_because(original, format!("dead-lettered under id {event}"));
+            } else if !selected.contains(*event) {
+                tally.broken_because(event, "unexpectedly in the DLQ");
             }
-            let Some(planned) = planned.get(event).copied() else { continue };
-            for letter in copies.values() {
-                if let Some(why) = self.altered(planned, letter) {
-                    tally.broken_because(event, format!("at {}: {why}", letter.position));
+            let Some(planned) = workload.get(event).copied() else { continue };
+            for copy in copies.values() {
+                if let Some(reason) = self.find_alteration(planned, copy) {
+                    tally.broken_because(event, format!("at {}: {reason}", copy.position));
                 }
-                if let Some(origins) = &origins {
-                    self.carried(origins, planned, letter, &mut tally);
+                if let Some(verifier) = &verifier {
+                    self.check_properties(verifier, planned, copy, &mut tally);
                 }
-                self.kept(history, planned, letter, &mut tally);
+                self.check_preserved_fields(history, planned, copy, &mut tally);
             }
         }
-        let copies = letters.values().map(|copies| copies.len() as u64).sum();
-        tally.decide(format!(
-            "{} for {}",
-            counted(copies, "dead letter"),
-            counted(letters.len() as u64, "event")
-        ))
+        let total_copies = dead_letters.values().map(|copies| copies.len() as u64).sum();
+        let events = counted(dead_letters.len() as u64, "event");
+        tally.decide(format!("{} for {events}", counted(total_copies, "dead letter")))
     }
 }
 
 impl DeadLettersSpec {
-    /// Distinct ids are exact, so an upper bound alone does not excuse a missing letter; only a
-    /// bound of none does.
-    fn admits(&self, copies: u64) -> bool {
-        let none = !self.copies.admits(1) && !self.copies.needs_some();
-        self.copies.admits(copies) && (copies > 0 || none)
+    /// Every selected event must be in the DLQ, even under `at_most`, unless the bound allows only
+    /// zero copies.
+    fn allows_copies(&self, copies: u64) -> bool {
+        let allows_only_zero = !self.copies.admits(1) && !self.copies.needs_some();
+        self.copies.admits(copies) && (copies > 0 || allows_only_zero)
     }
 
     fn expected(&self) -> String {
-        let like = match self.fidelity {
+        let fidelity = match self.fidelity {
             Fidelity::Id => "matched by event id",
             Fidelity::PayloadAndProperties => "with the original payload and properties",
         };
-        let mut letters = format!(
-            "{} per event (set `{}`) and no others, {like}",
-            self.copies.of("dead letter"),
-            self.of
-        );
-        for kept in &self.keeps {
-            letters += &format!(", preserving `{kept}`");
+        let copies = self.copies.of("dead letter");
+        let mut text = format!("{copies} per event (set `{}`) and no others, {fidelity}", self.of);
+        for field in &self.keeps {
+            text += &format!(", preserving `{field}`");
         }
         if !self.carries.is_empty() {
-            letters += &format!(", carrying {}", named(self.carries.keys()));
+            text += &format!(", carrying {}", named(self.carries.keys()));
         }
-        letters
+        text
     }
 
-    fn carried<'a>(
+    fn check_properties<'a>(
         &self,
-        origins: &Origins<'a>,
+        verifier: &PropertyVerifier<'a>,
         planned: &'a PlannedEvent,
-        letter: &'a LogEntry,
+        copy: &'a LogEntry,
         tally: &mut Tally,
     ) {
-        for (name, must) in &self.carries {
-            let answer = origins.answer(name, must, letter, planned);
-            if !matches!(answer, Answer::Unknown(_)) {
-                tally.rests_on(origins.grade(must, &planned.event));
-            }
-            match answer {
-                Answer::Right => {}
-                Answer::Wrong(why) => {
-                    tally.broken_because(&planned.event, format!("at {}: {why}", letter.position));
+        let event = planned.event.as_str();
+        for (name, required) in &self.carries {
+            match verifier.verify(name, required, copy, planned) {
+                FieldCheck::Passed => tally.rests_on(verifier.grade(required, event)),
+                FieldCheck::Failed(reason) => {
+                    tally.rests_on(verifier.grade(required, event));
+                    tally.broken_because(event, format!("at {}: {reason}", copy.position));
                 }
-                Answer::Unknown(why) => {
-                    tally.undecided(&planned.event, format!("property '{name}': {why}"));
+                FieldCheck::Undecided(reason) => {
+                    tally.undecided(event, format!("property '{name}': {reason}"));
                 }
             }
         }
     }
 
-    fn kept(
+    fn check_preserved_fields(
         &self,
         history: &History,
         planned: &PlannedEvent,
-        letter: &LogEntry,
+        copy: &LogEntry,
         tally: &mut Tally,
     ) {
-        for kept in &self.keeps {
-            match kept.answer(history, planned, letter) {
-                Answer::Right => {}
-                Answer::Wrong(why) => {
-                    tally.broken_because(&planned.event, format!("at {}: {why}", letter.position));
+        for field in &self.keeps {
+            match field.verify(history, planned, copy) {
+                FieldCheck::Passed => {}
+                FieldCheck::Failed(reason) => {
+                    tally.broken_because(&planned.event, format!("at {}: {reason}", copy.position));
                 }
-                Answer::Unknown(why) => tally.undecided(&planned.event, why),
+                FieldCheck::Undecided(reason) => tally.undecided(&planned.event, reason),
             }
         }
     }
 
-    fn altered(&self, planned: &PlannedEvent, letter: &LogEntry) -> Option<String> {
+    /// The first difference from the original message that `fidelity` forbids.
+    fn find_alteration(&self, planned: &PlannedEvent, copy: &LogEntry) -> Option<String> {
         if self.fidelity != Fidelity::PayloadAndProperties {
             return None;
         }
-        if planned.payload_sha256 != letter.payload_sha256 {
+        if planned.payload_sha256 != copy.payload_sha256 {
             return Some(String::from("the payload differs from the original"));
         }
-        planned.properties.iter().find_map(|(name, value)| match letter.properties.get(name) {
+        planned.properties.iter().find_map(|(name, value)| match copy.properties.get(name) {
             None => Some(format!("property '{name}' is missing")),
-            Some(other) if other != value => Some(format!("property '{name}' was changed")),
+            Some(actual) if actual != value => Some(format!("property '{name}' was changed")),
             Some(_) => None,
         })
     }
 }
 
-/// Letters of all reads by event id and position: one that a read has seen was there. A letter
-/// without an id is named by its position.
-fn letters(history: &History) -> BTreeMap<&str, BTreeMap<Position, &LogEntry>> {
-    let mut letters: BTreeMap<&str, BTreeMap<Position, &LogEntry>> = BTreeMap::new();
+/// Every dead letter that any read saw, even if it was removed later, by event id and position.
+fn dead_letters_by_event(history: &History) -> BTreeMap<&str, BTreeMap<Position, &LogEntry>> {
+    let mut by_event: BTreeMap<&str, BTreeMap<Position, &LogEntry>> = BTreeMap::new();
     for entry in entries(history, TopicRole::DeadLetter) {
         // This text is an event id in saved reports, so it cannot be reworded.
         let id = entry.event.as_deref().unwrap_or("a letter without an event id");
-        // Several events may be in one entry, so the whole position keeps them apart.
+        // A batch can hold several events, so their positions keep the batch index.
         let position = match &entry.event {
             Some(_) => entry.position.clone(),
             None => message(&entry.position),
         };
-        letters.entry(id).or_default().insert(position, entry);
+        by_event.entry(id).or_default().insert(position, entry);
     }
-    letters
+    by_event
 }
 
-/// The event that letters with an id of nobody's are of, by their payload.
-fn renamed<'a>(
-    by_payload: &BTreeMap<&str, &'a str>,
+/// Finds the original event of dead letters whose id is not in the workload.
+fn identify_by_payload<'a>(
+    ids_by_payload: &BTreeMap<&str, &'a str>,
     copies: &BTreeMap<Position, &LogEntry>,
 ) -> Option<&'a str> {
-    copies
-        .values()
-        .filter_map(|letter| by_payload.get(letter.payload_sha256.as_str()))
-        .min()
-        .copied()
+    let ids = copies.values().filter_map(|copy| ids_by_payload.get(copy.payload_sha256.as_str()));
+    ids.min().copied()
 }
 
-fn redriven(history: &History) -> BTreeSet<&str> {
+fn redriven_events(history: &History) -> BTreeSet<&str> {
     let rows = history.events().filter_map(|event| match event {
         Event::RedriveRow { event, .. } => Some(event.as_str()),
         _ => None,

@@ -1,5 +1,5 @@
-//! Check `deliveries`: handings-over of each event to a handler, over all incarnations.
-//! Workers' claims come in, with what ledger and broker show beside them; events outside come out.
+//! The `deliveries` check: counts how often each event reached a handler, across restarts. Workers
+//! report these counts themselves, so it looks for support from the proxy, broker and database.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, Probe, ProbeWhen, Process, ReadWhy};
-use crate::names::{CallOutcome, EventSet, Grade, Operation, Point, TopicRole};
+use crate::names::{CallOutcome, EventSet, Grade, Operation, Point, Position, TopicRole};
 
 /// Counts the deliveries of each event to a handler.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -38,53 +38,61 @@ impl Check for DeliveriesSpec {
             return tally
                 .unknown("worker reports do not distinguish between groups or subscriptions");
         }
-        let (claims, links) = (claims(history), on_links(history));
-        let counted = counted_by_broker(history, &claims);
-        let (publications, affected) = (publications(history), history.struck());
-        let (mut seen, mut grades) = (BTreeMap::<u64, u64>::new(), BTreeMap::<Grade, u64>::new());
+        let reported_counts = claims(history);
+        let proxied_counts = on_links(history);
+        let broker_agrees = broker_total_matches(history, &reported_counts);
+        let publishes = publications(history);
+        let affected = history.struck();
+        let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
+        let mut events_by_grade: BTreeMap<Grade, u64> = BTreeMap::new();
         for event in history.ids(self.of) {
-            if publications.get(&event).is_some_and(|own| own.may_be_unsent(scope))
-                && self.count.needs_some()
-            {
+            let may_be_unsent =
+                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
+            if may_be_unsent && self.count.needs_some() {
                 continue;
             }
-            let claimed = claims.get(&event).copied().unwrap_or(0);
-            let support = match (counted, links.get(&event)) {
-                (_, Some(seen)) if *seen == claimed => {
-                    Support { number: claimed, grade: Grade::Wire }
-                }
-                (Some(_), _) => Support { number: claimed, grade: Grade::Broker },
-                (None, _) => self.support(history, scope, &event, claimed),
+            let reported = reported_counts.get(&event).copied().unwrap_or(0);
+            let verified = if proxied_counts.get(&event) == Some(&reported) {
+                VerifiedCount { count: reported, grade: Grade::Wire }
+            } else if broker_agrees {
+                VerifiedCount { count: reported, grade: Grade::Broker }
+            } else {
+                self.verified_count(history, scope, &event, reported)
             };
-            let number = claimed.max(support.number);
+            let count = reported.max(verified.count);
             tally.examined();
-            *seen.entry(number).or_default() += 1;
-            // An ACK shows one delivery at least, never how many there were. A redelivery that a
-            // fault should cause needs outside evidence; retries inside a client leave none.
-            let unsupported = matches!(self.count, Bound::Exactly(n) if claimed < n)
-                || self.expects_redelivery() && affected.contains_key(&event) && support.number < 2;
-            let is_self_reported = matches!(self.count, Bound::AtLeast(n) if support.number < n);
-            let grade = if is_self_reported { Grade::Claimed } else { support.grade };
-            if !self.count.admits(number) {
-                tally.broken_because(&event, format!("delivery count {number}"));
+            *events_by_count.entry(count).or_default() += 1;
+            // An ACK proves at least one delivery, but not the exact number.
+            let is_underreported = matches!(self.count, Bound::Exactly(exact) if reported < exact);
+            // A redelivery caused by a fault needs independent evidence. Retries inside a client
+            // leave none, so events that no fault affected are exempt.
+            let is_unproven_redelivery =
+                self.expects_redelivery() && affected.contains_key(&event) && verified.count < 2;
+            if !self.count.admits(count) {
+                tally.broken_because(&event, format!("delivery count {count}"));
                 tally.rests_on(Grade::Claimed);
-            } else if unsupported {
-                let shown = support.number;
-                tally.undecided(&event, format!("{claimed} self-reported, {shown} verified"));
+            } else if is_underreported || is_unproven_redelivery {
+                let reason = format!("{reported} self-reported, {} verified", verified.count);
+                tally.undecided(&event, reason);
                 tally.rests_on(Grade::Claimed);
             } else {
+                let grade = match self.count {
+                    Bound::AtLeast(min) if verified.count < min => Grade::Claimed,
+                    _ => verified.grade,
+                };
                 tally.rests_on(grade);
-                *grades.entry(grade).or_default() += 1;
+                *events_by_grade.entry(grade).or_default() += 1;
             }
         }
-        tally.decide(summary(&seen, &grades))
+        tally.decide(summary(&events_by_count, &events_by_grade))
     }
 }
 
-/// The broker's own count of what it sent out; equal to the claims, it supports all of them.
-fn counted_by_broker(history: &History, claims: &BTreeMap<String, u64>) -> Option<u64> {
-    let sent = history.counts(TopicRole::Source, ReadWhy::Final)?.messages_out;
-    sent.filter(|sent| *sent == claims.values().sum::<u64>())
+/// Whether the broker's delivery counter equals the reported total, which verifies every count.
+fn broker_total_matches(history: &History, reported_counts: &BTreeMap<String, u64>) -> bool {
+    let counts = history.counts(TopicRole::Source, ReadWhy::Final);
+    let broker_total = counts.and_then(|counts| counts.messages_out);
+    broker_total == Some(reported_counts.values().sum::<u64>())
 }
 
 impl DeliveriesSpec {
@@ -94,89 +102,91 @@ impl DeliveriesSpec {
 
     /// Whether a lower bound is met by self-reported deliveries only.
     pub(crate) fn lacks_support(&self, history: &History, scope: &Scope) -> bool {
-        let (Bound::AtLeast(least) | Bound::Exactly(least @ 2..)) = self.count else {
+        let (Bound::AtLeast(min) | Bound::Exactly(min @ 2..)) = self.count else {
             return false;
         };
-        let claims = claims(history);
-        let lacks = |event: &String| {
-            let claimed = claims.get(event).copied().unwrap_or(0);
-            claimed >= least && self.support(history, scope, event, claimed).number < least
+        let reported_counts = claims(history);
+        let is_unverified = |event: &String| {
+            let reported = reported_counts.get(event).copied().unwrap_or(0);
+            reported >= min && self.verified_count(history, scope, event, reported).count < min
         };
-        counted_by_broker(history, &claims).is_none() && history.ids(self.of).iter().any(lacks)
+        !broker_total_matches(history, &reported_counts)
+            && history.ids(self.of).iter().any(is_unverified)
     }
 
-    /// More handings-over than were claimed break an upper bound as well; that there were not more
-    /// of them is never more than a claim.
-    fn support(&self, history: &History, scope: &Scope, event: &str, claimed: u64) -> Support {
-        let (ledger, mut broker) =
-            (by_ledger(history, event), shown_by_broker(history, scope, event));
-        let is_upper = !matches!(self.count, Bound::AtLeast(_));
-        // An offset is past everything before it, whether anybody had that in hand or not.
-        if stands_by_offset(history, scope) && (!is_upper || claimed == 0) {
-            broker.number = broker.number.min(claimed);
+    /// The most deliveries that the database or the broker proves. That can exceed an upper bound,
+    /// but cannot prove one, so a result for an upper bound counts as self-reported.
+    fn verified_count(
+        &self,
+        history: &History,
+        scope: &Scope,
+        event: &str,
+        reported: u64,
+    ) -> VerifiedCount {
+        let by_database = verified_by_database(history, event);
+        let by_probes = verified_by_probes(history, scope, event);
+        let mut by_broker = by_probes.max(verified_by_acks(history, scope, event));
+        let has_upper_bound = !matches!(self.count, Bound::AtLeast(_));
+        // A committed offset covers all earlier messages, even those that no handler received.
+        if commits_offsets(history, scope) && (!has_upper_bound || reported == 0) {
+            by_broker.count = by_broker.count.min(reported);
         }
-        let support = better(ledger, broker);
-        if is_upper { Support { grade: Grade::Claimed, ..support } } else { support }
+        let best = by_database.max(by_broker);
+        if has_upper_bound { VerifiedCount { grade: Grade::Claimed, ..best } } else { best }
     }
 }
 
-/// Claims of consumers that they received the event; a redriver receives letters, not events. What
-/// went to a program, which claims nothing, was seen on its link.
+/// The deliveries of each event, as reported by consumers or, for unmodified consumers, seen by the
+/// proxy. A redriver's deliveries come from the DLQ and do not count.
 pub(crate) fn claims(history: &History) -> BTreeMap<String, u64> {
-    let (mut claims, others) = (on_links(history), other_roles(history));
-    for at in history.claims_at(Point::Received) {
-        if !others.contains(&at.process) {
-            *claims.entry(at.event.clone()).or_default() += 1;
+    let mut counts = on_links(history);
+    let non_consumers = other_roles(history);
+    for delivery in history.claims_at(Point::Received) {
+        if !non_consumers.contains(&delivery.process) {
+            *counts.entry(delivery.event.clone()).or_default() += 1;
         }
     }
-    claims
+    counts
 }
 
-/// Messages that went to programs, by event.
+/// The deliveries of each event to unmodified consumers, as seen by the proxy.
 pub(crate) fn on_links(history: &History) -> BTreeMap<String, u64> {
-    let mut seen = BTreeMap::new();
+    let mut counts = BTreeMap::new();
     for event in history.events() {
         if let Event::Delivered { event, .. } = event {
-            *seen.entry(event.clone()).or_default() += 1;
+            *counts.entry(event.clone()).or_default() += 1;
         }
     }
-    seen
+    counts
 }
 
-/// How many handings-over something else than a claim shows, and what shows them.
-struct Support {
-    number: u64,
+/// A minimum number of deliveries and its evidence source. Ordered by count, then by source.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct VerifiedCount {
+    count: u64,
     grade: Grade,
 }
 
-fn better(one: Support, other: Support) -> Support {
-    if (one.number, one.grade) > (other.number, other.grade) { one } else { other }
-}
-
-fn shown_by_broker(history: &History, scope: &Scope, event: &str) -> Support {
-    better(by_broker(history, scope, event), by_log(history, scope, event))
-}
-
-/// Whether some destination has one number a partition, and nothing for single messages.
-fn stands_by_offset(history: &History, scope: &Scope) -> bool {
+/// Whether any group commits offsets, as opposed to acknowledging individual messages.
+fn commits_offsets(history: &History, scope: &Scope) -> bool {
     scope.destinations.iter().any(|destination| {
         let cursor = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
         matches!(cursor, Some(Cursor::Committed(_)))
     })
 }
 
-/// Processes whose transactions on this event the database saw: each had it in its hands.
-fn by_ledger(history: &History, event: &str) -> Support {
-    let mut seen = writers_of(history, event);
+/// Each process that wrote the event's effect, or took part in a lock wait for it, received it.
+fn verified_by_database(history: &History, event: &str) -> VerifiedCount {
+    let mut processes = writers_of(history, event);
     for (waiter, blocker) in waits(history, event) {
-        seen.extend([waiter.to_string(), blocker.to_string()]);
+        processes.extend([waiter.to_string(), blocker.to_string()]);
     }
-    Support { number: seen.len() as u64, grade: Grade::Ledger }
+    VerifiedCount { count: processes.len() as u64, grade: Grade::Ledger }
 }
 
-/// Publications of the event that every destination has acknowledged: each was handed over once at
-/// least (an event that was redriven, or published twice, has several).
-fn by_log(history: &History, scope: &Scope, event: &str) -> Support {
+/// Each copy of the event that all groups acknowledged was delivered at least once. An event has
+/// several copies if it was redriven or published twice.
+fn verified_by_acks(history: &History, scope: &Scope, event: &str) -> VerifiedCount {
     let positions = history.cached(source_positions);
     let acknowledged = positions.get(event).into_iter().flatten().filter(|position| {
         scope.destinations.iter().all(|destination| {
@@ -184,60 +194,58 @@ fn by_log(history: &History, scope: &Scope, event: &str) -> Support {
             cursor.is_some_and(|cursor| cursor.acknowledges(position))
         })
     });
-    // One publication may stand there as several messages: that is how clients send chunks.
-    let published = history.about(event).filter(|record| {
+    // With chunking, one publish becomes several messages.
+    let publishes = history.about(event).filter(|record| {
         matches!(&record.event, Event::ClaimResult(result)
             if matches!(result.operation, Operation::Publish | Operation::Redrive)
                 && result.outcome != CallOutcome::Error)
     });
-    let published = published.count().max(1);
-    Support { number: acknowledged.count().min(published) as u64, grade: Grade::Broker }
+    let publish_count = publishes.count().max(1);
+    VerifiedCount { count: acknowledged.count().min(publish_count) as u64, grade: Grade::Broker }
 }
 
-/// The broker showed the message as not acknowledged while a process held it. Where that process
-/// then died and the message is acknowledged after all, somebody else was handed it; without the
-/// acknowledgement, another process's later claim says so, and is graded as one.
-fn by_broker(history: &History, scope: &Scope, event: &str) -> Support {
-    let holders = open_holders(history, event);
-    let dead = holders.iter().filter(|holder| holder.died).count() as u64;
-    let acknowledged = scope.destinations.iter().any(|destination| {
-        let cursor = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
-        let acked = |probe: &Probe| {
-            let position = probe.position.as_ref().map(message);
-            position.is_some_and(|position| cursor.is_some_and(|c| c.acknowledges(&position)))
-        };
-        holders.iter().any(|holder| acked(holder.probe))
-    });
-    if dead > 0 && acknowledged {
-        return Support { number: dead + 1, grade: Grade::Broker };
+/// Counts the deliveries that were in flight during a fault. If the consumer was killed and the
+/// message was acknowledged in the end, the broker must have redelivered it. Otherwise only another
+/// process's later report shows a redelivery, and the count is self-reported.
+fn verified_by_probes(history: &History, scope: &Scope, event: &str) -> VerifiedCount {
+    let deliveries = in_flight_deliveries(history, event);
+    let killed = deliveries.iter().filter(|delivery| delivery.killed_before_ack).count() as u64;
+    let is_acked = |position: &Position| {
+        scope.destinations.iter().any(|destination| {
+            let cursor = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
+            cursor.is_some_and(|cursor| cursor.acknowledges(&message(position)))
+        })
+    };
+    let mut positions = deliveries.iter().filter_map(|delivery| delivery.probe.position.as_ref());
+    if killed > 0 && positions.any(is_acked) {
+        return VerifiedCount { count: killed + 1, grade: Grade::Broker };
     }
-    let later = holders.iter().any(|holder| received_later(history, holder, event));
-    let number = holders.len() as u64 + u64::from(later);
-    Support { number, grade: Grade::Claimed }
+    let was_redelivered =
+        deliveries.iter().any(|delivery| was_redelivered_elsewhere(history, delivery, event));
+    let count = deliveries.len() as u64 + u64::from(was_redelivered);
+    VerifiedCount { count, grade: Grade::Claimed }
 }
 
-/// A consumer that held an unacknowledged message when the runner looked.
-struct Holder<'a> {
+/// A delivery that the broker showed as unacknowledged when the runner probed it before a fault.
+struct InFlightDelivery<'a> {
     process: &'a Process,
-    /// Which handing-over to this process: several faults can strike in one.
-    delivery: Option<u32>,
+    /// The process's delivery number. Several faults can be injected during one delivery.
+    number: Option<u32>,
     probe: &'a Probe,
-    /// Number of the record of that look.
-    seq: u64,
-    /// It was killed, and the message was still unacknowledged afterwards.
-    died: bool,
+    /// The probe's sequence number in the history.
+    probe_seq: u64,
+    killed_before_ack: bool,
 }
 
-fn open_holders<'a>(history: &'a History, event: &str) -> Vec<Holder<'a>> {
-    let mut holders: Vec<Holder<'a>> = Vec::new();
+fn in_flight_deliveries<'a>(history: &'a History, event: &str) -> Vec<InFlightDelivery<'a>> {
+    let mut deliveries: Vec<InFlightDelivery<'a>> = Vec::new();
     for record in history.about(event) {
         let Event::Probe(probe) = &record.event else { continue };
-        let looked = probe.when == ProbeWhen::Before && probe.event == event;
-        if !looked || probe.acked != Some(false) {
+        if !shows_unacked(probe, ProbeWhen::Before, event) {
             continue;
         }
-        let steps = || history.fault_steps(&probe.fault).map(|(_, stage)| stage);
-        let process = steps().find_map(|stage| match stage {
+        let stages = || history.fault_steps(&probe.fault).map(|(_, stage)| stage);
+        let process = stages().find_map(|stage| match stage {
             FaultStage::Triggered { process, event: Some(id), .. } if id == event => {
                 process.as_ref()
             }
@@ -246,60 +254,81 @@ fn open_holders<'a>(history: &'a History, event: &str) -> Vec<Holder<'a>> {
         let Some(process) = process.filter(|process| is_consumer(history, process)) else {
             continue;
         };
-        let killed = steps().any(
-            |stage| matches!(stage, FaultStage::Killed { process: dead, .. } if dead == process),
-        );
-        let still_open = history.global_events().any(|other| {
-            matches!(other, Event::Probe(after) if after.fault == probe.fault
-                && after.when == ProbeWhen::After
-                && after.event == event
-                && after.acked == Some(false))
+        let was_killed = stages().any(|stage| match stage {
+            FaultStage::Killed { process: killed, .. } => killed == process,
+            _ => false,
         });
-        // An ACK that was held on the wire has outlived who sent it, and nobody else had the event.
-        let outlived =
-            steps().any(|stage| matches!(stage, FaultStage::FrameStruck { passed: 1.., .. }));
-        let seq = record.seq;
-        let died = killed && still_open && !outlived;
-        let delivery = delivery_before(history, seq, process, event);
-        let is_same = |known: &&mut Holder<'a>| {
-            delivery.is_some() && (known.process, known.delivery) == (process, delivery)
+        let stayed_unacked = history.global_events().any(|global| {
+            matches!(global, Event::Probe(after)
+                if after.fault == probe.fault && shows_unacked(after, ProbeWhen::After, event))
+        });
+        // The proxy can forward a held ACK after its sender is killed. No redelivery follows then.
+        let ack_was_forwarded =
+            stages().any(|stage| matches!(stage, FaultStage::FrameStruck { passed: 1.., .. }));
+        let delivery = InFlightDelivery {
+            process,
+            number: delivery_number_before(history, record.seq, process, event),
+            probe,
+            probe_seq: record.seq,
+            killed_before_ack: was_killed && stayed_unacked && !ack_was_forwarded,
         };
-        match holders.iter_mut().find(is_same) {
-            Some(known) => known.died |= died,
-            None => holders.push(Holder { process, delivery, probe, seq, died }),
+        let same_delivery = deliveries.iter_mut().find(|earlier| {
+            delivery.number.is_some()
+                && earlier.number == delivery.number
+                && earlier.process == process
+        });
+        match same_delivery {
+            Some(earlier) => earlier.killed_before_ack |= delivery.killed_before_ack,
+            None => deliveries.push(delivery),
         }
     }
-    holders
+    deliveries
 }
 
-/// The handing-over that a process was in at a record, by its last claim about the event.
-fn delivery_before(history: &History, seq: u64, process: &Process, event: &str) -> Option<u32> {
-    let before = history.about(event).take_while(|record| record.seq < seq);
-    let claims = before.filter_map(|record| match &record.event {
+fn shows_unacked(probe: &Probe, when: ProbeWhen, event: &str) -> bool {
+    probe.when == when && probe.event == event && probe.acked == Some(false)
+}
+
+/// The delivery number in the process's last report about the event before record `seq`.
+fn delivery_number_before(
+    history: &History,
+    seq: u64,
+    process: &Process,
+    event: &str,
+) -> Option<u32> {
+    let earlier = history.about(event).take_while(|record| record.seq < seq);
+    let numbers = earlier.filter_map(|record| match &record.event {
         Event::ClaimAt(at) if at.event == event && at.process == *process => Some(at.delivery),
         _ => None,
     });
-    claims.last()
+    numbers.last()
 }
 
-fn received_later(history: &History, holder: &Holder<'_>, event: &str) -> bool {
+/// Whether another consumer process reported the event after the delivery was probed.
+fn was_redelivered_elsewhere(
+    history: &History,
+    delivery: &InFlightDelivery<'_>,
+    event: &str,
+) -> bool {
     history.about(event).any(|record| {
-        record.seq > holder.seq
+        record.seq > delivery.probe_seq
             && matches!(&record.event, Event::ClaimAt(at) if at.point == Point::Received
                 && at.event == event
-                && at.process != *holder.process
+                && at.process != *delivery.process
                 && is_consumer(history, &at.process))
     })
 }
 
-fn summary(seen: &BTreeMap<u64, u64>, grades: &BTreeMap<Grade, u64>) -> String {
-    let seen = seen.iter().map(|(number, events)| format!("{events} × {number}"));
-    let seen = seen.collect::<Vec<_>>().join(", ");
-    let grades = grades.iter().map(|(grade, events)| format!("{events} `{grade}`"));
+fn summary(events_by_count: &BTreeMap<u64, u64>, events_by_grade: &BTreeMap<Grade, u64>) -> String {
+    let counts = events_by_count.iter().map(|(count, events)| format!("{events} × {count}"));
+    let counts = counts.collect::<Vec<_>>().join(", ");
+    let grades = events_by_grade.iter().map(|(grade, events)| format!("{events} `{grade}`"));
     let grades = grades.collect::<Vec<_>>().join(", ");
-    match (seen.is_empty(), grades.is_empty()) {
-        (true, _) => String::from("no events"),
-        (false, true) => format!("events × deliveries: {seen}"),
-        (false, false) => format!("events × deliveries: {seen}; evidence: {grades}"),
+    if counts.is_empty() {
+        String::from("no events")
+    } else if grades.is_empty() {
+        format!("events × deliveries: {counts}")
+    } else {
+        format!("events × deliveries: {counts}; evidence: {grades}")
     }
 }

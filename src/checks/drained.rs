@@ -1,7 +1,5 @@
-//! Check `drained`: nothing is left to deliver.
-//! The final log of the source topic, each destination's position and the outboxes come in; events
-//! that are not acknowledged, or wait to be published, come out.
-//! It must never take an estimate of a backlog for a backlog of none.
+//! The `drained` check: no backlog may remain in the source topic, the retry topic or an outbox. It
+//! compares each message with the final offsets or cursors, and does not use backlog estimates.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,62 +38,73 @@ impl Check for DrainedSpec {
         };
         let cursors = match final_cursors(history, &scope.destinations) {
             Ok(cursors) => cursors,
-            Err(why) => return tally.unknown(why),
+            Err(reason) => return tally.unknown(reason),
         };
-        for (destination, next) in beyond_the_end(history, &cursors) {
+        for (destination, total) in offsets_past_end(history, &cursors) {
             tally.breach(format!(
-                "`{destination}` committed offsets totalling {next}, past the end of the topic"
+                "`{destination}` committed offsets totalling {total}, past the end of the topic"
             ));
         }
-        let mut positions = history.cached(source_positions);
+        let mut positions_by_event = history.cached(source_positions);
+        // A message without an event id can be backlog too. Its position serves as its id.
         for entry in log.iter().filter(|entry| entry.event.is_none()) {
-            // A message without an event id is named by its position: it can be left over as well.
             let position = message(&entry.position);
-            Arc::make_mut(&mut positions).entry(position.to_string()).or_default().insert(position);
+            let id = position.to_string();
+            Arc::make_mut(&mut positions_by_event).entry(id).or_default().insert(position);
         }
-        let mut left = Vec::new();
+        let mut backlog = Vec::new();
         let self_managed: Vec<&str> = history.self_managed().collect();
-        for (event, positions) in positions.iter() {
+        for (event, positions) in positions_by_event.iter() {
             if positions.is_empty() {
                 tally.undecided(event, "the producer acknowledgment has no position");
             }
             for (destination, cursor) in &cursors {
                 for position in positions {
                     tally.examined();
-                    let (is_done, missing) = match self_managed.contains(destination) {
-                        true => (was_delivered(history, event), "never fetched"),
-                        false => (cursor.acknowledges(position), "not acknowledged"),
+                    let (is_done, problem) = if self_managed.contains(destination) {
+                        (was_delivered(history, event), "never fetched")
+                    } else {
+                        (cursor.acknowledges(position), "not acknowledged")
                     };
                     if !is_done {
-                        let why = format!("{position} {missing} by `{destination}`");
-                        tally.broken_because(event, why);
-                        left.push(event.clone());
+                        let reason = format!("{position} {problem} by `{destination}`");
+                        tally.broken_because(event, reason);
+                        backlog.push(event.clone());
                     }
                 }
             }
         }
-        for (entry, destination) in put_off(history) {
-            tally.examined();
-            let position = message(&entry.position);
-            let event = entry.event.clone().unwrap_or_else(|| position.to_string());
-            tally.broken_because(
-                &event,
-                format!("{position} is still in the retry topic of `{destination}`"),
-            );
-            left.push(event);
+        check_retry_topic(history, &mut tally, &mut backlog);
+        check_outbox(history, &mut tally, &mut backlog);
+        let total = positions_by_event.values().map(|positions| positions.len() as u64).sum();
+        let messages = counted(total, "message");
+        if !backlog.is_empty() {
+            tally.decide(format!("{messages}, backlog: {}", named(&backlog)))
+        } else if self_managed.is_empty() {
+            tally.decide(format!("{messages}, no backlog"))
+        } else {
+            tally.decide(format!("{messages} delivered to a service that commits none"))
         }
-        for (event, row) in outbox_rows(history) {
-            tally.examined();
-            if row.last().is_some_and(|last| last.status.waits()) {
-                tally.broken_because(event, "still waiting in the outbox");
-                left.push(event.to_owned());
-            }
-        }
-        let messages = counted(positions.values().map(|p| p.len() as u64).sum(), "message");
-        match left.is_empty() {
-            true if self_managed.is_empty() => tally.decide(format!("{messages}, no backlog")),
-            true => tally.decide(format!("{messages} delivered to a service that commits none")),
-            false => tally.decide(format!("{messages}, backlog: {}", named(&left))),
+    }
+}
+
+fn check_retry_topic(history: &History, tally: &mut Tally, backlog: &mut Vec<String>) {
+    for (entry, destination) in put_off(history) {
+        tally.examined();
+        let position = message(&entry.position);
+        let event = entry.event.clone().unwrap_or_else(|| position.to_string());
+        let reason = format!("{position} is still in the retry topic of `{destination}`");
+        tally.broken_because(&event, reason);
+        backlog.push(event);
+    }
+}
+
+fn check_outbox(history: &History, tally: &mut Tally, backlog: &mut Vec<String>) {
+    for (event, steps) in outbox_rows(history) {
+        tally.examined();
+        if steps.last().is_some_and(|step| step.status.waits()) {
+            tally.broken_because(event, "still waiting in the outbox");
+            backlog.push(event.to_owned());
         }
     }
 }
@@ -104,17 +113,17 @@ fn was_delivered(history: &History, event: &str) -> bool {
     history.about(event).any(|record| matches!(record.event, Event::Delivered { .. }))
 }
 
-/// Destinations whose committed offsets are beyond what the topic has ever held: what is published
-/// next would be passed over.
-fn beyond_the_end<'a>(
+/// The groups whose committed offsets add up to more than the topic ever received, with that sum.
+/// Such a group would skip the next messages.
+fn offsets_past_end<'a>(
     history: &History,
     cursors: &BTreeMap<&'a str, &Cursor>,
 ) -> Vec<(&'a str, i64)> {
     let counts = history.counts(TopicRole::Source, ReadWhy::Final);
     let Some(end) = counts.and_then(|counts| counts.messages_in) else { return Vec::new() };
     let sums = cursors.iter().filter_map(|(destination, cursor)| match cursor {
-        Cursor::Committed(next) => {
-            let sum = next.iter().fold(0_i64, |sum, (_, next)| sum.saturating_add(*next));
+        Cursor::Committed(offsets) => {
+            let sum = offsets.iter().fold(0_i64, |sum, (_, offset)| sum.saturating_add(*offset));
             Some((*destination, sum))
         }
         _ => None,

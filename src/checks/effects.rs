@@ -1,6 +1,5 @@
-//! Check `effects`: changes of the domain per event and destination, as the audit trail has them.
-//! Audit rows of the final read come in; events outside the bound come out.
-//! It must never count what a worker says, only what the database's own trail shows.
+//! The `effects` check: counts each event's database changes per consumer group or subscription.
+//! It uses only the audit table, and not the workers' reports.
 
 use std::collections::BTreeMap;
 
@@ -41,47 +40,45 @@ impl Check for EffectsSpec {
         if !final_reads_done(history) {
             return tally.unknown("the audit table was not fully read");
         }
-        let changes = match &self.after {
+        let effects = match &self.after {
             None => history.cached(changes),
             Some(phase) => match changes_after(history, phase) {
-                Some(changes) => changes.into(),
+                Some(effects) => effects.into(),
                 None => {
                     return tally.unknown(format!("the audit table was not read after {phase}"));
                 }
             },
         };
-        let publications = history.cached(publications);
-        let mut by_count: BTreeMap<u64, u64> = BTreeMap::new();
-        let mut may_exist = 0;
+        let publishes = history.cached(publications);
+        let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
+        let mut unsent = 0;
         for event in history.ids(self.of) {
-            // An unknown publication that had no effect may not exist at all.
-            let is_unsent = publications.get(&event).is_some_and(|own| own.may_be_unsent(scope));
-            if is_unsent && self.count.needs_some() {
-                may_exist += 1;
+            let may_be_unsent =
+                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
+            if may_be_unsent && self.count.needs_some() {
+                unsent += 1;
                 continue;
             }
             for destination in &scope.destinations {
-                let made = changes.get(&(event.clone(), destination.clone())).map_or(0, |c| c.made);
+                let key = (event.clone(), destination.clone());
+                let count = effects.get(&key).map_or(0, |changes| changes.made);
                 tally.examined();
-                *by_count.entry(made).or_default() += 1;
-                if !self.count.admits(made) {
-                    tally.broken_because(
-                        &event,
-                        format!("{} for `{destination}`", counted(made, "effect")),
-                    );
+                *events_by_count.entry(count).or_default() += 1;
+                if !self.count.admits(count) {
+                    let reason = format!("{} for `{destination}`", counted(count, "effect"));
+                    tally.broken_because(&event, reason);
                 }
             }
         }
         if self.of == EventSet::All {
-            for (event, destination) in changes.keys() {
-                if !publications.contains_key(event) {
-                    tally.broken_because(
-                        event,
-                        format!("has an effect for `{destination}` but is not in the workload"),
-                    );
+            for (event, destination) in effects.keys() {
+                if !publishes.contains_key(event) {
+                    let reason =
+                        format!("has an effect for `{destination}` but is not in the workload");
+                    tally.broken_because(event, reason);
                 }
             }
         }
-        tally.decide(spread(&by_count, "effect", may_exist))
+        tally.decide(spread(&events_by_count, "effect", unsent))
     }
 }

@@ -1,13 +1,12 @@
-//! Check `envelope`: what a message carries around its payload, and that the payload is itself.
-//! Messages of the source topic come in; those with another payload or property come out.
-//! It must never examine a message that no read has seen.
+//! The `envelope` check: each message that the runner reads from the source topic must have the
+//! workload's payload and the required properties (headers).
 
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::carried::{Answer, Carried, Origins};
+use super::carried::{Carried, FieldCheck, PropertyVerifier};
 use super::finding::{Tally, counted, named};
 use super::observed::source_entries;
 use super::{Check, Finding, Scope};
@@ -37,34 +36,32 @@ impl Check for EnvelopeSpec {
             self.of
         );
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
-        let origins = Origins::of(history, scope);
-        let set = history.ids(self.of);
-        let mut read = 0;
-        for planned in history.planned().filter(|planned| set.contains(&planned.event)) {
+        let verifier = PropertyVerifier::new(history, scope);
+        let selected = history.ids(self.of);
+        let mut events_read = 0;
+        for planned in history.planned().filter(|planned| selected.contains(&planned.event)) {
             let event = planned.event.as_str();
-            let mut seen = false;
-            for message in source_entries(history, event) {
-                seen = true;
-                if message.payload_sha256 != planned.payload_sha256 {
-                    let bytes = message.payload_bytes;
+            let copies = source_entries(history, event);
+            if copies.is_empty() {
+                tally.undecided(event, "its message was not found in the source topic");
+                continue;
+            }
+            tally.examined();
+            events_read += 1;
+            for copy in copies {
+                if copy.payload_sha256 != planned.payload_sha256 {
+                    let bytes = copy.payload_bytes;
                     tally.broken_because(event, format!("payload differs ({bytes} bytes)"));
                 }
-                for (name, must) in &self.carries {
-                    match origins.answer(name, must, message, planned) {
-                        Answer::Right => {}
-                        Answer::Wrong(why) => tally.broken_because(event, why),
-                        Answer::Unknown(why) => tally.undecided(event, why),
+                for (name, required) in &self.carries {
+                    match verifier.verify(name, required, copy, planned) {
+                        FieldCheck::Passed => {}
+                        FieldCheck::Failed(reason) => tally.broken_because(event, reason),
+                        FieldCheck::Undecided(reason) => tally.undecided(event, reason),
                     }
                 }
             }
-            match seen {
-                true => {
-                    tally.examined();
-                    read += 1;
-                }
-                false => tally.undecided(event, "its message was not found in the source topic"),
-            }
         }
-        tally.decide(format!("read the messages of {}", counted(read, "event")))
+        tally.decide(format!("read the messages of {}", counted(events_read, "event")))
     }
 }

@@ -1,7 +1,5 @@
-//! Check `gaps`: time between two handings-over of an event that follow each other.
-//! Times at which the runner heard of handings-over come in, with its own absences; events that
-//! came again too early or too late come out.
-//! It must never decide by a margin that is smaller than a stretch in which the runner was away.
+//! The `gaps` check: bounds the time between consecutive deliveries of an event, such as a retry
+//! backoff. Times are taken when the runner receives the workers' reports.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -50,27 +48,27 @@ impl Check for GapsSpec {
             return tally
                 .unknown("worker reports do not distinguish between groups or subscriptions");
         }
-        let Some(absence) = Absence::of(history) else {
+        let Some(stalls) = Absence::of(history) else {
             return tally.unknown("the runner's health was not recorded");
         };
-        let handed = handed_over(history);
-        let mut all: Vec<u64> = Vec::new();
+        let deliveries_by_event = handed_over(history);
+        let mut gaps_us: Vec<u64> = Vec::new();
         for event in history.ids(self.of) {
-            let handed = handed.get(event.as_str()).map(Vec::as_slice).unwrap_or_default();
-            if handed.len() == 1 {
-                // It may come again after any time.
+            let Some(deliveries) = deliveries_by_event.get(event.as_str()) else { continue };
+            if deliveries.len() == 1 {
+                // A redelivery could still have followed, after any delay.
                 tally.examined();
                 tally.undecided(&event, "delivered only once");
             }
-            for pair in handed.windows(2).take(self.between.most()) {
+            for pair in deliveries.windows(2).take(self.between.max_gaps()) {
                 tally.examined();
-                all.push(self.one(&event, &pair[0], &pair[1], &absence, &mut tally));
+                gaps_us.push(self.check_gap(&event, &pair[0], &pair[1], &stalls, &mut tally));
             }
         }
-        let gaps = counted(all.len() as u64, "gap");
-        tally.decide(match (all.iter().min(), all.iter().max()) {
-            (Some(least), Some(most)) => {
-                format!("{gaps} of {} to {} ms", least / 1000, most / 1000)
+        let gaps = counted(gaps_us.len() as u64, "gap");
+        tally.decide(match (gaps_us.iter().min(), gaps_us.iter().max()) {
+            (Some(min_us), Some(max_us)) => {
+                format!("{gaps} of {} to {} ms", min_us / 1000, max_us / 1000)
             }
             _ => gaps,
         })
@@ -79,50 +77,47 @@ impl Check for GapsSpec {
 
 impl GapsSpec {
     fn expected(&self) -> String {
-        let which = match self.between {
+        let deliveries = match self.between {
             Between::All => "deliveries",
             Between::FirstTwo => "the first two deliveries",
         };
-        let least = self.at_least_ms.map(|ms| format!("at least {ms} ms"));
-        let most = self.at_most_ms.map(|ms| format!("at most {ms} ms"));
-        let bounds: Vec<String> = least.into_iter().chain(most).collect();
-        format!("{} between {which} of each event (set `{}`)", bounds.join(" and "), self.of)
+        let min = self.at_least_ms.map(|ms| format!("at least {ms} ms"));
+        let max = self.at_most_ms.map(|ms| format!("at most {ms} ms"));
+        let bounds: Vec<String> = min.into_iter().chain(max).collect();
+        format!("{} between {deliveries} of each event (set `{}`)", bounds.join(" and "), self.of)
     }
 
-    /// Looks at one gap; its length in microseconds.
-    fn one(
+    /// Checks one gap and returns its length in microseconds.
+    fn check_gap(
         &self,
         event: &str,
         first: &HandedOver<'_>,
         second: &HandedOver<'_>,
-        absence: &Absence,
+        stalls: &Absence,
         tally: &mut Tally,
     ) -> u64 {
         let gap_us = second.at_us.saturating_sub(first.at_us);
-        let away_us = absence.around(first.at_us, second.at_us);
-        let least_us = self.at_least_ms.map(|ms| ms.saturating_mul(1000));
-        let most_us = self.at_most_ms.map(|ms| ms.saturating_mul(1000));
-        let near = |bound_us: Option<u64>| {
-            bound_us.is_some_and(|bound_us| gap_us.abs_diff(bound_us) < away_us)
-        };
-        let outside = least_us.is_some_and(|least_us| gap_us < least_us)
-            || most_us.is_some_and(|most_us| gap_us > most_us);
-        if near(least_us) || near(most_us) {
-            let (gap_ms, away_ms) = (gap_us / 1000, away_us / 1000);
-            tally.undecided(
-                event,
-                format!("gap of {gap_ms} ms, but the runner stalled for {away_ms} ms"),
-            );
-        } else if outside {
-            tally.broken_because(event, format!("redelivered after {} ms", gap_us / 1000));
+        let stall_us = stalls.around(first.at_us, second.at_us);
+        let min_us = self.at_least_ms.map(|ms| ms.saturating_mul(1000));
+        let max_us = self.at_most_ms.map(|ms| ms.saturating_mul(1000));
+        // A stall of the runner can distort the measurement by up to its length.
+        let is_too_close = |bound_us: u64| gap_us.abs_diff(bound_us) < stall_us;
+        let is_outside = min_us.is_some_and(|min_us| gap_us < min_us)
+            || max_us.is_some_and(|max_us| gap_us > max_us);
+        let gap_ms = gap_us / 1000;
+        if min_us.is_some_and(is_too_close) || max_us.is_some_and(is_too_close) {
+            let stall_ms = stall_us / 1000;
+            let reason = format!("gap of {gap_ms} ms, but the runner stalled for {stall_ms} ms");
+            tally.undecided(event, reason);
+        } else if is_outside {
+            tally.broken_because(event, format!("redelivered after {gap_ms} ms"));
         }
         gap_us
     }
 }
 
 impl Between {
-    /// Gaps of an event that are looked at, at most.
-    fn most(self) -> usize {
+    fn max_gaps(self) -> usize {
         match self {
             Self::All => usize::MAX,
             Self::FirstTwo => 1,

@@ -1,7 +1,5 @@
-//! Check `gives_up`: a worker ends of its own accord, and says why, before it has certain events.
-//! Its last words and what it was handed over come in; events that it has had, or that it still
-//! waited for, come out.
-//! It must never take a worker that was ended for one that gave up.
+//! The `gives_up` check: a worker must exit by itself with a fatal error before it receives the
+//! selected events.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +12,7 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, Grade, ID_PATTERN, Point};
 
-/// What a worker says that cannot go on (`docs/worker-protocol.md`, section 4).
+/// The exit reason of a worker that cannot continue (`docs/worker-protocol.md`, section 4).
 const FATAL: &str = "fatal";
 
 /// Requires a worker to exit with a fatal error before it receives these events. The runner treats
@@ -43,34 +41,39 @@ impl Check for GivesUpSpec {
             Event::WorkerStarted { process, .. } if process.is_of(worker) => Some(process),
             _ => None,
         });
-        let reasons: Vec<Option<&str>> = started.map(|process| gave_up(history, process)).collect();
-        let Some(last) = reasons.last() else {
+        let errors: Vec<Option<&str>> =
+            started.map(|process| fatal_error(history, process)).collect();
+        let Some(&last_error) = errors.last() else {
             return tally.unknown(format!("{worker} was never started"));
         };
-        let reason = last.filter(|_| reasons.iter().all(Option::is_some));
+        // If the worker was restarted, each of its processes must have given up.
+        let error = if errors.iter().all(Option::is_some) { last_error } else { None };
         let received = history.claims_at(Point::Received).filter(|at| at.process.is_of(worker));
         let received: BTreeSet<&String> = received.map(|at| &at.event).collect();
         for event in history.ids(*of) {
             tally.examined();
             if received.contains(&event) {
                 tally.broken_because(&event, format!("delivered to {worker}"));
-            } else if reason.is_none() {
+            } else if error.is_none() {
                 tally.broken(&event);
             }
         }
-        tally.decide(match reason {
-            Some(why) => format!("{worker} exited with a fatal error: {why}"),
+        tally.decide(match error {
+            Some(error) => format!("{worker} exited with a fatal error: {error}"),
             None => format!("{worker} did not exit with a fatal error"),
         })
     }
 }
 
-/// Why a process ended itself. One that was asked to stop has not given up, whatever it says.
-fn gave_up<'h>(history: &'h History, who: &'h Process) -> Option<&'h str> {
-    let by_itself = history.global_events().any(|event| match event {
-        Event::WorkerExited { process, signalled_by_us: None, .. } => process == who,
+/// The error that a process gave up with. One that the runner signalled did not give up, whatever
+/// it reports.
+fn fatal_error<'h>(history: &'h History, process: &'h Process) -> Option<&'h str> {
+    let exited_by_itself = history.global_events().any(|event| match event {
+        Event::WorkerExited { process: exited, signalled_by_us: None, .. } => exited == process,
         _ => false,
     });
-    let mut byes = history.byes(who).filter(|(reason, _)| by_itself && *reason == FATAL);
-    byes.find_map(|(_, error)| error)
+    if !exited_by_itself {
+        return None;
+    }
+    history.byes(process).filter(|(reason, _)| *reason == FATAL).find_map(|(_, error)| error)
 }

@@ -1,6 +1,5 @@
-//! Rule `hot_loop`, always on: no event is handed over again and again without an end.
-//! Claims of handings-over and the runner's stop come in; the events that went round come out.
-//! It must never hold on a unit in which no handler ran.
+//! The always-on `hot_loop` check: detects endless redelivery by comparing the total number of
+//! deliveries with the scenario's cap. It does not pass if no handler ran.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +10,7 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::Grade;
 
-/// The rule; its bound is the scenario's delivery cap.
+/// The `hot_loop` check. Its limit is [`Scope::delivery_cap`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HotLoop;
 
@@ -25,41 +24,47 @@ impl Check for HotLoop {
     }
 }
 
-/// The deliveries of a history, or of some of its slices.
+/// Delivery totals for a history, or for some of its slices.
 #[derive(Default)]
 pub(crate) struct Deliveries {
     events: u64,
     total: u64,
-    /// The highest count for one event, and the events that have it.
-    most: u64,
+    max_per_event: u64,
+    /// The events that were delivered `max_per_event` times.
     most_delivered: BTreeSet<String>,
 }
 
 impl Deliveries {
     pub(crate) fn of(history: &History) -> Self {
-        let claims = history.cached(claims);
-        let most = claims.values().max().copied().unwrap_or(0);
-        // Otherwise a healthy large run would list all of its events.
-        let is_listed = most > 1 || !history.is_slice() || stopped_at(history).is_some();
-        let listed = claims.iter().filter(|(_, times)| is_listed && **times == most);
-        let most_delivered = listed.map(|(event, _)| event.clone()).collect();
-        Self { events: claims.len() as u64, total: claims.values().sum(), most, most_delivered }
+        let counts = history.cached(claims);
+        let max_per_event = counts.values().max().copied().unwrap_or(0);
+        // Without this condition, a healthy large run would list all of its events.
+        let lists_events =
+            max_per_event > 1 || !history.is_slice() || deliveries_at_cap(history).is_some();
+        let listed = counts.iter().filter(|(_, count)| lists_events && **count == max_per_event);
+        Self {
+            events: counts.len() as u64,
+            total: counts.values().sum(),
+            max_per_event,
+            most_delivered: listed.map(|(event, _)| event.clone()).collect(),
+        }
     }
 
     pub(crate) fn merge(&mut self, other: Self) {
         self.events += other.events;
         self.total += other.total;
-        if other.most > self.most {
-            self.most = other.most;
+        if other.max_per_event > self.max_per_event {
+            self.max_per_event = other.max_per_event;
             self.most_delivered.clear();
         }
-        if other.most == self.most {
+        if other.max_per_event == self.max_per_event {
             self.most_delivered.extend(other.most_delivered);
         }
     }
 }
 
-fn stopped_at(history: &History) -> Option<u64> {
+/// The delivery count at which the runner stopped the unit, if it reached the cap.
+fn deliveries_at_cap(history: &History) -> Option<u64> {
     history.global_events().find_map(|event| match event {
         Event::CapReached { deliveries, .. } => Some(*deliveries),
         _ => None,
@@ -67,25 +72,26 @@ fn stopped_at(history: &History) -> Option<u64> {
 }
 
 impl HotLoop {
-    pub(crate) fn decide(self, seen: &Deliveries, history: &History, scope: &Scope) -> Finding {
+    pub(crate) fn decide(self, stats: &Deliveries, history: &History, scope: &Scope) -> Finding {
         let expected = format!("at most {} in total", counted(scope.delivery_cap, "delivery"));
         let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
-        for _ in 0..seen.events {
+        for _ in 0..stats.events {
             tally.examined();
         }
-        let (claimed, stopped) = (seen.total, stopped_at(history));
-        if stopped.is_some() || claimed > scope.delivery_cap {
-            // Those that went round are those that were handed over most often.
-            for event in &seen.most_delivered {
-                tally.broken_because(event, format!("delivered {}", counted(seen.most, "time")));
+        let stopped_at = deliveries_at_cap(history);
+        if stopped_at.is_some() || stats.total > scope.delivery_cap {
+            // The events with the most deliveries are the ones in the loop.
+            for event in &stats.most_delivered {
+                let times = counted(stats.max_per_event, "time");
+                tally.broken_because(event, format!("delivered {times}"));
             }
-            if seen.events == 0 {
+            if stats.events == 0 {
                 tally.breach("stopped at the delivery cap, but no worker reported an event");
-            } else if seen.most_delivered.is_empty() {
+            } else if stats.most_delivered.is_empty() {
                 tally.breach("the workload has more events than the delivery cap");
             }
         }
-        let total = counted(stopped.unwrap_or(claimed).max(claimed), "delivery");
-        tally.decide(format!("{total} of {}", counted(seen.events, "event")))
+        let total = counted(stats.total.max(stopped_at.unwrap_or(0)), "delivery");
+        tally.decide(format!("{total} of {}", counted(stats.events, "event")))
     }
 }

@@ -1,6 +1,5 @@
-//! Check `issued`: of a limited number so many are issued, and the rest of the requests is refused.
-//! Effects and rejections of the final reads come in; requests with a wrong answer come out.
-//! It must never count a worker's word for an answer, nor which request came first for a right.
+//! The `issued` check: limited stock must not be oversold, and no request may be rejected while
+//! stock remains. It reads the results from the database, and allows any requests to win.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -32,43 +31,46 @@ impl Check for IssuedSpec {
         if !final_reads_done(history) {
             return tally.unknown("the audit table was not fully read");
         }
-        let (changes, rejected) = (changes(history), rejections(history));
-        let mut seen = Vec::new();
+        let effects = changes(history);
+        let rejected = rejections(history);
+        let mut summaries = Vec::new();
         for destination in &scope.destinations {
-            for (key, requests) in published_by_key(history) {
-                let answer = |event: &str| {
-                    let at = (event.to_owned(), destination.clone());
-                    let issued = changes.get(&at).map_or(0, |changes| changes.made);
-                    Answer { event: event.to_owned(), issued, rejected: rejected.contains(&at) }
-                };
-                let answers: Vec<Answer> =
-                    requests.iter().map(|planned| answer(&planned.event)).collect();
-                seen.push(self.of_key(&mut tally, key, &answers));
+            for (key, events) in published_by_key(history) {
+                let mut requests = Vec::new();
+                for planned in events {
+                    let event_at = (planned.event.clone(), destination.clone());
+                    requests.push(Request {
+                        event: &planned.event,
+                        issued: effects.get(&event_at).map_or(0, |changes| changes.made),
+                        rejected: rejected.contains(&event_at),
+                    });
+                }
+                summaries.push(self.check_key(&mut tally, key, &requests));
             }
         }
-        tally.decide(seen.join("; "))
+        tally.decide(summaries.join("; "))
     }
 }
 
-/// What became of one request.
-struct Answer {
-    event: String,
+/// A request for one item, with its result.
+struct Request<'a> {
+    event: &'a str,
     issued: u64,
     rejected: bool,
 }
 
 impl IssuedSpec {
-    /// Judges the answers to all requests for one key, and says how many there were of each.
-    fn of_key(&self, tally: &mut Tally, key: &str, answers: &[Answer]) -> String {
-        let issued: u64 = answers.iter().map(|answer| answer.issued).sum();
-        let rejected = answers.iter().filter(|answer| answer.rejected).count();
-        let (over, left) = (issued > self.stock, issued < self.stock);
-        for Answer { event, issued, rejected } in answers {
+    /// Checks all requests for one key and returns a summary of their results.
+    fn check_key(&self, tally: &mut Tally, key: &str, requests: &[Request<'_>]) -> String {
+        let issued: u64 = requests.iter().map(|request| request.issued).sum();
+        let rejected = requests.iter().filter(|request| request.rejected).count();
+        for request in requests {
+            let event = request.event;
             tally.examined();
-            match (*issued, *rejected) {
-                // Any of them may be the one too many.
-                (1.., _) if over => tally.broken(event),
-                (0, true) if left => {
+            match (request.issued, request.rejected) {
+                // If the stock is oversold, any granted request could be the excess one.
+                (1.., _) if issued > self.stock => tally.broken(event),
+                (0, true) if issued < self.stock => {
                     tally.broken_because(event, "rejected although stock remained");
                 }
                 (1, false) | (0, true) => {}
@@ -77,7 +79,7 @@ impl IssuedSpec {
                 (_, true) => tally.broken_because(event, "both issued and rejected"),
             }
         }
-        let requests = counted(answers.len() as u64, "request");
-        format!("{key}: {requests}, {issued} issued, {rejected} rejected")
+        let total = counted(requests.len() as u64, "request");
+        format!("{key}: {total}, {issued} issued, {rejected} rejected")
     }
 }

@@ -1,13 +1,12 @@
-//! What a dead letter keeps of its message beside payload and properties: key and event time.
-//! A letter and the reads of the source topic come in; right, wrong or unknown comes out.
-//! It must never take a time for right that nobody read at the source.
+//! Verifies the fields that the `keeps` key of `dead_letters` requires a dead letter to preserve:
+//! the message key and the event time.
 
 use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::carried::Answer;
+use super::carried::FieldCheck;
 use super::observed::source_entries;
 use crate::evidence::History;
 use crate::evidence::event::{LogEntry, PlannedEvent};
@@ -30,34 +29,37 @@ impl fmt::Display for Kept {
 }
 
 impl Kept {
-    /// Whether the letter has it as one of the publications of its event had it.
-    pub(super) fn answer(
+    /// Checks that the dead letter has the same value as some source message of its event.
+    pub(super) fn verify(
         self,
         history: &History,
         planned: &PlannedEvent,
-        letter: &LogEntry,
-    ) -> Answer {
-        let source = || source_entries(history, &planned.event).into_iter();
+        dead_letter: &LogEntry,
+    ) -> FieldCheck {
+        let originals = source_entries(history, &planned.event);
         match self {
             Self::Key => {
-                let is_planned = letter.key.as_deref() == Some(&planned.key);
-                if is_planned || source().any(|entry| entry.key == letter.key) {
-                    return Answer::Right;
+                let is_planned = dead_letter.key.as_deref() == Some(&planned.key);
+                if is_planned || originals.iter().any(|entry| entry.key == dead_letter.key) {
+                    return FieldCheck::Passed;
                 }
-                let key = letter.key.as_deref().map_or("none".to_owned(), |key| format!("'{key}'"));
-                Answer::Wrong(format!("its key is {key}, expected '{}'", planned.key))
+                let key = dead_letter.key.as_deref();
+                let actual = key.map_or("none".to_owned(), |key| format!("'{key}'"));
+                FieldCheck::Failed(format!("its key is {actual}, expected '{}'", planned.key))
             }
             Self::EventTime => {
-                let times: Vec<i64> = source().filter_map(|entry| entry.event_time_ms).collect();
-                match (letter.event_time_ms, times.first()) {
-                    (_, None) => {
-                        Answer::Unknown(String::from("no event time was read from the source"))
-                    }
-                    (None, Some(_)) => Answer::Wrong(String::from("it has no event time")),
-                    (Some(time), Some(_)) if times.contains(&time) => Answer::Right,
-                    (Some(time), Some(first)) => {
-                        let late = time.saturating_sub(*first);
-                        Answer::Wrong(format!("its event time differs by {late} ms"))
+                let source_times: Vec<i64> =
+                    originals.iter().filter_map(|entry| entry.event_time_ms).collect();
+                let Some(&first_time) = source_times.first() else {
+                    let reason = String::from("no event time was read from the source");
+                    return FieldCheck::Undecided(reason);
+                };
+                match dead_letter.event_time_ms {
+                    None => FieldCheck::Failed(String::from("it has no event time")),
+                    Some(time) if source_times.contains(&time) => FieldCheck::Passed,
+                    Some(time) => {
+                        let difference = time.saturating_sub(first_time);
+                        FieldCheck::Failed(format!("its event time differs by {difference} ms"))
                     }
                 }
             }

@@ -1,6 +1,5 @@
-//! Rule `links_only`, always on: workers reach servers through the runner's links only.
-//! Samples of the kernel's socket tables come in; processes that went past a link come out.
-//! It must never hold for a process that nobody looked at: a fault on a link proves nothing then.
+//! The always-on `links_only` check: samples of the kernel's socket tables must show that workers
+//! connect only through the runner's proxies. Otherwise a fault at a proxy would prove nothing.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +9,10 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::Grade;
 
-/// What a worker says at the end of its own work; one that was told to stop says otherwise.
+/// The exit reason of a worker that finished its work, as opposed to being stopped.
 const DONE: &str = "done";
 
-/// The rule; it has nothing to set.
+/// The `links_only` check. It has no settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LinksOnly;
 
@@ -25,56 +24,57 @@ impl Check for LinksOnly {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = String::from("every sampled worker socket to go through a proxy");
         let mut tally = Tally::new(self.name(), expected, Grade::Wire);
-        let (mut sockets, mut seen) = (0, BTreeSet::new());
+        let mut proxied_sockets = 0;
+        let mut sampled = BTreeSet::new();
         for event in history.events() {
             let Event::Sockets { process, through_links, direct, .. } = event else { continue };
             tally.examined();
-            sockets += u64::from(*through_links);
+            proxied_sockets += u64::from(*through_links);
             if *through_links > 0 || !direct.is_empty() {
-                seen.insert(process);
+                sampled.insert(process);
             }
             if !direct.is_empty() {
                 tally.breach(format!("{process} connected directly to {}", direct.join(", ")));
             }
         }
-        for process in must_be_seen(history).difference(&seen) {
+        for process in processes_requiring_sample(history).difference(&sampled) {
             tally.doubt(format!("no connection from {process} was sampled"));
         }
-        tally.decide(format!("{} through proxies", counted(sockets, "socket")))
+        tally.decide(format!("{} through proxies", counted(proxied_sockets, "socket")))
     }
 }
 
-/// Processes that were there when the runner looked: those that a fault held, and those that were
-/// still at work when settle began to stop them. One that came and went in between need not be
-/// seen, nor one that had done its work: a JVM lives on for a while without a connection.
-fn must_be_seen(history: &History) -> BTreeSet<&Process> {
-    let mut there: BTreeSet<&Process> = BTreeSet::new();
-    let mut alive: BTreeSet<&Process> = BTreeSet::new();
-    let mut settling = false;
+/// The processes that were running when the runner took samples: those that triggered a fault, and
+/// those still working when the unit began to settle. A short-lived process is exempt, and so is
+/// one that had finished its work, because a JVM lingers for a while without connections.
+fn processes_requiring_sample(history: &History) -> BTreeSet<&Process> {
+    let mut required: BTreeSet<&Process> = BTreeSet::new();
+    let mut working: BTreeSet<&Process> = BTreeSet::new();
+    let mut is_settling = false;
     for event in history.events() {
         match event {
             Event::WorkerStarted { process, .. } => {
-                alive.insert(process);
+                working.insert(process);
             }
             Event::ClaimBye { process, reason, .. } if reason == DONE => {
-                alive.remove(process);
+                working.remove(process);
             }
-            Event::Settle { .. } => settling = true,
+            Event::Settle { .. } => is_settling = true,
             Event::WorkerExited { process, signalled_by_us, .. } => {
-                let was_at_work = alive.remove(process);
-                // One that ends by itself may do so between two looks.
-                if was_at_work && settling && signalled_by_us.is_some() {
-                    there.insert(process);
+                let was_working = working.remove(process);
+                // A process that exits by itself can do so between two samples.
+                if was_working && is_settling && signalled_by_us.is_some() {
+                    required.insert(process);
                 }
             }
             Event::Fault(step) => {
                 if let FaultStage::Triggered { process: Some(process), .. } = &step.stage {
-                    there.insert(process);
+                    required.insert(process);
                 }
             }
             _ => {}
         }
     }
-    there.extend(alive);
-    there
+    required.extend(working);
+    required
 }

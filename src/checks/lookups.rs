@@ -1,7 +1,5 @@
-//! Check `lookups`: to ask whether an event was handled costs the same, however long the log is.
-//! Pages that the database read for each question come in, at two lengths of the log at least;
-//! events that have become dearer come out.
-//! It must never hold where the log did not grow, nor compare times.
+//! The `lookups` check: a deduplication lookup must not get more expensive as the log of handled
+//! events grows. The cost is the number of database pages read, not the time taken.
 
 use std::collections::BTreeMap;
 
@@ -19,16 +17,15 @@ use crate::names::Grade;
 #[serde(deny_unknown_fields)]
 pub struct LookupsSpec {}
 
-/// What one question cost at one length of the log.
-#[derive(Clone, Copy)]
-struct Reading {
+/// The cost of one lookup at one log size.
+#[derive(Clone, Copy, Default)]
+struct LookupCost {
     pages: u64,
     log_rows: u64,
 }
 
-impl Reading {
-    /// The dearer one of the two, at the greater length.
-    fn or(self, other: Self) -> Self {
+impl LookupCost {
+    fn fieldwise_max(self, other: Self) -> Self {
         Self { pages: self.pages.max(other.pages), log_rows: self.log_rows.max(other.log_rows) }
     }
 }
@@ -41,33 +38,33 @@ impl Check for LookupsSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = "no increase in pages read per lookup as the log grows".to_owned();
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
-        let mut readings: BTreeMap<(&str, &str), (Reading, Reading)> = BTreeMap::new();
+        let mut first_and_last: BTreeMap<(&str, &str), (LookupCost, LookupCost)> = BTreeMap::new();
         for event in history.events() {
             if let Event::LookedUp { event, destination, pages, log_rows } = event {
-                let reading = Reading { pages: *pages, log_rows: *log_rows };
-                let both = readings.entry((event, destination)).or_insert((reading, reading));
-                both.1 = reading;
+                let cost = LookupCost { pages: *pages, log_rows: *log_rows };
+                let (_, last) = first_and_last.entry((event, destination)).or_insert((cost, cost));
+                *last = cost;
             }
         }
-        let nothing = Reading { pages: 0, log_rows: 0 };
-        let (mut first, mut last) = (nothing, nothing);
-        for ((event, destination), (before, after)) in &readings {
+        let mut max_first = LookupCost::default();
+        let mut max_last = LookupCost::default();
+        for ((event, destination), (first, last)) in &first_and_last {
             tally.examined();
-            first = first.or(*before);
-            last = last.or(*after);
-            if after.pages > before.pages {
-                let grown = format!("pages read rose from {} to {}", before.pages, after.pages);
-                tally.broken_because(event, format!("{grown} for `{destination}`"));
-            } else if after.pages == 0 {
-                // Every look-up reads one at least: the database did not say how many.
+            max_first = max_first.fieldwise_max(*first);
+            max_last = max_last.fieldwise_max(*last);
+            if last.pages > first.pages {
+                let increase = format!("pages read rose from {} to {}", first.pages, last.pages);
+                tally.broken_because(event, format!("{increase} for `{destination}`"));
+            } else if last.pages == 0 {
+                // Every lookup reads at least one page, so zero means that it was not measured.
                 tally.undecided(event, "the database reported no page reads");
-            } else if after.log_rows <= before.log_rows {
+            } else if last.log_rows <= first.log_rows {
                 tally.undecided(event, "the log did not grow");
             }
         }
         tally.decide(format!(
             "maximum pages per lookup: {} with {} log rows, {} with {}",
-            first.pages, first.log_rows, last.pages, last.log_rows
+            max_first.pages, max_first.log_rows, max_last.pages, max_last.log_rows
         ))
     }
 }

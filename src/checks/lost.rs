@@ -1,6 +1,5 @@
-//! Check `lost`, of hazard scenarios: events that are gone for a destination by configuration.
-//! Accounts by event and destination come in; events that are accounted for after all come out.
-//! It must never call an event lost that was perhaps never published, or could still come again.
+//! The `lost` check, for scenarios that demonstrate an unsafe configuration: it passes if the
+//! selected events were published and then lost.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -27,33 +26,31 @@ impl Check for LostSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) lost: no effect and no redelivery", self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
-        let accounts = match accounts(history, scope) {
-            Ok(accounts) => accounts,
-            Err(why) => return tally.unknown(why),
+        let event_accounts = match accounts(history, scope) {
+            Ok(event_accounts) => event_accounts,
+            Err(reason) => return tally.unknown(reason),
         };
-        let set = history.ids(self.of);
+        let selected = history.ids(self.of);
         let mut lost = Vec::new();
-        for ((event, destination), account) in accounts {
-            if !set.contains(&event) {
+        for ((event, destination), account) in event_accounts {
+            if !selected.contains(&event) {
                 continue;
             }
             tally.examined();
             match account.fate {
                 Fate::Lost(_) => lost.push(event),
                 Fate::Accounted => {
-                    let kept: Vec<_> = account.dispositions.iter().map(wire_name).collect();
-                    tally.broken_because(
-                        &event,
-                        format!("{} effects for `{destination}`", kept.join(", ")),
-                    );
+                    let states: Vec<_> = account.dispositions.iter().map(wire_name).collect();
+                    let reason = format!("{} effects for `{destination}`", states.join(", "));
+                    tally.broken_because(&event, reason);
                 }
                 Fate::MayExist => tally.undecided(&event, "possibly never published"),
-                Fate::Undecided(why) => tally.undecided(&event, why),
+                Fate::Undecided(reason) => tally.undecided(&event, reason),
             }
         }
         let mut finding = tally.decide(format!("lost: {}", named(&lost)));
         if finding.result == FindingResult::Holds {
-            finding.events = set;
+            finding.events = selected;
         }
         finding
     }

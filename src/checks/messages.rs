@@ -1,7 +1,5 @@
-//! Check `messages`: copies of each event in a topic, as the observer read them back.
-//! Reads of the topic, with the broker's own counter of what came in, come in; events with another
-//! number of copies come out.
-//! It must never take a copy for missing that was acknowledged by all and may have been trimmed.
+//! The `messages` check: counts the copies of each event in a topic. The broker may have trimmed
+//! acknowledged messages, so a count can be a range, which the broker's own counter narrows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,125 +43,126 @@ impl Check for MessagesSpec {
         if history.log(self.topic, ReadWhy::Final).is_none() {
             return tally.unknown(format!("the {topic} was not fully read"));
         }
-        let copies = Copies::of(history, scope, self.topic);
-        let publications = publications(history);
-        let (mut by_count, mut may_exist) = (BTreeMap::<u64, u64>::new(), 0);
+        let copies = TopicCopies::new(history, scope, self.topic);
+        let publishes = publications(history);
+        let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
+        let mut unsent = 0;
         for event in history.ids(self.of) {
-            // An unknown publication that nobody has seen may not exist at all.
-            if publications.get(&event).is_some_and(|own| own.may_be_unsent(scope))
-                && self.count.needs_some()
-            {
-                may_exist += 1;
+            let may_be_unsent =
+                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
+            if may_be_unsent && self.count.needs_some() {
+                unsent += 1;
                 continue;
             }
-            let (least, most) = copies.between(&event);
+            let (min, max) = copies.count_range(&event);
             tally.examined();
-            *by_count.entry(least).or_default() += 1;
-            match self.count.decides(least, most) {
+            *events_by_count.entry(min).or_default() += 1;
+            match self.count.decides(min, max) {
                 Some(true) => {}
-                Some(false) => tally.broken_because(&event, number(least, most)),
+                Some(false) => tally.broken_because(&event, describe_range(min, max)),
                 None => {
-                    let number = number(least, most);
-                    tally.undecided(&event, format!("{number}: {}", copies.unseen()));
+                    let range = describe_range(min, max);
+                    tally.undecided(&event, format!("{range}: {}", copies.uncertainty_reason()));
                 }
             }
         }
         if self.of == EventSet::All {
-            for event in copies.read.keys().filter(|event| !publications.contains_key(**event)) {
+            for event in copies.read.keys().filter(|event| !publishes.contains_key(**event)) {
                 tally.broken_because(event, "not in the workload");
             }
         }
-        let read = counted(copies.read_in_all, "message");
-        tally.decide(format!("{read} read: {}", spread(&by_count, "copy", may_exist)))
+        let read = counted(copies.total_read, "message");
+        tally.decide(format!("{read} read: {}", spread(&events_by_count, "copy", unsent)))
     }
 }
 
-fn number(least: u64, most: u64) -> String {
-    match most {
-        u64::MAX => format!("at least {}", counted(least, "message")),
-        _ if least == most => counted(least, "message"),
-        _ => format!("{least} to {}", counted(most, "message")),
+fn describe_range(min: u64, max: u64) -> String {
+    match max {
+        u64::MAX => format!("at least {}", counted(min, "message")),
+        _ if min == max => counted(min, "message"),
+        _ => format!("{min} to {}", counted(max, "message")),
     }
 }
 
-/// The messages of one topic by event.
-struct Copies<'a> {
-    /// Those that a read has seen; one that is gone later was there.
-    read: BTreeMap<&'a str, BTreeSet<&'a Position>>,
-    /// Read ones without an event id: each may be a copy of any event.
-    nameless: u64,
-    /// Confirmed to a worker, read by nobody, and acknowledged by all that would have kept it.
-    trimmed: BTreeMap<&'a str, BTreeSet<&'a Position>>,
-    /// This broker keeps what was acknowledged, and nothing was deleted.
-    kept: bool,
-    /// The broker's own count of what came in, where it counted from the first message on.
-    came_in: Option<u64>,
-    read_in_all: u64,
-    trimmed_in_all: u64,
+type PositionsByEvent<'a> = BTreeMap<&'a str, BTreeSet<&'a Position>>;
+
+/// The known messages of one topic.
+struct TopicCopies<'a> {
+    /// Messages that any read saw, even if they were removed later.
+    read: PositionsByEvent<'a>,
+    /// The number of messages read without an event id. Each could be a copy of any event.
+    without_id: u64,
+    trimmed: PositionsByEvent<'a>,
+    /// Whether the broker keeps acknowledged messages and has deleted none.
+    is_log_complete: bool,
+    /// The broker's count of incoming messages, unless a fault may have reset it.
+    messages_in: Option<u64>,
+    total_read: u64,
+    total_trimmed: u64,
 }
 
-impl<'a> Copies<'a> {
-    fn of(history: &'a History, scope: &Scope, topic: TopicRole) -> Self {
-        let mut read: BTreeMap<&str, BTreeSet<&Position>> = BTreeMap::new();
-        let mut nameless = BTreeSet::new();
+impl<'a> TopicCopies<'a> {
+    fn new(history: &'a History, scope: &Scope, topic: TopicRole) -> Self {
+        let mut read = PositionsByEvent::new();
+        let mut without_id = BTreeSet::new();
         for entry in written(history, topic) {
             match &entry.event {
                 Some(event) => read.entry(event).or_default().insert(&entry.position),
-                None => nameless.insert(&entry.position),
+                None => without_id.insert(&entry.position),
             };
         }
         let counts = history.counts(topic, ReadWhy::Final);
-        // A log that begins later than at its first message has lost some.
-        let deleted = counts
-            .and_then(|counts| counts.retained.zip(counts.messages_in))
-            .is_some_and(|(retained, came_in)| retained < came_in);
-        let trimmed = trimmed(history, scope, topic, &read);
-        let total = |by: &BTreeMap<&str, BTreeSet<&Position>>| {
-            by.values().map(|copies| copies.len() as u64).sum::<u64>()
+        let messages_in = counts.and_then(|counts| counts.messages_in);
+        let retained = counts.and_then(|counts| counts.retained);
+        let has_deleted =
+            retained.zip(messages_in).is_some_and(|(retained, received)| retained < received);
+        let trimmed = trimmed_messages(history, scope, topic, &read);
+        let total = |by_event: &PositionsByEvent<'_>| {
+            by_event.values().map(|copies| copies.len() as u64).sum::<u64>()
         };
         Self {
-            read_in_all: total(&read) + nameless.len() as u64,
-            trimmed_in_all: total(&trimmed),
+            total_read: total(&read) + without_id.len() as u64,
+            total_trimmed: total(&trimmed),
             trimmed,
             read,
-            nameless: nameless.len() as u64,
-            kept: keeps_acknowledged(history) && !deleted,
-            came_in: counts.filter(|_| counts_on(history)).and_then(|counts| counts.messages_in),
+            without_id: without_id.len() as u64,
+            is_log_complete: keeps_acknowledged(history) && !has_deleted,
+            messages_in: messages_in.filter(|_| counters_survived_faults(history)),
         }
     }
 
     /// Why there may be more copies than were read.
-    fn unseen(&self) -> &'static str {
-        match self.kept {
-            true => "a message without an event id may be another copy",
-            false => "other copies may have been trimmed",
+    fn uncertainty_reason(&self) -> &'static str {
+        if self.is_log_complete {
+            "a message without an event id may be another copy"
+        } else {
+            "other copies may have been trimmed"
         }
     }
 
-    /// The least and the most copies of an event that there can have been.
-    fn between(&self, event: &str) -> (u64, u64) {
-        let copies = |by: &BTreeMap<&str, BTreeSet<&Position>>| {
-            by.get(event).map_or(0, BTreeSet::len) as u64
-        };
-        let (read, trimmed) = (copies(&self.read), copies(&self.trimmed));
-        if self.kept {
-            return (read, read + self.nameless);
+    /// The minimum and maximum number of copies that the event can have had.
+    fn count_range(&self, event: &str) -> (u64, u64) {
+        let read = self.read.get(event).map_or(0, BTreeSet::len) as u64;
+        let trimmed = self.trimmed.get(event).map_or(0, BTreeSet::len) as u64;
+        if self.is_log_complete {
+            return (read, read + self.without_id);
         }
-        let (in_all, trimmed_in_all) = (self.read_in_all, self.trimmed_in_all);
-        match self.came_in {
-            // The broker counted as many as are known by their names: there is no other.
-            Some(came_in) if came_in == in_all + trimmed_in_all => {
-                (read + trimmed, read + trimmed + self.nameless)
+        match self.messages_in {
+            // The known messages explain the broker's whole count, so there are no others.
+            Some(received) if received == self.total_read + self.total_trimmed => {
+                (read + trimmed, read + trimmed + self.without_id)
             }
-            Some(came_in) if came_in >= in_all => (read, read + self.nameless + (came_in - in_all)),
+            Some(received) if received >= self.total_read => {
+                (read, read + self.without_id + (received - self.total_read))
+            }
             _ => (read, u64::MAX),
         }
     }
 }
 
-/// Whether the broker counted from the first message on: a topic that is loaded anew counts from 0
-/// again, and what faults do to workers loads none.
-fn counts_on(history: &History) -> bool {
+/// Whether the broker's counters cover the whole unit. They restart at zero when a topic is
+/// reloaded, which a fault that targets only workers does not cause.
+fn counters_survived_faults(history: &History) -> bool {
     use FaultStage::{Cut, FrameStruck, Frozen, Healed, Held, Killed, Slowed, Triggered};
     use FaultStage::{ServerBack, ServerDown, Signalled};
     history.events().all(|event| match event {
@@ -172,7 +171,7 @@ fn counts_on(history: &History) -> bool {
                 true
             }
             FrameStruck { .. } | Cut { .. } | Slowed { .. } | ServerBack { .. } => true,
-            // Who ends forgets its counters, and who is frozen has them still.
+            // A paused server keeps its counters, but a stopped one loses them.
             ServerDown { then, .. } => then.paused,
             Healed { .. } => history.fault_steps(&step.fault).any(|(_, stage)| {
                 matches!(stage, Frozen { .. } | Cut { .. } | Slowed { .. } | ServerDown { .. })
@@ -183,24 +182,24 @@ fn counts_on(history: &History) -> bool {
     })
 }
 
-/// Publications that were confirmed and that no read has seen, unless somebody would have kept
-/// them: such a claim is refuted, not supported, by a topic without the message.
-fn trimmed<'a>(
+/// Acknowledged publishes that no read saw, so that the broker presumably trimmed them. If a cursor
+/// would have retained the message, its absence refutes the worker's report instead.
+fn trimmed_messages<'a>(
     history: &'a History,
     scope: &Scope,
     topic: TopicRole,
-    read: &BTreeMap<&str, BTreeSet<&Position>>,
-) -> BTreeMap<&'a str, BTreeSet<&'a Position>> {
+    read: &PositionsByEvent<'_>,
+) -> PositionsByEvent<'a> {
     let operations: &[Operation] = match topic {
         TopicRole::Source => &[Operation::Publish, Operation::Redrive],
         TopicRole::DeadLetter => &[Operation::DeadLetter],
-        // The client publishes there by itself, and tells nobody where.
+        // The client library publishes retries internally and reports no position.
         TopicRole::Retry => &[],
     };
     let cursors: Vec<&Cursor> = match topic {
         TopicRole::Source => match final_cursors(history, &scope.destinations) {
             Ok(cursors) => cursors.into_values().collect(),
-            // Whoever's position was not read may be the one who would have kept it.
+            // The cursor that was not read might have retained any message.
             Err(_) => return BTreeMap::new(),
         },
         TopicRole::DeadLetter => {
@@ -209,16 +208,15 @@ fn trimmed<'a>(
         }
         TopicRole::Retry => Vec::new(),
     };
-    let mut trimmed: BTreeMap<&str, BTreeSet<&Position>> = BTreeMap::new();
+    let mut trimmed = PositionsByEvent::new();
     for result in operations.iter().flat_map(|operation| history.results(*operation)) {
         let Some(position) = result.position.as_ref() else { continue };
-        let seen = read.get(result.event.as_str()).is_some_and(|positions| {
-            positions.iter().any(|read| message(read) == message(position))
-        });
-        let held_on = |cursor: &&Cursor| {
-            **cursor != Cursor::Absent && !cursor.acknowledges(&message(position))
-        };
-        if result.outcome == CallOutcome::Ok && !seen && !cursors.iter().any(held_on) {
+        let mut read_positions = read.get(result.event.as_str()).into_iter().flatten();
+        let was_read = read_positions.any(|candidate| message(candidate) == message(position));
+        let is_retained = cursors
+            .iter()
+            .any(|cursor| **cursor != Cursor::Absent && !cursor.acknowledges(&message(position)));
+        if result.outcome == CallOutcome::Ok && !was_read && !is_retained {
             trimmed.entry(&result.event).or_default().insert(position);
         }
     }
