@@ -1,7 +1,5 @@
-//! Check `not_advanced`: the cursor stays behind these events while a fault stands.
-//! Readings of the cursor between a fault's proof and its healing come in; events that it passed
-//! come out.
-//! It must never hold on a reading that was taken before a handler had the events at all.
+//! Check `not_advanced`: the committed offset or cursor stays before the given events while a fault
+//! is active.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -36,68 +34,77 @@ impl Check for NotAdvancedSpec {
             self.of, self.during
         );
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
-        let Some((from, to)) = self.window(history) else {
+        let Some((from_seq, to_seq)) = self.window(history) else {
             return tally.unknown(format!("fault {} was not confirmed active", self.during));
         };
-        let set = history.ids(self.of);
-        let handed_over = history.records().iter().find_map(|record| match &record.event {
-            Event::ClaimAt(at) if at.point == Point::Received && set.contains(&at.event) => {
+        let events = history.ids(self.of);
+        let first_delivery_seq = history.records().iter().find_map(|record| match &record.event {
+            Event::ClaimAt(at) if at.point == Point::Received && events.contains(&at.event) => {
                 is_consumer(history, &at.process).then_some(record.seq)
             }
             _ => None,
         });
-        let readings: Vec<(u64, &str, &Cursor)> =
-            readings(history, scope).filter(|(seq, _, _)| from < *seq && *seq < to).collect();
-        let told = |seq: u64| handed_over.is_some_and(|handed_over| handed_over < seq);
-        if !readings.iter().any(|(seq, _, _)| told(*seq)) {
+        let mut reads = cursor_reads(history, scope);
+        reads.retain(|read| from_seq < read.seq && read.seq < to_seq);
+        // Before a delivery the cursor cannot have advanced, so an earlier read proves nothing.
+        if !first_delivery_seq.is_some_and(|seq| reads.iter().any(|read| seq < read.seq)) {
             return tally.unknown(
                 "no committed offset or cursor was read after any of the events was delivered",
             );
         }
-        let positions = source_positions(history);
-        for event in &set {
-            let Some(positions) = positions.get(event).filter(|positions| !positions.is_empty())
-            else {
+        let positions_by_event = source_positions(history);
+        for event in &events {
+            let positions = positions_by_event.get(event);
+            let Some(positions) = positions.filter(|positions| !positions.is_empty()) else {
                 tally.undecided(event, "its position in the source topic is unknown");
                 continue;
             };
-            for (_, destination, cursor) in &readings {
+            for CursorRead { destination, cursor, .. } in &reads {
                 tally.examined();
                 if positions.iter().any(|position| cursor.acknowledges(position)) {
                     tally.broken_because(event, format!("`{destination}` advanced past it"));
                 }
             }
         }
-        tally.decide(counted(readings.len() as u64, "position read"))
+        tally.decide(counted(reads.len() as u64, "position read"))
     }
 }
 
 impl NotAdvancedSpec {
-    /// From the proof that the piece is absent to its healing, or to the end.
+    /// The sequence numbers at which the `withhold` fault was confirmed and healed. If it was never
+    /// healed, the window has no end.
     fn window(&self, history: &History) -> Option<(u64, u64)> {
-        let mut from = None;
+        let mut from_seq = None;
         for record in history.records() {
             let Event::Fault(step) = &record.event else { continue };
-            match (step.fault == self.during, &step.stage, from) {
-                (true, FaultStage::Withheld { absent: true, .. }, None) => from = Some(record.seq),
-                (true, FaultStage::Healed { .. }, Some(from)) => return Some((from, record.seq)),
+            if step.fault != self.during {
+                continue;
+            }
+            match (&step.stage, from_seq) {
+                (FaultStage::Withheld { absent: true, .. }, None) => from_seq = Some(record.seq),
+                (FaultStage::Healed { .. }, Some(from_seq)) => return Some((from_seq, record.seq)),
                 _ => {}
             }
         }
-        from.map(|from| (from, u64::MAX))
+        Some((from_seq?, u64::MAX))
     }
 }
 
-fn readings<'a>(
-    history: &'a History,
-    scope: &'a Scope,
-) -> impl Iterator<Item = (u64, &'a str, &'a Cursor)> {
-    history.records().iter().filter_map(|record| match &record.event {
+struct CursorRead<'a> {
+    seq: u64,
+    destination: &'a str,
+    cursor: &'a Cursor,
+}
+
+/// The source topic's cursors that the runner read while the scenario ran.
+fn cursor_reads<'a>(history: &'a History, scope: &Scope) -> Vec<CursorRead<'a>> {
+    let reads = history.records().iter().filter_map(|record| match &record.event {
         Event::Stands { topic: TopicRole::Source, destination, why: ReadWhy::During, cursor }
             if scope.destinations.contains(destination) =>
         {
-            Some((record.seq, destination.as_str(), cursor))
+            Some(CursorRead { seq: record.seq, destination, cursor })
         }
         _ => None,
-    })
+    });
+    reads.collect()
 }

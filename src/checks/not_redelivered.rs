@@ -1,7 +1,4 @@
-//! Check `not_redelivered`: what was acknowledged is not handed over again.
-//! ACKs, as the worker reported or the broker showed them, and handings-over come in; events that
-//! came again afterwards come out.
-//! It must never take another message of the event (a redriven copy) for the acknowledged one.
+//! Check `not_redelivered`: an acknowledged message is not delivered again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +9,7 @@ use super::finding::Tally;
 use super::observed::{HandedOver, handed_over, message, other_roles, source_positions};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{CallResult, Event, ReadWhy};
+use crate::evidence::event::{Event, ReadWhy};
 use crate::names::{CallOutcome, EventSet, Grade, Operation, Position, TopicRole};
 
 /// Requires that these events are not redelivered after their ACK.
@@ -51,32 +48,34 @@ impl Check for NotRedeliveredSpec {
             return tally
                 .unknown("worker reports do not distinguish between groups or subscriptions");
         }
-        let handed = handed_over(history);
+        let deliveries_by_event = handed_over(history);
         let acks = match self.since {
-            Since::Reported => reported(history, &handed),
-            Since::Visible => visible(history, scope),
+            Since::Reported => reported_acks(history, &deliveries_by_event),
+            Since::Visible => visible_acks(history, scope),
         };
-        // That nothing came again is the workers' word, unless the broker sent out no more.
-        let claimed: usize = handed.values().map(Vec::len).sum();
-        let sent = history.counts(TopicRole::Source, ReadWhy::Final).and_then(|c| c.messages_out);
-        if self.since == Since::Reported || sent != Some(claimed as u64) {
+        // Deliveries are self-reported, unless the broker's counter confirms their number.
+        let reported: usize = deliveries_by_event.values().map(Vec::len).sum();
+        let counters = history.counts(TopicRole::Source, ReadWhy::Final);
+        let dispatched = counters.and_then(|counters| counters.messages_out);
+        if self.since == Since::Reported || dispatched != Some(reported as u64) {
             tally.rests_on(Grade::Claimed);
         }
         let positions = source_positions(history);
-        let mut came_again = 0;
+        let mut redelivered = 0;
         for event in history.ids(self.of) {
-            let messages = positions.get(&event).map_or(0, BTreeSet::len);
-            let handed = handed.get(event.as_str()).map(Vec::as_slice).unwrap_or_default();
+            let copies = positions.get(&event).map_or(0, BTreeSet::len);
+            let deliveries = deliveries_by_event.get(event.as_str());
             for ack in acks.get(&event).into_iter().flatten() {
                 tally.examined();
-                for later in handed.iter().filter(|later| later.seq > ack.seq) {
-                    match ack.is_of(later, messages) {
+                for delivery in deliveries.into_iter().flatten() {
+                    if delivery.seq <= ack.seq {
+                        continue;
+                    }
+                    match ack.is_same_message(delivery, copies) {
                         Some(true) => {
-                            came_again += 1;
-                            tally.broken_because(
-                                &event,
-                                format!("redelivered to {}", later.at.process),
-                            );
+                            redelivered += 1;
+                            let process = &delivery.at.process;
+                            tally.broken_because(&event, format!("redelivered to {process}"));
                         }
                         Some(false) => {}
                         None => {
@@ -86,91 +85,87 @@ impl Check for NotRedeliveredSpec {
                 }
             }
         }
-        tally.decide(format!("deliveries after an ACK: {came_again} of {claimed}"))
+        tally.decide(format!("deliveries after an ACK: {redelivered} of {reported}"))
     }
 }
 
-/// The first ACK of one message of an event.
-struct Acked {
-    /// Number of the record that shows it.
+/// The first ACK of one message. An event can have several messages, for example after a redrive.
+struct FirstAck {
     seq: u64,
-    /// The message, if it is known.
     position: Option<Position>,
 }
 
-impl Acked {
-    /// Whether this is the message that was handed over. Without a position it is the same one only
-    /// where no two `messages` of the event are known.
-    fn is_of(&self, handed: &HandedOver<'_>, messages: usize) -> Option<bool> {
-        match (&self.position, handed.at.position.as_ref().map(message)) {
-            (Some(acked), Some(handed)) => Some(*acked == handed),
-            _ => (messages < 2).then_some(true),
+impl FirstAck {
+    /// Whether the delivery is of the acknowledged message. Without both positions, that is known
+    /// only if the event has fewer than two `copies` in the topic.
+    fn is_same_message(&self, delivery: &HandedOver<'_>, copies: usize) -> Option<bool> {
+        match (&self.position, &delivery.at.position) {
+            (Some(acked), Some(delivered)) => Some(*acked == message(delivered)),
+            _ => (copies < 2).then_some(true),
         }
     }
 }
 
-/// First ACKs by event, from records in their order.
-#[derive(Default)]
-struct Acks(BTreeMap<String, Vec<Acked>>);
+type AcksByEvent = BTreeMap<String, Vec<FirstAck>>;
 
-impl Acks {
-    fn add(&mut self, event: &str, seq: u64, position: Option<Position>) {
-        let of = self.0.entry(event.to_owned()).or_default();
-        if of.iter().all(|known| known.position != position) {
-            of.push(Acked { seq, position });
-        }
+fn add_if_first(acks: &mut AcksByEvent, event: &str, seq: u64, position: Option<Position>) {
+    let event_acks = acks.entry(event.to_owned()).or_default();
+    if event_acks.iter().all(|ack| ack.position != position) {
+        event_acks.push(FirstAck { seq, position });
     }
 }
 
-fn reported(
+/// The ACK calls that consumers reported as successful.
+fn reported_acks(
     history: &History,
-    handed: &BTreeMap<&str, Vec<HandedOver<'_>>>,
-) -> BTreeMap<String, Vec<Acked>> {
-    let others = other_roles(history);
-    let mut acks = Acks::default();
+    deliveries_by_event: &BTreeMap<&str, Vec<HandedOver<'_>>>,
+) -> AcksByEvent {
+    let non_consumers = other_roles(history);
+    let mut acks = AcksByEvent::new();
     for record in history.records() {
         let Event::ClaimResult(result) = &record.event else { continue };
         let is_ack = result.operation == Operation::Ack && result.outcome == CallOutcome::Ok;
-        if !is_ack || others.contains(&result.process) {
+        if !is_ack || non_consumers.contains(&result.process) {
             continue;
         }
-        let mut of = handed.get(result.event.as_str()).into_iter().flatten();
-        // The handing-over that it belongs to says which message it was.
-        let its_own = of.rfind(|one| one.seq < record.seq && belongs(result, one));
-        let position = its_own.and_then(|one| one.at.position.as_ref()).map(message);
-        acks.add(&result.event, record.seq, position);
+        // The message's position comes from the delivery that this call acknowledges.
+        let mut deliveries = deliveries_by_event.get(result.event.as_str()).into_iter().flatten();
+        let delivery = deliveries.rfind(|delivery| {
+            delivery.seq < record.seq
+                && delivery.at.process == result.process
+                && result.delivery.is_none_or(|ordinal| ordinal == delivery.at.delivery)
+        });
+        let position = delivery.and_then(|delivery| delivery.at.position.as_ref()).map(message);
+        add_if_first(&mut acks, &result.event, record.seq, position);
     }
-    acks.0
+    acks
 }
 
-fn belongs(result: &CallResult, handed: &HandedOver<'_>) -> bool {
-    handed.at.process == result.process
-        && result.delivery.is_none_or(|delivery| delivery == handed.at.delivery)
-}
-
-/// Looks of the runner at the broker while the story went on.
-fn visible(history: &History, scope: &Scope) -> BTreeMap<String, Vec<Acked>> {
-    let positions = source_positions(history);
-    let mut acks = Acks::default();
+/// The ACKs that the runner saw on the broker while the scenario ran.
+fn visible_acks(history: &History, scope: &Scope) -> AcksByEvent {
+    let positions_by_event = source_positions(history);
+    let mut acks = AcksByEvent::new();
     for record in history.records() {
         match &record.event {
             Event::Probe(probe)
                 if probe.acked == Some(true) && scope.destinations.contains(&probe.destination) =>
             {
                 let position = probe.position.as_ref().map(message);
-                acks.add(&probe.event, record.seq, position);
+                add_if_first(&mut acks, &probe.event, record.seq, position);
             }
             Event::Stands { topic: TopicRole::Source, destination, why, cursor }
                 if *why == ReadWhy::During && scope.destinations.contains(destination) =>
             {
-                for (event, positions) in &positions {
-                    for position in positions.iter().filter(|p| cursor.acknowledges(p)) {
-                        acks.add(event, record.seq, Some(position.clone()));
+                for (event, positions) in &positions_by_event {
+                    for position in positions {
+                        if cursor.acknowledges(position) {
+                            add_if_first(&mut acks, event, record.seq, Some(position.clone()));
+                        }
                     }
                 }
             }
             _ => {}
         }
     }
-    acks.0
+    acks
 }

@@ -1,6 +1,5 @@
-//! Check `numbers`: what the report of a cell counts, held against what a person takes it for.
-//! Totals and longest ages come in as the report has them; numbers outside their bounds come out.
-//! It must never take one of them for another: that is what it is there to show.
+//! Check `numbers`: the metrics in a cell's report are within the scenario's bounds. This file also
+//! computes the totals and durations among those metrics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,9 +57,9 @@ pub struct NumbersSpec {
 }
 
 impl NumbersSpec {
-    /// Every number that is expected, by its name.
+    /// The bounds that are set, with the names of their metrics.
     pub fn bounds(&self) -> Vec<(&'static str, Bound)> {
-        let all = [
+        let bounds = [
             ("deliveries", self.deliveries),
             ("effects", self.effects),
             ("dead_letters_unresolved", self.dead_letters_unresolved),
@@ -72,7 +71,7 @@ impl NumbersSpec {
             ("undelivered_ms", self.undelivered_ms),
             ("recovery_ms", self.recovery_ms),
         ];
-        all.into_iter().filter_map(|(name, bound)| Some((name, bound?))).collect()
+        bounds.into_iter().filter_map(|(name, bound)| Some((name, bound?))).collect()
     }
 }
 
@@ -93,9 +92,9 @@ pub(crate) struct Metrics {
     pub unread: Option<String>,
     pub deliveries: u64,
     pub effects: u64,
-    /// An event is listed once for each destination.
+    /// Unresolved events, listed once for each destination.
     pub unresolved: Vec<String>,
-    /// Events whose dead letter still waits.
+    /// Events with an unresolved dead letter.
     pub waiting: BTreeSet<String>,
     pub longest: Longest,
 }
@@ -103,30 +102,31 @@ pub(crate) struct Metrics {
 impl Metrics {
     pub(crate) fn of(history: &History, scope: &Scope) -> Self {
         let accounts = shared_accounts(history, scope);
-        let events = |is: fn(&Account) -> bool| -> Vec<String> {
-            let all = accounts.iter().flat_map(|all| all.iter());
-            all.filter(|(_, own)| is(own)).map(|((event, _), _)| event.clone()).collect()
+        let events_where = |predicate: fn(&Account) -> bool| -> Vec<String> {
+            let accounts = accounts.iter().flat_map(|by_event| by_event.iter());
+            let matching = accounts.filter(|(_, account)| predicate(account));
+            matching.map(|((event, _), _)| event.clone()).collect()
         };
         Self {
             deliveries: deliveries(history),
-            effects: history.cached(changes).values().map(|own| own.made).sum(),
-            unresolved: events(Account::is_unresolved),
-            waiting: events(Account::waits_dead).into_iter().collect(),
+            effects: history.cached(changes).values().map(|changes| changes.made).sum(),
+            unresolved: events_where(Account::is_unresolved),
+            waiting: events_where(Account::waits_dead).into_iter().collect(),
             longest: longest(history),
             unread: accounts.err(),
         }
     }
 
-    pub(crate) fn merge(&mut self, other: Self) {
-        self.unread = self.unread.take().or(other.unread);
-        self.deliveries += other.deliveries;
-        self.effects += other.effects;
-        self.unresolved.extend(other.unresolved);
-        self.waiting.extend(other.waiting);
+    pub(crate) fn merge(&mut self, slice: Self) {
+        self.unread = self.unread.take().or(slice.unread);
+        self.deliveries += slice.deliveries;
+        self.effects += slice.effects;
+        self.unresolved.extend(slice.unresolved);
+        self.waiting.extend(slice.waiting);
         self.longest = Longest {
-            retry_ms: self.longest.retry_ms.max(other.longest.retry_ms),
-            dlq_ms: self.longest.dlq_ms.max(other.longest.dlq_ms),
-            ack_latency_ms: self.longest.ack_latency_ms.max(other.longest.ack_latency_ms),
+            retry_ms: self.longest.retry_ms.max(slice.longest.retry_ms),
+            dlq_ms: self.longest.dlq_ms.max(slice.longest.dlq_ms),
+            ack_latency_ms: self.longest.ack_latency_ms.max(slice.longest.ack_latency_ms),
         };
     }
 }
@@ -137,132 +137,134 @@ impl NumbersSpec {
         let expected: Vec<String> =
             bounds.iter().map(|(name, bound)| format!("{name}: {bound}")).collect();
         let mut tally = Tally::new(self.name(), expected.join(", "), Grade::Ledger);
-        let Metrics { unread, unresolved, waiting, longest, .. } = metrics;
-        if let Some(why) = unread {
-            return tally.unknown(why);
+        if let Some(reason) = &metrics.unread {
+            return tally.unknown(reason);
         }
         let mut observed = Vec::new();
         for (name, bound) in bounds {
-            let (number, of): (Option<u64>, Vec<&String>) = match name {
-                "deliveries" => (Some(metrics.deliveries), Vec::new()),
-                "effects" => (Some(metrics.effects), Vec::new()),
-                "unresolved" => (Some(unresolved.len() as u64), unresolved.iter().collect()),
-                "dead_letters_unresolved" => (Some(waiting.len() as u64), waiting.iter().collect()),
-                "retry_ms" => (longest.retry_ms, Vec::new()),
-                "dlq_ms" => (longest.dlq_ms, Vec::new()),
-                "ack_latency_ms" => (longest.ack_latency_ms, Vec::new()),
-                "unconfirmed_ms" => (outages.unconfirmed_ms, Vec::new()),
-                "undelivered_ms" => (outages.undelivered_ms, Vec::new()),
-                _ => (outages.recovery_ms, Vec::new()),
+            let events: Vec<&String> = match name {
+                "unresolved" => metrics.unresolved.iter().collect(),
+                "dead_letters_unresolved" => metrics.waiting.iter().collect(),
+                _ => Vec::new(),
+            };
+            let value = match name {
+                "deliveries" => Some(metrics.deliveries),
+                "effects" => Some(metrics.effects),
+                "unresolved" | "dead_letters_unresolved" => Some(events.len() as u64),
+                "retry_ms" => metrics.longest.retry_ms,
+                "dlq_ms" => metrics.longest.dlq_ms,
+                "ack_latency_ms" => metrics.longest.ack_latency_ms,
+                "unconfirmed_ms" => outages.unconfirmed_ms,
+                "undelivered_ms" => outages.undelivered_ms,
+                _ => outages.recovery_ms,
             };
             if name == "deliveries" || name.ends_with("_ms") {
                 tally.rests_on(Grade::Claimed);
             }
-            let Some(number) = number else {
+            let Some(value) = value else {
                 tally.doubt(format!("{name}: no samples to measure"));
                 continue;
             };
             tally.examined();
-            observed.push(format!("{name}: {number}"));
-            if bound.admits(number) {
+            observed.push(format!("{name}: {value}"));
+            if bound.admits(value) {
                 continue;
             }
-            // Too few of something is no event's.
-            match of.is_empty() {
-                true => tally.breach(format!("{name} is {number}")),
-                false => of.into_iter().for_each(|event| tally.broken_because(event, name)),
+            // A total, a duration or a count of zero cannot be attributed to any event.
+            if events.is_empty() {
+                tally.breach(format!("{name} is {value}"));
+            }
+            for event in events {
+                tally.broken_because(event, name);
             }
         }
         tally.decide(observed.join(", "))
     }
 }
 
-/// Handings-over to consumers, as their workers claim them or as links show them.
+/// The number of deliveries to consumers, as reported by workers or seen by the proxy.
 pub fn deliveries(history: &History) -> u64 {
     history.cached(super::deliveries::claims).values().sum()
 }
 
-/// Longest ages by the runner's clock; absent where nothing of the kind happened.
+/// The longest durations of a history, by the runner's clock. Each is `None` without a sample.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Longest {
-    /// From the first to the last handing-over of one event.
+    /// From the first to the last delivery of one event.
     pub retry_ms: Option<u64>,
-    /// From a dead letter's publication to its redrive, or to the final reads where nobody redrove
-    /// it.
+    /// From publishing a dead letter to its redrive, or to the final reads if it was not redriven.
     pub dlq_ms: Option<u64>,
-    /// From an effect's commit to the return of its ACK.
+    /// From an effect's commit until its ACK call returned.
     pub ack_latency_ms: Option<u64>,
 }
 
-/// The longest ages of a history.
 pub fn longest(history: &History) -> Longest {
-    let (mut stretches, others) = (Stretches::default(), other_roles(history));
+    let non_consumers = other_roles(history);
+    let mut timers = EventTimers::default();
     for record in history.records() {
         match &record.event {
-            Event::ClaimAt(at) if !others.contains(&at.process) => {
-                stretches.point(record.at_us, at);
+            Event::ClaimAt(at) if !non_consumers.contains(&at.process) => {
+                timers.on_failpoint(at, record.at_us);
             }
             Event::ClaimResult(result) if result.outcome == CallOutcome::Ok => {
                 match result.operation {
                     Operation::DeadLetter => {
-                        stretches.buried.entry(&result.event).or_insert(record.at_us);
+                        timers.dead_lettered_us.entry(&result.event).or_insert(record.at_us);
                     }
                     Operation::Redrive => {
-                        let since_us = stretches.buried.remove(result.event.as_str());
-                        longer(&mut stretches.longest.dlq_ms, since_us, record.at_us);
+                        let since_us = timers.dead_lettered_us.remove(result.event.as_str());
+                        keep_longest(&mut timers.maxima.dlq_ms, since_us, record.at_us);
                     }
                     _ => {}
                 }
             }
             Event::Settle { step: SettleStep::FinalReads, .. } => {
-                for since_us in std::mem::take(&mut stretches.buried).into_values() {
-                    longer(&mut stretches.longest.dlq_ms, Some(since_us), record.at_us);
+                for since_us in std::mem::take(&mut timers.dead_lettered_us).into_values() {
+                    keep_longest(&mut timers.maxima.dlq_ms, Some(since_us), record.at_us);
                 }
             }
             _ => {}
         }
     }
-    stretches.longest
+    timers.maxima
 }
 
+/// The start times of the durations that are being measured, by event.
 #[derive(Default)]
-struct Stretches<'a> {
-    received: FxHashMap<&'a str, u64>,
-    committed: BTreeMap<&'a str, (u64, &'a At)>,
-    buried: BTreeMap<&'a str, u64>,
-    longest: Longest,
+struct EventTimers<'a> {
+    first_delivery_us: FxHashMap<&'a str, u64>,
+    last_commit: BTreeMap<&'a str, (u64, &'a At)>,
+    dead_lettered_us: BTreeMap<&'a str, u64>,
+    maxima: Longest,
 }
 
-impl<'a> Stretches<'a> {
-    fn point(&mut self, at_us: u64, at: &'a At) {
+impl<'a> EventTimers<'a> {
+    fn on_failpoint(&mut self, at: &'a At, at_us: u64) {
+        let event = at.event.as_str();
         match at.point {
             Point::Received => {
-                let first = self.received.insert(&at.event, at_us);
-                if let Some(first_us) = first {
-                    longer(&mut self.longest.retry_ms, Some(first_us), at_us);
-                    self.received.insert(&at.event, first_us);
-                }
+                let since_us = self.first_delivery_us.get(event).copied();
+                keep_longest(&mut self.maxima.retry_ms, since_us, at_us);
+                self.first_delivery_us.entry(event).or_insert(at_us);
             }
             Point::EffectCommitted => {
-                self.committed.insert(&at.event, (at_us, at));
+                self.last_commit.insert(event, (at_us, at));
             }
             Point::AckReturned => {
-                let of_the_same = |(_, committed): &&(u64, &At)| {
-                    committed.process == at.process && committed.delivery == at.delivery
-                };
-                let since = self.committed.get(at.event.as_str()).filter(of_the_same);
-                let since_us = since.map(|(since_us, _)| *since_us);
-                longer(&mut self.longest.ack_latency_ms, since_us, at_us);
+                if let Some(&(commit_us, commit)) = self.last_commit.get(event)
+                    && commit.process == at.process
+                    && commit.delivery == at.delivery
+                {
+                    keep_longest(&mut self.maxima.ack_latency_ms, Some(commit_us), at_us);
+                }
             }
             _ => {}
         }
     }
 }
 
-/// Keeps the longer one.
-pub(super) fn longer(longest_ms: &mut Option<u64>, since_us: Option<u64>, at_us: u64) {
-    if let Some(since_us) = since_us {
-        let took_ms = at_us.saturating_sub(since_us) / 1000;
-        *longest_ms = Some(longest_ms.map_or(took_ms, |longest| longest.max(took_ms)));
-    }
+/// Raises `longest_ms` to the time from `since_us`, if there is one, to `at_us`.
+pub(super) fn keep_longest(longest_ms: &mut Option<u64>, since_us: Option<u64>, at_us: u64) {
+    let elapsed_ms = since_us.map(|since_us| at_us.saturating_sub(since_us) / 1000);
+    *longest_ms = elapsed_ms.max(*longest_ms);
 }

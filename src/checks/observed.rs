@@ -1,6 +1,5 @@
-//! Questions about a history that several checks ask and that need more than one kind of record.
-//! A sealed history comes in; facts of the ledger and the broker come out, with no rule applied.
-//! It must never decide anything, and never take a worker's word where an outside record exists.
+//! Queries over a history that several checks share. They apply no rules, and prefer the runner's
+//! reads of the database and the broker to the reports of workers.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,29 +16,29 @@ use crate::evidence::event::{
 use crate::names::{CallOutcome, Operation, Place, Point, Position, Role, RowStatus, TopicRole};
 use crate::spec::chaos::ChaosSpec;
 
-/// An event and the destination that must have its own effect of it.
+/// An event id, and a consumer group or subscription that must process the event.
 pub type EventAt = (String, String);
 
-/// Whether a step of settle was done; `None` if it was never recorded.
+/// Whether a step of settling succeeded, or `None` if it was never recorded.
 pub fn settle_step(history: &History, step: SettleStep) -> Option<bool> {
     history.global_events().rev().find_map(|event| match event {
-        Event::Settle { step: s, done, .. } if *s == step => Some(*done),
+        Event::Settle { step: recorded, done, .. } if *recorded == step => Some(*done),
         _ => None,
     })
 }
 
-/// Whether ledger and broker were read to their ends after everything had stopped.
+/// Whether the database and the broker were read in full after all workers had stopped.
 pub fn final_reads_done(history: &History) -> bool {
     settle_step(history, SettleStep::FinalReads) == Some(true)
 }
 
-/// Messages of a topic that any read has seen: a part of a log proves that its entries were there.
-/// Those of aborted transactions are none.
+/// A topic's messages from all reads, except aborted ones. Even a partial read proves that its
+/// messages existed. A message appears once for each read that saw it.
 pub fn entries(history: &History, topic: TopicRole) -> impl Iterator<Item = &LogEntry> {
     written(history, topic).filter(|entry| !entry.aborted)
 }
 
-/// The same with what aborted transactions have written: it stays in the log.
+/// A topic's messages from all reads, with those that aborted transactions left in the log.
 pub fn written(history: &History, topic: TopicRole) -> impl Iterator<Item = &LogEntry> {
     history.events().filter_map(move |event| match event {
         Event::LogEntry(entry) if entry.topic == topic => Some(entry),
@@ -47,26 +46,28 @@ pub fn written(history: &History, topic: TopicRole) -> impl Iterator<Item = &Log
     })
 }
 
-/// The [`entries`] of one event in the source topic.
+/// The committed messages of one event in the source topic.
 pub(super) fn source_entries<'a>(history: &'a History, event: &str) -> Vec<&'a LogEntry> {
-    let entries = history.about(event).filter_map(|record| match &record.event {
+    let messages = history.about(event).filter_map(|record| match &record.event {
         Event::LogEntry(entry) if entry.topic == TopicRole::Source => Some(entry),
         _ => None,
     });
-    entries.filter(|entry| !entry.aborted).collect()
+    messages.filter(|entry| !entry.aborted).collect()
 }
 
-/// Whether this broker keeps what was acknowledged (Kafka's log does; Pulsar with retention 0
-/// trims it).
+fn source_and_dlq_entries(history: &History) -> impl Iterator<Item = &LogEntry> {
+    entries(history, TopicRole::Source).chain(entries(history, TopicRole::DeadLetter))
+}
+
+/// Whether the broker retains acknowledged messages. Kafka does; Pulsar with retention 0 does not.
 pub fn keeps_acknowledged(history: &History) -> bool {
-    let read = entries(history, TopicRole::Source).chain(entries(history, TopicRole::DeadLetter));
-    let read = read.map(|entry| &entry.position);
+    let read = source_and_dlq_entries(history).map(|entry| &entry.position);
     let confirmed =
         history.results(Operation::Publish).filter_map(|result| result.position.as_ref());
     read.chain(confirmed).any(|position| position.place.broker().semantics().keeps_acknowledged)
 }
 
-/// The message that a position is in: batches are acknowledged and read as a whole.
+/// The position without its Pulsar batch index, because a batch is acknowledged and read whole.
 pub fn message(position: &Position) -> Position {
     let place = match position.place {
         Place::Entry { ledger, entry, .. } => Place::Entry { ledger, entry, batch: None },
@@ -75,95 +76,98 @@ pub fn message(position: &Position) -> Position {
     Position { topic: position.topic.clone(), place }
 }
 
-/// Where each event stands in the source topic: what was confirmed, and what was read.
+/// Each event's positions in the source topic, from producer acknowledgments and from reads.
 pub fn source_positions(history: &History) -> BTreeMap<String, BTreeSet<Position>> {
     let confirmed = history.cached(History::confirmed);
-    let mut positions: BTreeMap<String, BTreeSet<Position>> = confirmed
+    let mut positions_by_event: BTreeMap<String, BTreeSet<Position>> = confirmed
         .iter()
-        .map(|(event, own)| (event.clone(), own.iter().map(message).collect()))
+        .map(|(event, positions)| (event.clone(), positions.iter().map(message).collect()))
         .collect();
     for entry in entries(history, TopicRole::Source) {
         if let Some(event) = &entry.event {
-            positions.entry(event.clone()).or_default().insert(message(&entry.position));
+            positions_by_event.entry(event.clone()).or_default().insert(message(&entry.position));
         }
     }
-    positions
+    positions_by_event
 }
 
-/// Where each destination stood in the source topic at the end.
-///
-/// # Errors
-/// The name of the first destination whose position was not read.
+/// Each destination's final committed offset or cursor in the source topic. The error names the
+/// first destination for which none was read.
 pub fn final_cursors<'a>(
     history: &'a History,
     destinations: &'a BTreeSet<String>,
 ) -> Result<BTreeMap<&'a str, &'a Cursor>, String> {
-    let cursor = |destination: &'a String| {
-        let stands = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
-        let stands = stands.ok_or_else(|| {
-            format!("the committed offset or cursor of `{destination}` was not read")
-        })?;
-        Ok((destination.as_str(), stands))
-    };
-    destinations.iter().map(cursor).collect()
+    let mut cursors = BTreeMap::new();
+    for destination in destinations {
+        let Some(cursor) = history.cursor(TopicRole::Source, destination, ReadWhy::Final) else {
+            return Err(format!("the committed offset or cursor of `{destination}` was not read"));
+        };
+        cursors.insert(destination.as_str(), cursor);
+    }
+    Ok(cursors)
 }
 
-/// Messages on a client's retry topic that it would still be handed, each with its destination.
+/// The messages on the retry topic that are unacknowledged at the end, each with its destination.
 pub fn put_off(history: &History) -> Vec<(&LogEntry, &str)> {
     let log = history.log(TopicRole::Retry, ReadWhy::Final).unwrap_or_default();
-    let cursors = history.global_events().filter_map(|event| match event {
-        Event::Stands { topic: TopicRole::Retry, destination, why: ReadWhy::Final, cursor } => {
-            Some((destination.as_str(), cursor))
+    let mut backlog = Vec::new();
+    for event in history.global_events() {
+        if let Event::Stands { topic: TopicRole::Retry, destination, why, cursor } = event
+            && *why == ReadWhy::Final
+        {
+            let unacked = log.iter().filter(|entry| !cursor.acknowledges(&entry.position));
+            backlog.extend(unacked.map(|entry| (*entry, destination.as_str())));
         }
-        _ => None,
-    });
-    let left = |(destination, cursor): (_, &Cursor)| {
-        let left = log.iter().filter(|entry| !cursor.acknowledges(&entry.position));
-        left.map(|entry| (*entry, destination)).collect::<Vec<_>>()
-    };
-    cursors.flat_map(left).collect()
+    }
+    backlog
 }
 
-/// Whether it is known that an event was published.
+/// Whether an event is known to have been published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Publication {
-    /// The broker confirmed it to the producer.
+    /// The broker acknowledged it to the producer.
     Confirmed,
-    /// No confirmation, but the broker holds it, it had an effect, or an application has committed
-    /// it and owes the message.
+    /// There was no acknowledgment, but the broker has the event, it had an effect, or an
+    /// application committed it and must publish it.
     Found,
-    /// Neither: it may exist, and is never lost.
+    /// It may or may not have been published, so it never counts as lost.
     Unknown,
-    /// Every attempt ended with a definite error, and the broker does not hold it.
+    /// Every attempt ended with a definite error, and the broker does not have it.
     Refused,
 }
 
-/// What is known about the publication of every planned event.
+/// The publish status of every planned event.
 pub fn publications(history: &History) -> BTreeMap<String, Publication> {
-    let published = history.results(Operation::Publish);
-    let (confirmed, failed): (Vec<_>, Vec<_>) =
-        published.partition(|result| result.outcome == CallOutcome::Ok);
-    let confirmed: FxHashSet<_> = confirmed.iter().map(|result| result.event.as_str()).collect();
-    let found: LazyCell<FxHashSet<_>, _> = LazyCell::new(|| {
-        let read =
-            entries(history, TopicRole::Source).chain(entries(history, TopicRole::DeadLetter));
-        read.filter_map(|entry| entry.event.as_deref())
+    let mut confirmed: FxHashSet<&str> = FxHashSet::default();
+    let mut always_refused: BTreeMap<&str, bool> = BTreeMap::new();
+    for result in history.results(Operation::Publish) {
+        if result.outcome == CallOutcome::Ok {
+            confirmed.insert(&result.event);
+        } else {
+            let is_refused = result.outcome == CallOutcome::Error;
+            *always_refused.entry(&result.event).or_insert(true) &= is_refused;
+        }
+    }
+    let observed: LazyCell<FxHashSet<_>, _> = LazyCell::new(|| {
+        source_and_dlq_entries(history)
+            .filter_map(|entry| entry.event.as_deref())
             .chain(history.audit(ReadWhy::Final).map(|row| row.event.as_str()))
             .chain(ordered(history).into_keys())
             .chain(outbox_rows(history).into_keys())
             .collect()
     });
-    let mut refused: BTreeMap<&str, bool> = BTreeMap::new();
-    for result in failed {
-        *refused.entry(&result.event).or_insert(true) &= result.outcome == CallOutcome::Error;
-    }
-    let publication = |event: &str| match confirmed.contains(event) {
-        true => Publication::Confirmed,
-        false if found.contains(event) => Publication::Found,
-        false if refused.get(event) == Some(&true) => Publication::Refused,
-        false => Publication::Unknown,
+    let status_of = |event: &str| {
+        if confirmed.contains(event) {
+            Publication::Confirmed
+        } else if observed.contains(event) {
+            Publication::Found
+        } else if always_refused.get(event) == Some(&true) {
+            Publication::Refused
+        } else {
+            Publication::Unknown
+        }
     };
-    history.planned().map(|p| (p.event.clone(), publication(&p.event))).collect()
+    history.planned().map(|planned| (planned.event.clone(), status_of(&planned.event))).collect()
 }
 
 impl Publication {
@@ -176,69 +180,70 @@ impl Publication {
 /// Whether the faults of a chaos schedule may have kept this event from being published.
 pub(super) fn is_unsent_in_chaos(history: &History, scope: &Scope, event: &str) -> bool {
     ChaosSpec::of(&scope.faults).is_some()
-        && history.cached(publications).get(event).is_some_and(|own| own.may_be_unsent(scope))
+        && history.cached(publications).get(event).is_some_and(|status| status.may_be_unsent(scope))
 }
 
-/// Events by their key, in the order of the workload; those that may not exist are left out.
+/// The events that are known to have been published, by key and in workload order.
 pub fn published_by_key(history: &History) -> BTreeMap<&str, Vec<&PlannedEvent>> {
-    let publications = history.cached(publications);
-    let mut keys: BTreeMap<&str, Vec<&PlannedEvent>> = BTreeMap::new();
+    let statuses = history.cached(publications);
+    let mut events_by_key: BTreeMap<&str, Vec<&PlannedEvent>> = BTreeMap::new();
     for planned in history.planned() {
-        if matches!(publications[&planned.event], Publication::Confirmed | Publication::Found) {
-            keys.entry(&planned.key).or_default().push(planned);
+        if matches!(statuses[&planned.event], Publication::Confirmed | Publication::Found) {
+            events_by_key.entry(&planned.key).or_default().push(planned);
         }
     }
-    keys
+    events_by_key
 }
 
-/// Events that an application has committed in its own domain, with the transactions that did.
+/// By event, the transactions in which an application committed its business change.
 pub fn ordered(history: &History) -> BTreeMap<&str, BTreeSet<i64>> {
-    let mut ordered: BTreeMap<&str, BTreeSet<i64>> = BTreeMap::new();
+    let mut transactions: BTreeMap<&str, BTreeSet<i64>> = BTreeMap::new();
     for event in history.events() {
         if let Event::Ordered { event, transaction } = event {
-            ordered.entry(event).or_default().insert(*transaction);
+            transactions.entry(event).or_default().insert(*transaction);
         }
     }
-    ordered
+    transactions
 }
 
-/// One committed status of an outbox row.
+/// A status of an outbox row, and the transaction that committed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RowStep {
     pub status: RowStatus,
     pub transaction: i64,
 }
 
-/// The way of each event's row through its outbox.
+/// By event, the statuses of its outbox row in commit order.
 pub fn outbox_rows(history: &History) -> BTreeMap<&str, Vec<RowStep>> {
-    let mut rows: BTreeMap<&str, Vec<RowStep>> = BTreeMap::new();
+    let mut transitions: BTreeMap<&str, Vec<RowStep>> = BTreeMap::new();
     for event in history.events() {
         if let Event::OutboxRow { event, status, transaction, .. } = event {
-            let step = RowStep { status: *status, transaction: *transaction };
-            rows.entry(event).or_default().push(step);
+            let transition = RowStep { status: *status, transaction: *transaction };
+            transitions.entry(event).or_default().push(transition);
         }
     }
-    rows
+    transitions
 }
 
-/// What the audit trail shows of one event for one destination.
+/// A summary of the audit rows of one event and destination.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Changes {
-    /// Changes of the domain by different handlings.
+    /// The number of effects. An update or delete of an effect by another transaction counts too,
+    /// because a handler that overwrites its effect is not idempotent.
     pub made: u64,
-    /// Effect rows that still stand. A program's update or delete of an older row counts as one.
+    /// The effect rows that still exist. A service's update or delete of an older row counts as 1.
     pub standing: u64,
-    /// Transactions that inserted an effect row.
+    /// The transactions that inserted an effect row.
     inserted_by: BTreeSet<i64>,
-    /// Whether a row was inserted or updated, so that a delete takes that effect back.
+    /// Whether a row was inserted or updated, in which case a delete undoes that effect.
     has_written: bool,
-    /// Workers that made them, as their connections named themselves.
+    /// The processes that made the changes, by the `application_name` of their connections.
     pub applications: BTreeSet<String>,
 }
 
 impl Changes {
-    /// A reference worker's effect is always an insert, but a program's can be any change.
-    fn add(&mut self, row: &AuditRow, by_program: bool) {
+    /// A reference worker's effect is always an insert, but a service's can be any change.
+    fn add(&mut self, row: &AuditRow, by_service: bool) {
         self.applications.insert(row.application.clone());
         match row.operation.as_str() {
             "INSERT" => {
@@ -246,9 +251,9 @@ impl Changes {
                 self.standing += 1;
                 self.inserted_by.insert(row.transaction);
             }
-            // What a handling corrects in its own transaction is a part of its one effect.
+            // An update in the inserting transaction is part of the same effect.
             "UPDATE" if self.inserted_by.contains(&row.transaction) => {}
-            "DELETE" if by_program && !self.has_written => {
+            "DELETE" if by_service && !self.has_written => {
                 self.made += 1;
                 self.standing = 1;
             }
@@ -258,41 +263,41 @@ impl Changes {
             }
             _ => {
                 self.made += 1;
-                self.standing = self.standing.max(u64::from(by_program));
+                self.standing = self.standing.max(u64::from(by_service));
             }
         }
         self.has_written |= row.operation != "DELETE";
     }
 }
 
-/// Changes of the domain by event and destination, by the final read of the audit trail.
-///
-/// An effect is an inserted row. An update or delete of one by *another* transaction changes the
-/// domain once more, so it counts too: a handler that overwrites its effect is no idempotent one.
+/// The database changes of each event and destination, from the final read of the audit table.
 pub fn changes(history: &History) -> BTreeMap<EventAt, Changes> {
-    changed_by(history, history.audit(ReadWhy::Final).collect())
+    summarize_audit_rows(history, history.audit(ReadWhy::Final).collect())
 }
 
-/// The changes of one event, for each destination.
+/// The database changes of one event, for each destination.
 pub(super) fn changes_of(history: &History, event: &str) -> Vec<Changes> {
-    let all = history.cached(changes);
-    let own = all.range((event.to_owned(), String::new())..);
-    own.take_while(|((id, _), _)| id == event).map(|(_, changes)| changes.clone()).collect()
+    let summaries = history.cached(changes);
+    summaries
+        .range((event.to_owned(), String::new())..)
+        .take_while(|((id, _), _)| id == event)
+        .map(|(_, summary)| summary.clone())
+        .collect()
 }
 
-/// The processes that changed the database for an event, as their connections named themselves.
+/// The processes that changed the database for an event, by their `application_name`.
 pub(super) fn writers_of(history: &History, event: &str) -> BTreeSet<String> {
-    changes_of(history, event).into_iter().flat_map(|changes| changes.applications).collect()
+    changes_of(history, event).into_iter().flat_map(|summary| summary.applications).collect()
 }
 
-/// The [`changes`] when a phase had ended; none if the audit trail was not read then.
+/// The database changes at the end of a phase, or `None` if the audit table was not read then.
 pub fn changes_after(history: &History, phase: &str) -> Option<BTreeMap<EventAt, Changes>> {
     let mut rows = Vec::new();
     for event in history.events() {
         match event {
             Event::AuditRow(row) if row.why == ReadWhy::During => rows.push(row),
             Event::AuditRead { after, .. } if after == phase => {
-                return Some(changed_by(history, rows));
+                return Some(summarize_audit_rows(history, rows));
             }
             Event::AuditRead { .. } => rows.clear(),
             _ => {}
@@ -301,7 +306,7 @@ pub fn changes_after(history: &History, phase: &str) -> Option<BTreeMap<EventAt,
     None
 }
 
-/// The processes of black-box programs, as audit rows name them.
+/// The processes of unmodified services, as audit rows name them.
 pub(crate) fn program_processes(history: &History) -> BTreeSet<String> {
     let processes = history.global_events().filter_map(|event| match event {
         Event::Subscribed { process } => Some(process.to_string()),
@@ -310,35 +315,35 @@ pub(crate) fn program_processes(history: &History) -> BTreeSet<String> {
     processes.collect()
 }
 
-fn changed_by(history: &History, mut rows: Vec<&AuditRow>) -> BTreeMap<EventAt, Changes> {
-    let programs = program_processes(history);
+fn summarize_audit_rows(history: &History, mut rows: Vec<&AuditRow>) -> BTreeMap<EventAt, Changes> {
+    let services = program_processes(history);
     rows.sort_by_key(|row| row.audit_seq);
-    let mut changes: BTreeMap<EventAt, Changes> = BTreeMap::new();
+    let mut summaries: BTreeMap<EventAt, Changes> = BTreeMap::new();
     for row in rows {
         let key = (row.event.clone(), row.destination.clone());
-        changes.entry(key).or_default().add(row, programs.contains(&row.application));
+        summaries.entry(key).or_default().add(row, services.contains(&row.application));
     }
-    changes
+    summaries
 }
 
-/// What the trail says about the amount of an effect; its row has more columns.
+/// The columns of an audited effect row that describe its amount.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct Amount {
-    /// Number of the effect's row: a change of it has the same one.
+    /// The id of the effect row, which stays the same when the row changes.
     pub id: i64,
-    /// The event's key, as the database calls it.
+    /// The event's key.
     pub entity: String,
     pub amount: i64,
 }
 
 impl Amount {
-    /// None where an effect has no amount of its own, as one that was summed up with others.
+    /// `None` if the effect has no amount, for example because it was aggregated with others.
     pub fn of(row: &AuditRow) -> Option<Self> {
         serde_json::from_str(&row.values).ok()
     }
 }
 
-/// Events that the domain said no to, with the destination that did.
+/// The events that business logic rejected, each with the rejecting destination.
 pub fn rejections(history: &History) -> BTreeSet<EventAt> {
     let rows = history.events().filter_map(|event| match event {
         Event::RejectionRow { event, destination, .. } => {
@@ -349,47 +354,48 @@ pub fn rejections(history: &History) -> BTreeSet<EventAt> {
     rows.collect()
 }
 
-/// Whether this process is a consumer, as far as the runner said what it started. A redriver
-/// receives letters, which are no handings-over of the event to its handler.
+/// Whether a process is a consumer, which is assumed if its role was not recorded. A redriver is
+/// not one: the dead letters that it receives are not deliveries to the event's handler.
 pub fn is_consumer(history: &History, process: &Process) -> bool {
     role_of(history, process).is_none_or(|role| role == Role::Consumer)
 }
 
-/// Waits that the database named while the event was held, as waiter and blocker, if both had
-/// received it by then: others wait for each other over something else.
+/// The database lock waits, as (waiter, blocker), that were seen while the event was held. Both
+/// processes must have received the event by then, or the wait is about something else.
 pub fn waits<'a>(history: &'a History, event: &str) -> Vec<(&'a Process, &'a Process)> {
-    let (mut holders, mut waits) = (BTreeSet::new(), Vec::new());
+    let mut receivers = BTreeSet::new();
+    let mut blocked = Vec::new();
     for record in history.about(event) {
         match &record.event {
             Event::ClaimAt(at) if at.point == Point::Received && at.event == event => {
-                holders.insert(&at.process);
+                receivers.insert(&at.process);
             }
             Event::Blocked { event: held, waiter, blocker }
                 if held == event
                     && waiter != blocker
-                    && [waiter, blocker].iter().all(|who| holders.contains(who)) =>
+                    && [waiter, blocker].iter().all(|process| receivers.contains(process)) =>
             {
-                waits.push((waiter, blocker));
+                blocked.push((waiter, blocker));
             }
             _ => {}
         }
     }
-    waits
+    blocked
 }
 
-/// Whether the runner started anybody in this role.
+/// Whether the runner started any worker in this role.
 pub fn has_played(history: &History, role: Role) -> bool {
-    history
-        .global_events()
-        .any(|event| matches!(event, Event::WorkerStarted { role: own, .. } if *own == role))
+    let mut events = history.global_events();
+    events
+        .any(|event| matches!(event, Event::WorkerStarted { role: actual, .. } if *actual == role))
 }
 
 /// The role in which the runner started a process.
 pub fn role_of(history: &History, process: &Process) -> Option<Role> {
-    history.cached(roles).get(process).copied()
+    history.cached(roles_by_process).get(process).copied()
 }
 
-fn roles(history: &History) -> BTreeMap<Process, Role> {
+fn roles_by_process(history: &History) -> BTreeMap<Process, Role> {
     let started = history.global_events().rev().filter_map(|event| match event {
         Event::WorkerStarted { process, role, .. } => Some((process.clone(), *role)),
         _ => None,
@@ -397,37 +403,38 @@ fn roles(history: &History) -> BTreeMap<Process, Role> {
     started.collect()
 }
 
-/// One handing-over of an event to the handler of a consumer, as its worker claims it.
+/// A delivery of an event to a consumer's handler, as the worker reported it.
 #[derive(Debug, Clone, Copy)]
 pub struct HandedOver<'a> {
-    /// Number of its record.
+    /// The sequence number of its record.
     pub seq: u64,
-    /// When the runner heard of it, in microseconds since the run started.
+    /// When the runner received the report, in microseconds since the run started.
     pub at_us: u64,
+    /// The worker's report from the `received` failpoint.
     pub at: &'a At,
 }
 
-/// All handings-over to consumers by event, in order.
+/// By event, the deliveries that consumers reported, in order.
 pub fn handed_over(history: &History) -> BTreeMap<&str, Vec<HandedOver<'_>>> {
-    let others = other_roles(history);
-    let mut handed: BTreeMap<&str, Vec<HandedOver<'_>>> = BTreeMap::new();
+    let non_consumers = other_roles(history);
+    let mut deliveries: BTreeMap<&str, Vec<HandedOver<'_>>> = BTreeMap::new();
     for record in history.records() {
         if let Event::ClaimAt(at) = &record.event
             && at.point == Point::Received
-            && !others.contains(&at.process)
+            && !non_consumers.contains(&at.process)
         {
-            let one = HandedOver { seq: record.seq, at_us: record.at_us, at };
-            handed.entry(&at.event).or_default().push(one);
+            let delivery = HandedOver { seq: record.seq, at_us: record.at_us, at };
+            deliveries.entry(&at.event).or_default().push(delivery);
         }
     }
-    handed
+    deliveries
 }
 
-/// Processes that the runner started as something else than a consumer.
+/// The processes that the runner started in a role other than consumer.
 pub fn other_roles(history: &History) -> BTreeSet<&Process> {
-    let others = history.global_events().filter_map(|event| match event {
+    let processes = history.global_events().filter_map(|event| match event {
         Event::WorkerStarted { process, role, .. } if *role != Role::Consumer => Some(process),
         _ => None,
     });
-    others.collect()
+    processes.collect()
 }

@@ -15,7 +15,7 @@ use crate::names::{Grade, Place, Position, TopicRole};
 use crate::spec::FaultSpec;
 
 /// How long after a fault a retried commit can still arrive: Kafka's default request timeout.
-const AFTERMATH_US: u64 = 30_000_000;
+const LATE_COMMIT_US: u64 = 30_000_000;
 
 /// Requires committed offsets and cursors to move only forwards, as sampled from the broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -39,36 +39,38 @@ impl Check for OffsetsSpec {
         let unless = if self.strict { "" } else { " further than a fault explains" };
         let expected = format!("no committed offset or cursor moves backwards{unless}");
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
-        let windows = with_delays(windows(history.records()), scope);
-        let (mut compared, mut allowed) = (0, 0);
-        for (destination, samples) in samples(history) {
-            for (&(before_us, before), &(now_us, now)) in samples.iter().zip(&samples[1..]) {
+        let faults = with_frame_delays(windows(history.records()), scope);
+        let mut compared = 0;
+        let mut explained = 0;
+        for (destination, samples) in samples_by_destination(history) {
+            for (&(earlier_us, earlier), &(later_us, later)) in samples.iter().zip(&samples[1..]) {
                 tally.examined();
                 compared += 1;
-                let recent = windows.iter().filter(|window| {
-                    window.from_us <= now_us
-                        && before_us.saturating_sub(AFTERMATH_US) <= window.to_us
-                });
-                match ahead(before, now) {
-                    None => {}
-                    Some(_) if !self.strict && is_explained(recent, &samples, now) => allowed += 1,
-                    Some(place) => tally.breach(format!(
-                        "`{destination}` no longer acknowledges {place} after {} ms",
-                        now_us / 1000
-                    )),
+                let Some(position) = lost_ack(earlier, later) else { continue };
+                let since_us = earlier_us.saturating_sub(LATE_COMMIT_US);
+                let recent_faults = faults
+                    .iter()
+                    .filter(|fault| fault.from_us <= later_us && since_us <= fault.to_us);
+                if !self.strict && is_explained(recent_faults, &samples, later) {
+                    explained += 1;
+                } else {
+                    tally.breach(format!(
+                        "`{destination}` no longer acknowledges {position} after {} ms",
+                        later_us / 1000
+                    ));
                 }
             }
         }
         tally.decide(format!(
             "{} compared, {} explained by faults",
             counted(compared, "sample"),
-            counted(allowed, "backward move")
+            counted(explained, "backward move")
         ))
     }
 }
 
-/// A delayed frame is recorded when the delay ends.
-fn with_delays(mut windows: Vec<Window>, scope: &Scope) -> Vec<Window> {
+/// Extends the window of each delayed frame backwards, because it is recorded when the delay ends.
+fn with_frame_delays(mut windows: Vec<Window>, scope: &Scope) -> Vec<Window> {
     for fault in &scope.faults {
         if let FaultSpec::Frame(spec) = fault
             && let Some(delay) = spec.delay(scope.ack_timeout_ms)
@@ -81,22 +83,23 @@ fn with_delays(mut windows: Vec<Window>, scope: &Scope) -> Vec<Window> {
 }
 
 /// Reads at the end of a phase are left out: they run concurrently with the sampler.
-fn samples(history: &History) -> BTreeMap<&str, Vec<Sample<'_>>> {
+fn samples_by_destination(history: &History) -> BTreeMap<&str, Vec<Sample<'_>>> {
     let mut samples: BTreeMap<&str, Vec<Sample<'_>>> = BTreeMap::new();
-    let mut has_stopped = false;
+    let mut workers_stopped = false;
     for record in history.records() {
         let (destination, cursor) = match &record.event {
-            Event::Sampled { destination, cursor, .. } if !has_stopped => (destination, cursor),
+            Event::Sampled { destination, cursor, .. } if !workers_stopped => (destination, cursor),
             Event::Stands {
                 topic: TopicRole::Source,
                 why: ReadWhy::Final,
                 destination,
                 cursor,
             } => (destination, cursor),
-            other => {
-                has_stopped |= matches!(other, Event::Settle { step: SettleStep::StopWorkers, .. });
+            Event::Settle { step: SettleStep::StopWorkers, .. } => {
+                workers_stopped = true;
                 continue;
             }
+            _ => continue,
         };
         // A group is also absent while the broker loads it.
         if !cursor.is_blank() {
@@ -106,30 +109,33 @@ fn samples(history: &History) -> BTreeMap<&str, Vec<Sample<'_>>> {
     samples
 }
 
+/// Whether one of the faults explains the backward move to `cursor`.
 fn is_explained<'a>(
-    mut recent: impl Iterator<Item = &'a Window>,
+    mut recent_faults: impl Iterator<Item = &'a Window>,
     samples: &[Sample<'_>],
-    now: &Cursor,
+    cursor: &Cursor,
 ) -> bool {
-    if matches!(now, Cursor::MarkDelete { .. }) {
+    if matches!(cursor, Cursor::MarkDelete { .. }) {
         // Pulsar persists cursors lazily, but a late ACK never moves one back.
-        return recent.any(|window| window.reloads);
+        return recent_faults.any(|fault| fault.reloads);
     }
     // Kafka keeps the last commit to arrive. A delayed one is no older than its fault.
-    recent.any(|window| {
-        let earlier = &samples[..samples.partition_point(|(at_us, _)| *at_us < window.from_us)];
-        earlier.last().is_none_or(|(_, floor)| ahead(floor, now).is_none())
+    recent_faults.any(|fault| {
+        let before_fault = &samples[..samples.partition_point(|(at_us, _)| *at_us < fault.from_us)];
+        before_fault.last().is_none_or(|(_, floor)| lost_ack(floor, cursor).is_none())
     })
 }
 
-/// Describes a message up to which `cursor` has acknowledged a partition, and `other` has not.
-pub(super) fn ahead(cursor: &Cursor, other: &Cursor) -> Option<String> {
-    let below =
+/// Describes a message up to which `earlier` has acknowledged a partition, and `later` has not.
+pub(super) fn lost_ack(earlier: &Cursor, later: &Cursor) -> Option<String> {
+    let offset_before =
         |partition, next: i64| (next > 0).then(|| Place::Offset { partition, offset: next - 1 });
-    let tips: Vec<Place> = match cursor {
-        Cursor::Committed(all) => all.iter().filter_map(|own| below(own.0, own.1)).collect(),
-        Cursor::Shared(all) => {
-            all.iter().filter_map(|own| below(own.partition, own.below)).collect()
+    let last_acked: Vec<Place> = match earlier {
+        Cursor::Committed(offsets) => {
+            offsets.iter().filter_map(|&(partition, next)| offset_before(partition, next)).collect()
+        }
+        Cursor::Shared(partitions) => {
+            partitions.iter().filter_map(|done| offset_before(done.partition, done.below)).collect()
         }
         Cursor::MarkDelete { mark_delete, acked_ranges } => {
             // A partitioned topic has one range from the start of each ledger instead.
@@ -140,8 +146,8 @@ pub(super) fn ahead(cursor: &Cursor, other: &Cursor) -> Option<String> {
         }
         Cursor::Absent => Vec::new(),
     };
-    let is_ahead = |&place: &Place| !other.acknowledges(&Position { topic: String::new(), place });
-    Some(match tips.into_iter().find(is_ahead)? {
+    let is_lost = |&place: &Place| !later.acknowledges(&Position { topic: String::new(), place });
+    Some(match last_acked.into_iter().find(is_lost)? {
         Place::Offset { partition, offset } => format!("offset {offset} of partition {partition}"),
         Place::Entry { ledger, entry, .. } => format!("entry {ledger}:{entry}"),
     })

@@ -1,7 +1,4 @@
-//! Check `order`: the events of one key follow each other as they were published.
-//! Effects in the order of the audit trail, or first handings-over, come in; events that came after
-//! a later one of their key come out.
-//! It must never hold on keys of which one event only was seen.
+//! Check `order`: events with the same key are processed in publish order.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use schemars::JsonSchema;
@@ -42,12 +39,12 @@ impl Check for OrderSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let (what, grade) = match self.by {
+        let (sequence_name, grade) = match self.by {
             OrderBy::Effect => ("effects", Grade::Ledger),
             OrderBy::Delivery => ("first deliveries", Grade::Claimed),
             OrderBy::FirstEffect => ("first effects", Grade::Ledger),
         };
-        let expected = format!("{what} in publish order for each key");
+        let expected = format!("{sequence_name} in publish order for each key");
         let mut tally = Tally::new(self.name(), expected, grade);
         let steps = match self.by {
             OrderBy::Effect | OrderBy::FirstEffect if !final_reads_done(history) => {
@@ -59,73 +56,84 @@ impl Check for OrderSpec {
                 return tally
                     .unknown("worker reports do not distinguish between groups or subscriptions");
             }
-            OrderBy::Delivery => deliveries(history),
+            OrderBy::Delivery => first_deliveries(history),
         };
-        let published: FxHashMap<&str, (usize, &str)> = history
+        let workload: FxHashMap<&str, (usize, &str)> = history
             .planned()
             .enumerate()
-            .map(|(nth, planned)| (planned.event.as_str(), (nth, planned.key.as_str())))
+            .map(|(index, planned)| (planned.event.as_str(), (index, planned.key.as_str())))
             .collect();
         let log = (self.by == OrderBy::FirstEffect).then(|| history.cached(source_positions));
-        let mut newest = FxHashMap::default();
-        let (mut keys, mut compared) = (FxHashSet::default(), 0);
+        let mut newest_by_stream = FxHashMap::default();
+        let mut compared_keys = FxHashSet::default();
+        let mut compared = 0;
         for Step { event, destination } in steps {
-            let Some((nth, key)) = published.get(event).copied() else { continue };
-            let place = log.as_ref().and_then(|log| Some(log.get(event)?.first()?.place));
-            let partition = match place {
+            let Some((workload_index, key)) = workload.get(event).copied() else { continue };
+            let log_position = log.as_ref().and_then(|log| Some(log.get(event)?.first()?.place));
+            let partition = match log_position {
                 Some(Place::Offset { partition, .. }) => Some(partition),
                 None if log.is_some() => continue,
                 _ => None,
             };
-            let (lane, rank) = ((key, destination, partition), (place, nth));
-            let (before, other) = *newest.entry(lane).or_insert((rank, event));
-            if before != rank {
+            let stream = (key, destination, partition);
+            let rank = Rank { log_position, workload_index };
+            let (newest, newest_event) = *newest_by_stream.entry(stream).or_insert((rank, event));
+            // A key with only one event proves nothing about order.
+            if rank != newest {
                 tally.examined();
                 compared += 1;
-                keys.insert(key);
+                compared_keys.insert(key);
             }
             // Pulsar may have trimmed an earlier copy, so the workload order has to agree.
-            if rank < before && (partition.is_some() || nth < before.1) {
-                tally
-                    .broken_because(event, format!("overtaken by {other}, which has the same key"));
+            if rank < newest && (partition.is_some() || workload_index < newest.workload_index) {
+                let reason = format!("overtaken by {newest_event}, which has the same key");
+                tally.broken_because(event, reason);
             } else {
-                newest.insert(lane, (rank, event));
+                newest_by_stream.insert(stream, (rank, event));
             }
         }
         tally.decide(format!(
             "{} compared across {} with multiple events",
             counted(compared, "step"),
-            counted(keys.len() as u64, "key")
+            counted(compared_keys.len() as u64, "key")
         ))
     }
 }
 
-/// One event at its place in the order that is looked at.
+/// An event's place in the publish order. Only `first_effect` uses the position in the log.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    log_position: Option<Place>,
+    workload_index: usize,
+}
+
+/// An effect or a delivery in the sequence that is checked.
 struct Step<'a> {
     event: &'a str,
     destination: &'a str,
 }
 
-/// Changes of the domain; what a handling corrects in its own transaction is a part of its one.
+/// The effects in commit order. An event's changes in one transaction are one effect.
 fn effects(history: &History) -> Vec<Step<'_>> {
     let mut rows: Vec<&AuditRow> = history.audit(ReadWhy::Final).collect();
     rows.sort_by_key(|row| row.audit_seq);
-    let mut changed = FxHashSet::default();
-    rows.retain(|row| changed.insert((&row.event, &row.destination, row.transaction)));
+    let mut seen = FxHashSet::default();
+    rows.retain(|row| seen.insert((&row.event, &row.destination, row.transaction)));
     rows.iter().map(|row| Step { event: &row.event, destination: &row.destination }).collect()
 }
 
 fn first_effects(history: &History) -> Vec<Step<'_>> {
-    let (mut steps, mut seen) = (effects(history), FxHashSet::default());
+    let mut steps = effects(history);
+    let mut seen = FxHashSet::default();
     steps.retain(|step| seen.insert((step.event, step.destination)));
     steps
 }
 
-fn deliveries(history: &History) -> Vec<Step<'_>> {
-    let mut first: Vec<(u64, &str)> = handed_over(history)
+fn first_deliveries(history: &History) -> Vec<Step<'_>> {
+    let mut events_by_seq: Vec<(u64, &str)> = handed_over(history)
         .into_iter()
-        .filter_map(|(event, handed)| Some((handed.first()?.seq, event)))
+        .filter_map(|(event, deliveries)| Some((deliveries.first()?.seq, event)))
         .collect();
-    first.sort_unstable();
-    first.into_iter().map(|(_, event)| Step { event, destination: "" }).collect()
+    events_by_seq.sort_unstable();
+    events_by_seq.into_iter().map(|(_, event)| Step { event, destination: "" }).collect()
 }

@@ -1,7 +1,5 @@
-//! Check `outbox_status`: which statuses the outbox row of each event has passed, and how often it
-//! could not be published.
-//! The committed trail of the rows comes in; events with another way come out.
-//! It must never count what a relay says, only what it has committed.
+//! Check `outbox_status`: each event's outbox row goes through the expected statuses. Only
+//! committed statuses count, not the relay's reports.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -32,8 +30,9 @@ impl Check for OutboxStatusSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+        let sequence = join_statuses(&self.passes);
         let mut expected =
-            format!("outbox rows (set `{}`) with status sequence {}", self.of, way(&self.passes));
+            format!("outbox rows (set `{}`) with status sequence {sequence}", self.of);
         if let Some(failures) = self.failures {
             expected += &format!(", and {}", failures.of("failure"));
         }
@@ -48,13 +47,13 @@ impl Check for OutboxStatusSpec {
                 continue;
             };
             tally.examined();
-            let mut passed: Vec<RowStatus> = steps.iter().map(|step| step.status).collect();
-            let failed =
+            let mut statuses: Vec<RowStatus> = steps.iter().map(|step| step.status).collect();
+            let is_failure =
                 |status: &&RowStatus| matches!(status, RowStatus::Failed | RowStatus::Dead);
-            let failures = passed.iter().filter(failed).count() as u64;
-            passed.dedup();
-            if passed != self.passes {
-                tally.broken_because(&event, way(&passed));
+            let failures = statuses.iter().filter(is_failure).count() as u64;
+            statuses.dedup();
+            if statuses != self.passes {
+                tally.broken_because(&event, join_statuses(&statuses));
             } else if self.failures.is_some_and(|bound| !bound.admits(failures)) {
                 tally.broken_because(&event, counted(failures, "failure"));
             }
@@ -63,6 +62,6 @@ impl Check for OutboxStatusSpec {
     }
 }
 
-fn way(statuses: &[RowStatus]) -> String {
+fn join_statuses(statuses: &[RowStatus]) -> String {
     statuses.iter().map(wire_name).collect::<Vec<_>>().join(", ")
 }

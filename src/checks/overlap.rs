@@ -1,7 +1,5 @@
-//! Check `overlap`: two processes were in the same event at once.
-//! Waits that the database names, and looks at the ledger while one was held, come in; events
-//! without any such proof come out.
-//! It must never hold on claims alone: that two received it says nothing about *at once*.
+//! Check `overlap`: two processes handled the same event concurrently. The proof must come from the
+//! database, because two reported deliveries could have been one after the other.
 
 use std::collections::BTreeSet;
 
@@ -31,83 +29,85 @@ impl Check for OverlapSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) handled by two processes at once", self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
-        let (mut waited, mut worked) = (0, 0);
+        let mut with_lock_wait = 0;
+        let mut with_second_effect = 0;
         for event in history.ids(self.of) {
             tally.examined();
             if !waits(history, &event).is_empty() {
-                waited += 1;
-            } else if worked_meanwhile(history, &event) {
-                worked += 1;
+                with_lock_wait += 1;
+            } else if has_concurrent_effect(history, &event) {
+                with_second_effect += 1;
             } else if receivers(history, &event).len() > 1 {
                 tally.rests_on(Grade::Claimed);
-                tally.undecided(
-                    &event,
-                    "multiple processes reported it, but no overlap was observed",
-                );
+                let reason = "multiple processes reported it, but no overlap was observed";
+                tally.undecided(&event, reason);
             } else {
                 tally.rests_on(Grade::Claimed);
                 tally.broken_because(&event, "delivered to at most one process");
             }
         }
-        let waited = counted(waited, "event");
-        tally.decide(format!("{waited} with a database lock wait, {worked} with a second effect"))
+        tally.decide(format!(
+            "{} with a database lock wait, {with_second_effect} with a second effect",
+            counted(with_lock_wait, "event")
+        ))
     }
 }
 
 fn receivers<'a>(history: &'a History, event: &str) -> BTreeSet<&'a Process> {
-    let received = history.about(event).filter_map(|record| match &record.event {
+    let processes = history.about(event).filter_map(|record| match &record.event {
         Event::ClaimAt(at) if at.point == Point::Received => Some(&at.process),
         _ => None,
     });
-    received.filter(|process| is_consumer(history, process)).collect()
+    processes.filter(|process| is_consumer(history, process)).collect()
 }
 
-/// Without a lock nobody waits. Then it takes both: while one process was held before its effect,
-/// the runner saw more effects than when that began (so they are another's), and in the end both
-/// have made one.
-fn worked_meanwhile(history: &History, event: &str) -> bool {
-    let made = writers_of(history, event);
-    holds(history, event).into_iter().any(|hold| {
-        let another = made.iter().any(|application| *application != hold.process.to_string());
-        let seen = hold.effects(history, event).is_some_and(|(first, most)| most > first);
-        seen && another && made.contains(&hold.process.to_string())
+/// The proof for handlers that take no lock: another effect appeared while one process was held
+/// before its commit, and in the end both that process and another one have written an effect.
+fn has_concurrent_effect(history: &History, event: &str) -> bool {
+    let writers = writers_of(history, event);
+    holds_before_commit(history, event).into_iter().any(|hold| {
+        writers.len() > 1
+            && writers.contains(&hold.process.to_string())
+            && hold.saw_new_effect(history, event)
     })
 }
 
-/// A stretch of the history in which a process was held before its effect was committed.
+/// The records during which a process was held at a failpoint before committing its effect.
 struct Hold<'a> {
     process: &'a Process,
-    from: u64,
-    to: u64,
+    from_seq: u64,
+    to_seq: u64,
 }
 
 impl Hold<'_> {
-    /// Effects of the event when the runner first looked during the hold, and the most that it saw
-    /// then; older ones say nothing of who was in the event meanwhile.
-    fn effects(&self, history: &History, event: &str) -> Option<(u64, u64)> {
-        let inside = history.about(event);
-        let inside = inside.filter(|record| self.from < record.seq && record.seq < self.to);
-        let (mut first, mut most) = (None, 0);
-        let mut rows = BTreeSet::new();
-        for record in inside {
+    /// Whether the event gained an effect after the first probe of this hold. Older effects are no
+    /// evidence of concurrency.
+    fn saw_new_effect(&self, history: &History, event: &str) -> bool {
+        let records = history.about(event);
+        let mut first_count = None;
+        let mut max_count = 0;
+        let mut audit_rows = BTreeSet::new();
+        for record in
+            records.filter(|record| self.from_seq < record.seq && record.seq < self.to_seq)
+        {
             match &record.event {
                 Event::Probe(probe) if probe.event == event => {
-                    first = first.or(Some(probe.effects));
-                    most = most.max(probe.effects);
+                    first_count = first_count.or(Some(probe.effects));
+                    max_count = max_count.max(probe.effects);
                 }
                 Event::AuditRow(row) if row.event == event => {
-                    rows.insert(row.audit_seq);
+                    audit_rows.insert(row.audit_seq);
                 }
                 _ => {}
             }
         }
-        Some((first?, most.max(rows.len() as u64)))
+        first_count.is_some_and(|first_count| max_count.max(audit_rows.len() as u64) > first_count)
     }
 }
 
-fn holds<'a>(history: &'a History, event: &str) -> Vec<Hold<'a>> {
+fn holds_before_commit<'a>(history: &'a History, event: &str) -> Vec<Hold<'a>> {
     let mut holds = Vec::new();
-    let mut open: Option<(&'a str, &'a Process, u64)> = None;
+    let mut trigger: Option<(&'a str, &'a Process, u64)> = None;
     for record in history.global() {
         let Event::Fault(step) = &record.event else { continue };
         match &step.stage {
@@ -116,15 +116,15 @@ fn holds<'a>(history: &'a History, event: &str) -> Vec<Hold<'a>> {
                 point: Some(point),
                 event: Some(id),
             } if id == event && point.is_before_commit() => {
-                open = Some((&step.fault, process, record.seq));
+                trigger = Some((&step.fault, process, record.seq));
             }
             FaultStage::Held { process, .. } => {
-                if let Some((fault, holder, from)) = open
+                if let Some((fault, held_process, from_seq)) = trigger
                     && fault == step.fault
-                    && holder == process
+                    && held_process == process
                 {
-                    holds.push(Hold { process, from, to: record.seq });
-                    open = None;
+                    holds.push(Hold { process, from_seq, to_seq: record.seq });
+                    trigger = None;
                 }
             }
             _ => {}

@@ -1,7 +1,5 @@
-//! Check `progress`: work goes on while a fault stands.
-//! Times at which workers told of an effect come in, with the trail of the database; events that
-//! had none before the fault was over come out.
-//! It must never count an effect from before the fault, nor one that the database does not show.
+//! Check `progress`: the given events have their effect while a fault is active. A worker's report
+//! gives the time of an effect, and the audit table must confirm it.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -44,23 +42,24 @@ impl Check for ProgressSpec {
             return tally
                 .unknown("worker reports do not distinguish between groups or subscriptions");
         }
-        let Some((from, to)) = self.window(history) else {
+        let Some((from_seq, to_seq)) = self.window(history) else {
             return tally.unknown(format!("the start or end of fault {} is missing", self.during));
         };
-        let is_shown =
-            |event: &str, who: &Process| writers_of(history, event).contains(&who.to_string());
-        let mut meanwhile = 0;
+        let is_audited = |event: &str, process: &Process| {
+            writers_of(history, event).contains(&process.to_string())
+        };
+        let mut effects = 0;
         for event in history.ids(self.of) {
             match self.first_effect(history, &event) {
-                Some((told, _)) if told < from => {
+                Some((seq, _)) if seq < from_seq => {
                     tally.undecided(&event, format!("its effect predates fault {}", self.during));
                 }
-                Some((told, who)) if told < to && !is_shown(&event, who) => {
+                Some((seq, process)) if seq < to_seq && !is_audited(&event, process) => {
                     tally.undecided(&event, "the reported effect is not in the database");
                 }
-                Some((told, _)) if told < to => {
+                Some((seq, _)) if seq < to_seq => {
                     tally.examined();
-                    meanwhile += 1;
+                    effects += 1;
                 }
                 _ => {
                     tally.examined();
@@ -68,22 +67,24 @@ impl Check for ProgressSpec {
                 }
             }
         }
-        tally.decide(format!("{} while the fault was active", counted(meanwhile, "effect")))
+        tally.decide(format!("{} while the fault was active", counted(effects, "effect")))
     }
 }
 
 impl ProgressSpec {
-    /// From the record with which the fault begins to the one with which it is over.
+    /// The sequence numbers of the records that start and end the fault.
     fn window(&self, history: &History) -> Option<(u64, u64)> {
         use FaultStage::{Cut, Gathered, Healed, Held, ServerBack, Slowed, Triggered, Withheld};
-        let mut from = None;
+        let mut from_seq = None;
         for record in history.records() {
             let Event::Fault(step) = &record.event else { continue };
             if step.fault != self.during {
                 continue;
             }
-            match (&step.stage, from) {
-                (Triggered { .. } | Withheld { absent: true, .. }, None) => from = Some(record.seq),
+            match (&step.stage, from_seq) {
+                (Triggered { .. } | Withheld { absent: true, .. }, None) => {
+                    from_seq = Some(record.seq);
+                }
                 (
                     Cut { .. }
                     | Slowed { .. }
@@ -91,23 +92,23 @@ impl ProgressSpec {
                     | Gathered { .. }
                     | ServerBack { .. }
                     | Healed { .. },
-                    Some(from),
-                ) => return Some((from, record.seq)),
+                    Some(from_seq),
+                ) => return Some((from_seq, record.seq)),
                 _ => {}
             }
         }
         None
     }
 
-    /// Number of the record in which a consumer first told of the event's effect, and who it was.
+    /// The sequence number and process of the first report of the event's effect by a consumer.
     fn first_effect<'h>(&self, history: &'h History, event: &str) -> Option<(u64, &'h Process)> {
-        let counts = |process| {
+        let is_selected = |process| {
             is_consumer(history, process)
                 && self.worker.as_ref().is_none_or(|worker| process.is_of(worker))
         };
         history.about(event).find_map(|record| match &record.event {
             Event::ClaimAt(at) if at.point == Point::EffectCommitted && at.event == event => {
-                counts(&at.process).then_some((record.seq, &at.process))
+                is_selected(&at.process).then_some((record.seq, &at.process))
             }
             _ => None,
         })

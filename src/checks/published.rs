@@ -1,6 +1,5 @@
-//! Rule `published`, always on: what the broker confirmed can be read, as it was published.
-//! Confirmations and the complete log of the source topic come in; confirmed and missing come out.
-//! It must never count an unconfirmed publication, nor a message that was acknowledged and trimmed.
+//! Always-on check `published`: every message that the broker acknowledged to a producer can be
+//! read back unchanged, unless the broker was allowed to trim or compact it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,13 +12,13 @@ use super::observed::{entries, final_cursors, has_played, keeps_acknowledged, me
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{Event, LogEntry, PlannedEvent, ReadWhy};
+use crate::evidence::event::{Event, PlannedEvent, ReadWhy};
 use crate::names::{CallOutcome, Grade, Operation, Position, Role, TopicRole};
 
-/// Each message that was read, with the event that it says it is of.
-type Places<'a> = FxHashSet<(Option<&'a str>, Position)>;
+/// The event id and position of each message that the runner read from the source topic.
+type StoredMessages<'a> = FxHashSet<(Option<&'a str>, Position)>;
 
-/// The rule; it has nothing to set.
+/// The `published` check, which has no options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Published;
 
@@ -37,125 +36,138 @@ impl Check for Published {
         if history.log(TopicRole::Source, ReadWhy::Final).is_none() {
             return tally.unknown("the source topic was not fully read");
         }
-        let read: Vec<_> = entries(history, TopicRole::Source).collect();
-        let ids: BTreeSet<_> = read.iter().filter_map(|entry| entry.event.as_deref()).collect();
-        let at: Places<'_> =
-            read.iter().map(|entry| (entry.event.as_deref(), message(&entry.position))).collect();
-        let keeps = keeps_acknowledged(history);
+        let log: Vec<_> = entries(history, TopicRole::Source).collect();
+        let stored_ids: BTreeSet<_> =
+            log.iter().filter_map(|entry| entry.event.as_deref()).collect();
+        let stored: StoredMessages<'_> =
+            log.iter().map(|entry| (entry.event.as_deref(), message(&entry.position))).collect();
+        let may_trim = !keeps_acknowledged(history);
         let cursors = final_cursors(history, &scope.destinations);
-        let newest = Newest::of_keys(history);
-        let (mut trimmed, mut compacted) = (0, 0);
+        let compaction = Newest::of_keys(history);
+        let mut trimmed = 0;
+        let mut compacted = 0;
         for (event, positions) in history.cached(History::confirmed).iter() {
             if positions.is_empty() {
                 tally.examined();
-                match ids.contains(event.as_str()) {
-                    true => tally.rests_on(Grade::Broker),
-                    false if keeps => tally.broken_because(event, "accepted but not in the log"),
-                    false => tally.undecided(event, "the producer acknowledgment has no position"),
+                let is_missing = !stored_ids.contains(event.as_str());
+                if is_missing && may_trim {
+                    tally.undecided(event, "the producer acknowledgment has no position");
+                } else if is_missing {
+                    tally.broken_because(event, "accepted but not in the log");
                 }
             }
             for position in positions.iter().map(message) {
                 tally.examined();
-                // Pulsar with retention 0 drops what everybody has acknowledged, and may.
-                if at.contains(&(Some(event.as_str()), position.clone())) {
+                if stored.contains(&(Some(event.as_str()), position.clone())) {
                     continue;
                 }
-                if newest.as_ref().is_some_and(|newest| newest.is_behind(event, &position)) {
+                if compaction.as_ref().is_some_and(|newest| newest.is_behind(event, &position)) {
                     compacted += 1;
                     continue;
                 }
-                let gone = format!("accepted at {position} but not readable there");
+                let missing = format!("accepted at {position} but not readable there");
+                // Pulsar with retention 0 deletes a message once all subscriptions acknowledge it.
                 match &cursors {
-                    Err(why) if !keeps => tally.undecided(event, format!("{gone}; {why}")),
-                    Ok(all) if !keeps && acknowledged_by_all(all, &position) => trimmed += 1,
-                    _ => tally.broken_because(event, gone),
+                    Err(error) if may_trim => tally.undecided(event, format!("{missing}; {error}")),
+                    Ok(cursors) if may_trim && acked_by_all(cursors, &position) => trimmed += 1,
+                    _ => tally.broken_because(event, missing),
                 }
             }
         }
-        let planned: BTreeSet<_> =
-            history.planned().map(|planned| planned.event.as_str()).collect();
-        // Who redrives can give new ids; whether he may is the story's own question.
-        let redrives = has_played(history, Role::Redriver);
-        for event in ids.difference(&planned).filter(|_| !redrives) {
-            tally.examined();
-            tally.broken_because(event, "not in the workload");
-        }
-        unlike(history, &mut tally);
+        check_unplanned(history, &stored_ids, &mut tally);
+        check_contents(history, &mut tally);
         for (event, position) in aborted_reads(history) {
             tally.broken_because(event, format!("a consumer read its aborted record {position}"));
         }
-        if keeps && newest.is_none() {
-            more_than_there_are(history, &at, &mut tally);
+        if !may_trim && compaction.is_none() {
+            check_acks_without_position(history, &stored, &mut tally);
         }
-        let read = format!("{} in the log", counted(distinct(&read), "message"));
-        let trimmed = (trimmed, "trimmed after all consumers acknowledged");
-        let legal = [trimmed, (compacted, "compacted by a newer message with the same key")];
-        let legal = legal.iter().filter(|(count, _)| *count > 0);
-        let legal = legal.map(|(count, why)| format!("; {count} {why} (allowed)"));
-        tally.decide(read + &legal.collect::<String>())
+        // The log has an entry for each read of a message.
+        let distinct: FxHashSet<_> = log.iter().map(|entry| &entry.position).collect();
+        tally.decide(summary(distinct.len(), trimmed, compacted))
     }
 }
 
-/// Confirmations without a place need a message each, beside those that others have a place of.
-fn more_than_there_are(history: &History, at: &Places<'_>, tally: &mut Tally) {
-    let mut placeless: BTreeMap<&str, usize> = BTreeMap::new();
-    for result in history.results(Operation::Publish) {
-        if result.outcome == CallOutcome::Ok && result.position.is_none() {
-            *placeless.entry(&result.event).or_default() += 1;
+fn summary(messages: usize, trimmed: u64, compacted: u64) -> String {
+    let mut text = format!("{} in the log", counted(messages as u64, "message"));
+    for (count, reason) in [
+        (trimmed, "trimmed after all consumers acknowledged"),
+        (compacted, "compacted by a newer message with the same key"),
+    ] {
+        if count > 0 {
+            text += &format!("; {count} {reason} (allowed)");
         }
     }
-    if placeless.is_empty() {
+    text
+}
+
+fn check_unplanned(history: &History, stored_ids: &BTreeSet<&str>, tally: &mut Tally) {
+    // A redrive can assign new ids. The scenario's checks decide whether it may.
+    if has_played(history, Role::Redriver) {
         return;
     }
-    let mut messages: BTreeMap<&str, usize> = BTreeMap::new();
-    for event in at.iter().filter_map(|(event, _)| *event) {
-        *messages.entry(event).or_default() += 1;
+    let planned: BTreeSet<_> = history.planned().map(|planned| planned.event.as_str()).collect();
+    for event in stored_ids.difference(&planned) {
+        tally.examined();
+        tally.broken_because(event, "not in the workload");
+    }
+}
+
+/// Each producer acknowledgment without a position needs a message of its own, in addition to the
+/// messages at acknowledged positions.
+fn check_acks_without_position(history: &History, stored: &StoredMessages<'_>, tally: &mut Tally) {
+    let mut acks_without_position: BTreeMap<&str, usize> = BTreeMap::new();
+    for result in history.results(Operation::Publish) {
+        if result.outcome == CallOutcome::Ok && result.position.is_none() {
+            *acks_without_position.entry(&result.event).or_default() += 1;
+        }
+    }
+    if acks_without_position.is_empty() {
+        return;
+    }
+    let mut copies_by_event: BTreeMap<&str, usize> = BTreeMap::new();
+    for event in stored.iter().filter_map(|(event, _)| *event) {
+        *copies_by_event.entry(event).or_default() += 1;
     }
     let confirmed = history.confirmed();
-    for (event, without) in placeless {
-        let places: BTreeSet<_> = confirmed.get(event).into_iter().flatten().collect();
-        let (told, there) = (without + places.len(), messages.get(event).copied().unwrap_or(0));
-        // That there is none at all is said already.
-        if there > 0 && told > there {
-            let there = counted(there as u64, "message");
-            tally
-                .broken_because(event, format!("{told} producer acknowledgments but only {there}"));
+    for (event, without_position) in acks_without_position {
+        // An event without any copy has already failed.
+        let Some(&copies) = copies_by_event.get(event) else { continue };
+        let positions: BTreeSet<_> = confirmed.get(event).into_iter().flatten().collect();
+        let acks = without_position + positions.len();
+        if acks > copies {
+            let copies = counted(copies as u64, "message");
+            let reason = format!("{acks} producer acknowledgments but only {copies}");
+            tally.broken_because(event, reason);
         }
     }
 }
 
-/// Each of them was read as often as somebody looked.
-fn distinct(read: &[&LogEntry]) -> u64 {
-    read.iter().map(|entry| &entry.position).collect::<FxHashSet<_>>().len() as u64
-}
-
-/// Messages, letters too, with a payload that nobody published under their event's id; in the
-/// source topic with another key as well. Clients are free to write letters without one.
-fn unlike(history: &History, tally: &mut Tally) {
-    let mut planned: FxHashMap<&str, Vec<&PlannedEvent>> = FxHashMap::default();
+/// Compares every message's payload with the workload. Keys are compared only in the source topic,
+/// because clients may write dead letters without one.
+fn check_contents(history: &History, tally: &mut Tally) {
+    let mut versions_by_event: FxHashMap<&str, Vec<&PlannedEvent>> = FxHashMap::default();
     for event in history.events() {
-        if let Event::Planned(one) | Event::PlannedAgain(one) = event {
-            planned.entry(&one.event).or_default().push(one);
+        if let Event::Planned(planned) | Event::PlannedAgain(planned) = event {
+            versions_by_event.entry(&planned.event).or_default().push(planned);
         }
     }
-    for entry in history.events() {
-        let Event::LogEntry(entry) = entry else { continue };
-        let Some((id, own)) = entry.event.as_deref().and_then(|id| planned.get_key_value(id))
-        else {
-            continue;
-        };
-        if !own.iter().any(|one| one.payload_sha256 == entry.payload_sha256) {
-            let place = &entry.position;
-            tally.broken_because(id, format!("payload at {place} differs from the workload"));
+    for event in history.events() {
+        let Event::LogEntry(entry) = event else { continue };
+        let Some(id) = entry.event.as_deref() else { continue };
+        let Some(versions) = versions_by_event.get(id) else { continue };
+        let position = &entry.position;
+        if !versions.iter().any(|planned| planned.payload_sha256 == entry.payload_sha256) {
+            tally.broken_because(id, format!("payload at {position} differs from the workload"));
         }
-        let has_key = |one: &&PlannedEvent| entry.key.as_ref() == Some(&one.key);
-        if entry.topic == TopicRole::Source && !own.iter().any(has_key) {
+        let has_key = |planned: &&PlannedEvent| entry.key.as_ref() == Some(&planned.key);
+        if entry.topic == TopicRole::Source && !versions.iter().any(has_key) {
             let key = entry.key.as_ref().map_or("no key".to_owned(), |key| format!("key '{key}'"));
-            tally.broken_because(id, format!("key mismatch at {}: found {key}", entry.position));
+            tally.broken_because(id, format!("key mismatch at {position}: found {key}"));
         }
     }
 }
 
-fn acknowledged_by_all(cursors: &BTreeMap<&str, &Cursor>, position: &Position) -> bool {
+fn acked_by_all(cursors: &BTreeMap<&str, &Cursor>, position: &Position) -> bool {
     !cursors.is_empty() && cursors.values().all(|cursor| cursor.acknowledges(position))
 }

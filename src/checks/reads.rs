@@ -32,19 +32,22 @@ impl Check for ReadsSpec {
         if history.log(TopicRole::Source, ReadWhy::Final).is_none() {
             return tally.unknown("the source topic was not fully read");
         }
-        let planned: FxHashSet<&str> = history.planned().map(|own| own.event.as_str()).collect();
-        let (stored, aborted) = (history.cached(source_positions), aborted_reads(history));
-        // Otherwise an unconfirmed copy may have been read and then deleted.
-        let is_whole = keeps_acknowledged(history)
+        let workload: FxHashSet<&str> =
+            history.planned().map(|planned| planned.event.as_str()).collect();
+        let stored = history.cached(source_positions);
+        let aborted = aborted_reads(history);
+        // In an incomplete log, an unconfirmed copy may have been read and then deleted.
+        let is_log_complete = keeps_acknowledged(history)
             && Newest::of_keys(history).is_none()
             && !scope.faults.iter().any(|fault| matches!(fault, FaultSpec::Admin(_)));
         // A redrive can assign new ids.
-        let redrives = has_played(history, Role::Redriver);
-        let (others, mut reads) = (other_roles(history), 0);
+        let has_redriver = has_played(history, Role::Redriver);
+        let non_consumers = other_roles(history);
+        let mut reads = 0;
         for record in history.events() {
             let (event, position) = match record {
                 Event::ClaimAt(at)
-                    if at.point == Point::Received && !others.contains(&at.process) =>
+                    if at.point == Point::Received && !non_consumers.contains(&at.process) =>
                 {
                     tally.rests_on(Grade::Claimed);
                     (at.event.as_str(), at.position.as_ref())
@@ -56,19 +59,23 @@ impl Check for ReadsSpec {
             reads += 1;
             if let Some(position) = aborted.get(event) {
                 tally.broken_because(event, format!("aborted read of {position}"));
-            } else if !planned.contains(event) && !redrives {
+            } else if !workload.contains(event) && !has_redriver {
                 tally.broken_because(event, "phantom read: not in the workload");
-            } else if is_whole && let Some(why) = missing(stored.get(event), position) {
-                tally.broken_because(event, format!("phantom read: {why}"));
+            } else if is_log_complete
+                && let Some(reason) = log_mismatch(stored.get(event), position)
+            {
+                tally.broken_because(event, format!("phantom read: {reason}"));
             }
         }
         tally.decide(format!("{} in deliveries and effects", counted(reads, "read")))
     }
 }
 
-fn missing(stored: Option<&BTreeSet<Position>>, read: Option<&Position>) -> Option<String> {
+/// Why the event's `stored` positions do not account for a read of it.
+fn log_mismatch(stored: Option<&BTreeSet<Position>>, read: Option<&Position>) -> Option<String> {
     let Some(stored) = stored else { return Some(String::from("not in the log")) };
-    let (read, first) = (read?, stored.first()?);
+    let read = read?;
+    let first = stored.first()?;
     let is_elsewhere = read.topic == first.topic && !stored.contains(read);
     is_elsewhere.then(|| format!("delivered from {read}, but stored at {first}"))
 }

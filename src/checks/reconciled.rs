@@ -1,6 +1,4 @@
-//! Check `reconciled`: a reconciliation has listed what drifted, and has left the rest alone.
-//! Its list comes in; keys that are missing there, or should not be there, come out.
-//! It must never hold on a list that nobody wrote.
+//! Check `reconciled`: reconciliation reports drift for the keys of the given events and no others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,30 +32,30 @@ impl Check for ReconciledSpec {
         if !final_reads_done(history) {
             return tally.unknown("the drift list was not fully read");
         }
-        let listed: BTreeSet<&str> = history
+        let listed_keys: BTreeSet<&str> = history
             .events()
             .filter_map(|event| match event {
                 Event::DriftRow { entity, .. } => Some(entity.as_str()),
                 _ => None,
             })
             .collect();
-        let set = history.ids(self.of);
-        let drifted = history.planned().filter(|planned| set.contains(&planned.event));
-        let drifted: BTreeMap<&str, &str> =
+        let events = history.ids(self.of);
+        let drifted = history.planned().filter(|planned| events.contains(&planned.event));
+        let key_by_event: BTreeMap<&str, &str> =
             drifted.map(|planned| (planned.event.as_str(), planned.key.as_str())).collect();
-        for (event, key) in &drifted {
+        for (event, key) in &key_by_event {
             tally.examined();
-            if !listed.contains(key) {
+            if !listed_keys.contains(key) {
                 tally.broken_because(event, format!("{key} is missing from the drift list"));
             }
         }
-        let keys: BTreeSet<&str> = drifted.into_values().collect();
+        let drifted_keys: BTreeSet<&str> = key_by_event.into_values().collect();
         for planned in history.planned() {
             let key = planned.key.as_str();
-            if listed.contains(key) && !keys.contains(key) {
+            if listed_keys.contains(key) && !drifted_keys.contains(key) {
                 tally.broken_because(&planned.event, format!("{key} is wrongly listed as drifted"));
             }
         }
-        tally.decide(counted(listed.len() as u64, "key"))
+        tally.decide(counted(listed_keys.len() as u64, "key"))
     }
 }

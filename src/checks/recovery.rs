@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted};
-use super::offsets::ahead;
+use super::offsets::lost_ack;
 use super::windows::{Window, windows};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
@@ -29,9 +29,9 @@ pub struct RecoverySpec {
 pub(crate) struct Recovery {
     pub(crate) fault: String,
     destination: String,
-    /// How long it was seen to make no progress, without pauses of the runner.
+    /// The lower bound: how long it was seen to make no progress, excluding pauses of the runner.
     stalled_ms: u64,
-    /// `None` if another fault or the end of the phase came first.
+    /// The upper bound. `None` if another fault or the end of the phase came first.
     pub(crate) within_ms: Option<u64>,
 }
 
@@ -46,7 +46,8 @@ impl Check for RecoverySpec {
         let Some(limit_ms) = self.within.ms(scope.ack_timeout_ms) else {
             return tally.unknown("the consumers have no ack timeout; use a fixed duration");
         };
-        let (mut measured, mut longest_ms) = (0, 0);
+        let mut measured = 0;
+        let mut longest_ms = 0;
         for Recovery { fault, destination, stalled_ms, within_ms } in recoveries(history.records())
         {
             let subject = format!("after `{fault}`, `{destination}`");
@@ -70,9 +71,33 @@ impl Check for RecoverySpec {
 
 /// The recoveries in each fault-free period. Of overlapping faults, only the last to end has one.
 pub(crate) fn recoveries(records: &[Record]) -> Vec<Recovery> {
-    let windows = windows(records);
+    let faults = windows(records);
+    let timeline = records_while_consuming(records);
+    let pauses = records.iter().filter_map(|record| match record.event {
+        Event::Gap { gap_us, ended_us } => Some((ended_us, gap_us)),
+        _ => None,
+    });
+    let pauses: RunnerPauses = pauses.collect();
+    let mut measured = Vec::new();
+    let mut last_to_end: Option<&Window> = None;
+    for (index, fault) in faults.iter().enumerate() {
+        let last = last_to_end.filter(|earlier| earlier.to_us > fault.to_us).unwrap_or(fault);
+        last_to_end = Some(last);
+        let next_fault_us = faults.get(index + 1).map_or(u64::MAX, |next| next.from_us);
+        let after = &timeline[timeline.partition_point(|record| record.at_us < last.to_us)..];
+        let fault_free = &after[..after.partition_point(|record| record.at_us < next_fault_us)];
+        measured.extend(measure(&last.fault, fault_free, &pauses));
+    }
+    measured
+}
+
+/// The length of each pause of the runner by its end time, in microseconds.
+type RunnerPauses = BTreeMap<u64, u64>;
+
+/// The phase changes, and the fault steps, samples and worker changes while a consumer ran.
+fn records_while_consuming(records: &[Record]) -> Vec<&Record> {
     let mut consumers = BTreeSet::new();
-    let mut attended: Vec<&Record> = Vec::new();
+    let mut selected = Vec::new();
     for record in records {
         match &record.event {
             Event::WorkerStarted { process, role: Role::Consumer, .. } => {
@@ -87,55 +112,44 @@ pub(crate) fn recoveries(records: &[Record]) -> Vec<Recovery> {
         }
         // Nothing can recover while no consumer runs.
         if !consumers.is_empty() || matches!(record.event, Event::Phase { .. }) {
-            attended.push(record);
+            selected.push(record);
         }
     }
-    let gaps = records.iter().filter_map(|record| match record.event {
-        Event::Gap { gap_us, ended_us } => Some((ended_us, gap_us)),
-        _ => None,
-    });
-    let gaps: BTreeMap<u64, u64> = gaps.collect();
-    let (mut all, mut latest) = (Vec::new(), None::<&Window>);
-    for (index, window) in windows.iter().enumerate() {
-        let last = latest.filter(|latest| latest.to_us > window.to_us).unwrap_or(window);
-        latest = Some(last);
-        let next_us = windows.get(index + 1).map_or(u64::MAX, |next| next.from_us);
-        let after = &attended[attended.partition_point(|record| record.at_us < last.to_us)..];
-        let quiet = &after[..after.partition_point(|record| record.at_us < next_us)];
-        all.extend(measure(&last.fault, quiet, &gaps));
-    }
-    all
+    selected
 }
 
 /// Progress is relative to the first sample: an earlier one would count ACKs from before the fault.
-fn measure(fault: &str, quiet: &[&Record], gaps: &BTreeMap<u64, u64>) -> Vec<Recovery> {
-    let mut open: BTreeMap<&str, (Recovery, u64, &Cursor)> = BTreeMap::new();
-    for record in quiet {
+fn measure(fault: &str, fault_free: &[&Record], pauses: &RunnerPauses) -> Vec<Recovery> {
+    let mut by_destination: BTreeMap<&str, (Recovery, u64, &Cursor)> = BTreeMap::new();
+    for record in fault_free {
         let Event::Sampled { destination, cursor, backlog, .. } = &record.event else {
             // The next phase may run other consumers.
-            if matches!(record.event, Event::Phase { .. }) && !open.is_empty() {
+            if matches!(record.event, Event::Phase { .. }) && !by_destination.is_empty() {
                 break;
             }
             continue;
         };
-        let (recovery, first_us, last_cursor) = open.entry(destination).or_insert_with(|| {
-            let (fault, destination) = (fault.to_owned(), destination.clone());
-            let recovery = Recovery { fault, destination, ..Recovery::default() };
-            (recovery, record.at_us, cursor)
-        });
+        let (recovery, first_us, previous) =
+            by_destination.entry(destination).or_insert_with(|| {
+                let fault = fault.to_owned();
+                let destination = destination.clone();
+                (Recovery { fault, destination, ..Recovery::default() }, record.at_us, cursor)
+            });
         if recovery.within_ms.is_some() {
             continue;
         }
-        if *backlog == 0 || cursor != *last_cursor && ahead(last_cursor, cursor).is_none() {
-            recovery.within_ms = Some((record.at_us - quiet[0].at_us) / 1000);
+        let has_advanced = cursor != *previous && lost_ack(previous, cursor).is_none();
+        if *backlog == 0 || has_advanced {
+            recovery.within_ms = Some((record.at_us - fault_free[0].at_us) / 1000);
         } else {
-            let pauses = gaps.range(*first_us..).map_while(|(ended_us, gap_us)| {
+            let paused_us = pauses.range(*first_us..).map_while(|(ended_us, length_us)| {
                 // A pause can be noticed only after the sample that it delayed.
-                record.at_us.min(*ended_us).checked_sub(ended_us.saturating_sub(*gap_us))
+                record.at_us.min(*ended_us).checked_sub(ended_us.saturating_sub(*length_us))
             });
-            recovery.stalled_ms = pauses.fold(record.at_us - *first_us, u64::saturating_sub) / 1000;
-            *last_cursor = cursor;
+            let elapsed_us = record.at_us - *first_us;
+            recovery.stalled_ms = paused_us.fold(elapsed_us, u64::saturating_sub) / 1000;
+            *previous = cursor;
         }
     }
-    open.into_values().map(|(recovery, ..)| recovery).collect()
+    by_destination.into_values().map(|(recovery, ..)| recovery).collect()
 }

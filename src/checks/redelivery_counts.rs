@@ -1,12 +1,10 @@
-//! Check `redelivery_counts`: what the client told the handler about earlier handings-over.
-//! The counts that workers pass on come in; events whose counts went another way come out.
-//! It must never make up a count that a client did not give.
+//! Check `redelivery_counts`: the client passes the expected redelivery counts to the handler.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, counted, named};
-use super::observed::{HandedOver, handed_over, publications};
+use super::observed::{handed_over, publications};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, Grade};
@@ -38,29 +36,28 @@ impl Check for RedeliveryCountsSpec {
             return tally
                 .unknown("worker reports do not distinguish between groups or subscriptions");
         }
-        let handed = handed_over(history);
-        let publications = publications(history);
-        let mut sum = Sum::default();
+        let deliveries_by_event = handed_over(history);
+        let statuses = publications(history);
+        let mut totals = Totals::default();
         for event in history.ids(self.of) {
-            let handed = handed.get(event.as_str()).map(Vec::as_slice).unwrap_or_default();
-            if handed.is_empty() {
-                if !publications.get(&event).is_some_and(|own| own.may_be_unsent(scope)) {
+            let Some(deliveries) = deliveries_by_event.get(event.as_str()) else {
+                if !statuses.get(&event).is_some_and(|status| status.may_be_unsent(scope)) {
                     tally.undecided(&event, "never delivered to a handler");
                 }
                 continue;
+            };
+            let counts: Vec<u32> =
+                deliveries.iter().filter_map(|delivery| delivery.at.redelivery_count).collect();
+            let missing = deliveries.len() - counts.len();
+            if missing > 0 {
+                let total = counted(deliveries.len() as u64, "delivery");
+                tally.undecided(&event, format!("{missing} of {total} had no redelivery count"));
+                continue;
             }
-            match counts(handed) {
-                Ok(counts) => {
-                    sum.add(&counts);
-                    self.one(&event, &counts, &mut tally);
-                }
-                Err(without) => {
-                    let of = counted(handed.len() as u64, "delivery");
-                    tally.undecided(&event, format!("{without} of {of} had no redelivery count"));
-                }
-            }
+            totals.add(&counts);
+            self.check_event(&event, &counts, &mut tally);
         }
-        tally.decide(sum.sentence())
+        tally.decide(totals.describe())
     }
 }
 
@@ -73,7 +70,7 @@ impl RedeliveryCountsSpec {
         format!("for each event (set `{}`): {}", self.of, parts.join(", "))
     }
 
-    fn one(&self, event: &str, counts: &[u32], tally: &mut Tally) {
+    fn check_event(&self, event: &str, counts: &[u32], tally: &mut Tally) {
         if let Some(sequence) = &self.sequence {
             tally.examined();
             if sequence != counts {
@@ -83,8 +80,9 @@ impl RedeliveryCountsSpec {
         let Some(bound) = self.resets else { return };
         if counts.len() > 1 {
             tally.examined();
-            if !bound.admits(resets(counts)) {
-                let resets = counted(resets(counts), "reset");
+            let resets = count_resets(counts);
+            if !bound.admits(resets) {
+                let resets = counted(resets, "reset");
                 tally.broken_because(event, format!("{resets} in {}", listed(counts)));
             }
         } else if bound.needs_some() {
@@ -93,44 +91,35 @@ impl RedeliveryCountsSpec {
     }
 }
 
-/// The counts, or how many handings-over were without one.
-fn counts(handed: &[HandedOver<'_>]) -> Result<Vec<u32>, usize> {
-    let counts: Vec<u32> = handed.iter().filter_map(|one| one.at.redelivery_count).collect();
-    match handed.len() - counts.len() {
-        0 => Ok(counts),
-        without => Err(without),
-    }
-}
-
-fn resets(counts: &[u32]) -> u64 {
+fn count_resets(counts: &[u32]) -> u64 {
     counts.windows(2).filter(|pair| pair[1] <= pair[0]).count() as u64
 }
 
-/// `0, 1, 2`, shortened where it is long.
+/// Formats the counts as `0, 1, 2`, shortening a long list.
 fn listed(counts: &[u32]) -> String {
     named(&counts.iter().map(u32::to_string).collect::<Vec<_>>())
 }
 
 #[derive(Default)]
-struct Sum {
+struct Totals {
     events: u64,
-    handed: u64,
+    deliveries: u64,
     resets: u64,
     highest: u32,
 }
 
-impl Sum {
+impl Totals {
     fn add(&mut self, counts: &[u32]) {
         self.events += 1;
-        self.handed += counts.len() as u64;
-        self.resets += resets(counts);
+        self.deliveries += counts.len() as u64;
+        self.resets += count_resets(counts);
         self.highest = self.highest.max(counts.iter().copied().max().unwrap_or(0));
     }
 
-    fn sentence(&self) -> String {
-        let handed = counted(self.handed, "delivery");
+    fn describe(&self) -> String {
+        let deliveries = counted(self.deliveries, "delivery");
         let events = counted(self.events, "event");
         let resets = counted(self.resets, "reset");
-        format!("{handed} of {events}, highest redelivery count {}, {resets}", self.highest)
+        format!("{deliveries} of {events}, highest redelivery count {}, {resets}", self.highest)
     }
 }

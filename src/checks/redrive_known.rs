@@ -1,8 +1,5 @@
-//! Check `redrive_known`: every letter is recorded as redriven, and after an interruption it was
-//! known how far the redrive had come.
-//! The redriver's own rows, the source log and the looks around its death come in; letters that are
-//! unrecorded, or recorded and nowhere, come out, and a redrive that was too fast.
-//! It must never take the redriver's word for a letter that came back nowhere.
+//! Check `redrive_known`: every dead letter is recorded as redriven, the redriver's progress
+//! survives its crash, and the redrive respects its rate limit.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +10,7 @@ use super::finding::{Tally, counted};
 use super::observed::{changes_of, message, role_of, source_entries};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{Event, FaultStage, Probe, ProbeWhen};
+use crate::evidence::event::{Event, FaultStage, ProbeWhen};
 use crate::names::{EventSet, Grade, Role};
 
 /// Requires each of these dead letters to be recorded as redriven.
@@ -54,7 +51,7 @@ impl Check for RedriveKnownSpec {
                 &format!("; at most {at_most_per_s} per second after a canary batch of {pilot}");
         }
         let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
-        let set = history.ids(self.of);
+        let events = history.ids(self.of);
         let recorded: BTreeSet<String> = history
             .events()
             .filter_map(|event| match event {
@@ -62,98 +59,98 @@ impl Check for RedriveKnownSpec {
                 _ => None,
             })
             .collect();
-        for event in &set {
+        for event in &events {
             tally.examined();
-            match (recorded.contains(event), came_back(history, event)) {
-                (true, true) => {}
-                (true, false) => tally
-                    .broken_because(event, "recorded as redriven, but has no new copy or effect"),
-                (false, _) => tally.broken_because(event, "not recorded as redriven"),
+            if !recorded.contains(event) {
+                tally.broken_because(event, "not recorded as redriven");
+            } else if !was_republished(history, event) {
+                tally.broken_because(event, "recorded as redriven, but has no new copy or effect");
             }
         }
-        for event in recorded.difference(&set) {
+        for event in recorded.difference(&events) {
             tally.broken_because(event, "unexpectedly recorded as redriven");
         }
-        if let Some(growth) = &self.growth {
-            growth.judge(history, &recorded, &mut tally);
+        if let Some(ramp_up) = &self.growth {
+            ramp_up.check_rate(history, &recorded, &mut tally);
         }
-        let brackets = brackets(history);
-        for bracket in &brackets {
-            bracket.judge(set.len() as u64, &mut tally);
+        let crashes = redriver_crashes(history);
+        for crash in &crashes {
+            crash.check_progress(events.len() as u64, &mut tally);
         }
-        if brackets.is_empty() {
+        if crashes.is_empty() {
             tally.doubt("redrive progress was not read at the interruption");
         }
-        let rows = counted(recorded.len() as u64, "dead letter");
-        let known = brackets.iter().map(Bracket::sentence).collect::<Vec<_>>().join(", ");
-        tally.decide(format!("{rows} recorded{known}"))
+        let dead_letters = counted(recorded.len() as u64, "dead letter");
+        let progress = crashes.iter().map(RedriverCrash::describe).collect::<Vec<_>>().join(", ");
+        tally.decide(format!("{dead_letters} recorded{progress}"))
     }
 }
 
 impl Growth {
-    /// Two letters are one step apart, and each step takes its time.
-    fn judge(&self, history: &History, recorded: &BTreeSet<String>, tally: &mut Tally) {
-        let mut times: Vec<i64> = history
+    fn check_rate(&self, history: &History, recorded: &BTreeSet<String>, tally: &mut Tally) {
+        let mut times_us: Vec<i64> = history
             .events()
             .filter_map(|event| match event {
                 Event::RedriveRow { at_us, .. } => *at_us,
                 _ => None,
             })
             .collect();
-        times.sort_unstable();
-        let grown = times.get(self.pilot as usize..).unwrap_or_default();
-        let [first, .., last] = grown else {
+        times_us.sort_unstable();
+        let after_canary = times_us.get(self.pilot as usize..).unwrap_or_default();
+        let [first_us, .., last_us] = after_canary else {
             return tally.doubt("fewer than two dead letters followed the canary batch");
         };
-        // Who publishes at once and records at leisure is not seen through.
+        // This cannot catch a redriver that publishes all at once and records its rows slowly.
         tally.rests_on(Grade::Claimed);
-        let (steps, took_us) = (grown.len() as u128 - 1, u128::from(last.abs_diff(*first)));
-        if took_us * u128::from(self.at_most_per_s) < steps * 1_000_000 {
-            let behind = counted(grown.len() as u64, "dead letter");
-            tally.breach(format!("{behind} in {} ms after the canary batch", took_us / 1000));
-            // The pace is that of the whole redrive.
+        let intervals = after_canary.len() as u128 - 1;
+        let elapsed_us = u128::from(last_us.abs_diff(*first_us));
+        if elapsed_us * u128::from(self.at_most_per_s) < intervals * 1_000_000 {
+            let count = counted(after_canary.len() as u64, "dead letter");
+            tally.breach(format!("{count} in {} ms after the canary batch", elapsed_us / 1000));
+            // The rate belongs to the whole redrive, so all of its events fail.
             recorded.iter().for_each(|event| tally.broken(event));
         }
     }
 }
 
-/// More copies in the source topic than were published, or an effect: either is outside of the
-/// redriver's word.
-fn came_back(history: &History, event: &str) -> bool {
+/// Looks for evidence that is independent of the redriver: an extra copy in the source topic, or an
+/// effect.
+fn was_republished(history: &History, event: &str) -> bool {
     let copies: BTreeSet<_> =
         source_entries(history, event).into_iter().map(|entry| message(&entry.position)).collect();
-    let effect = changes_of(history, event).iter().any(|changes| changes.standing > 0);
+    let has_effect = changes_of(history, event).iter().any(|changes| changes.standing > 0);
     let confirmed = history.cached(History::confirmed);
-    let confirmed: BTreeSet<_> = confirmed.get(event).into_iter().flatten().map(message).collect();
-    copies.len() > confirmed.len().max(1) || effect
+    let originals: BTreeSet<_> = confirmed.get(event).into_iter().flatten().map(message).collect();
+    copies.len() > originals.len().max(1) || has_effect
 }
 
-/// What was recorded as redriven just before and just after the redriver's death.
-struct Bracket {
+/// The number of events recorded as redriven just before and just after the redriver was killed.
+struct RedriverCrash {
     event: String,
     before: u64,
     after: Option<u64>,
 }
 
-fn brackets(history: &History) -> Vec<Bracket> {
+fn redriver_crashes(history: &History) -> Vec<RedriverCrash> {
     let probes = |when: ProbeWhen| {
         history.events().filter_map(move |event| match event {
-            Event::Probe(probe) if probe.when == when && of_redriver(history, &probe.fault) => {
+            Event::Probe(probe) if probe.when == when && hit_redriver(history, &probe.fault) => {
                 Some((probe, probe.redriven?))
             }
             _ => None,
         })
     };
-    let bracket = |(probe, before): (&Probe, u64)| {
-        let mut after = probes(ProbeWhen::After).filter(|(p, _)| p.fault == probe.fault);
-        let after = after.next().map(|(_, redriven)| redriven);
-        Bracket { event: probe.event.clone(), before, after }
-    };
-    probes(ProbeWhen::Before).map(bracket).collect()
+    let mut crashes = Vec::new();
+    for (probe, before) in probes(ProbeWhen::Before) {
+        let later_probe = probes(ProbeWhen::After).find(|(later, _)| later.fault == probe.fault);
+        let after = later_probe.map(|(_, redriven)| redriven);
+        crashes.push(RedriverCrash { event: probe.event.clone(), before, after });
+    }
+    crashes
 }
 
-/// A consumer that was killed says nothing about how far a redrive had come.
-fn of_redriver(history: &History, fault: &str) -> bool {
+/// A fault that killed a consumer is no evidence about the progress of a redrive.
+fn hit_redriver(history: &History, fault: &str) -> bool {
     history.fault_steps(fault).any(|(_, stage)| match stage {
         FaultStage::Triggered { process: Some(process), .. } => {
             role_of(history, process).is_none_or(|role| role == Role::Redriver)
@@ -162,32 +159,26 @@ fn of_redriver(history: &History, fault: &str) -> bool {
     })
 }
 
-impl Bracket {
-    fn judge(&self, letters: u64, tally: &mut Tally) {
-        let Self { event, before, after } = self;
-        match *after {
-            None => tally.undecided(event, "redrive progress was not read after the crash"),
-            Some(after) if after < *before => {
-                tally.broken_because(
-                    event,
-                    format!("{before} recorded before the crash, {after} after"),
-                );
-            }
-            Some(after) if after > *before => {
-                tally
-                    .undecided(event, format!("{before} recorded before the crash, {after} after"));
-            }
-            Some(_) if *before == 0 => {
-                tally.undecided(event, "interrupted before anything was redriven");
-            }
-            Some(_) if *before >= letters && letters > 1 => {
-                tally.undecided(event, "interrupted after everything was redriven");
-            }
-            Some(_) => {}
+impl RedriverCrash {
+    fn check_progress(&self, dead_letters: u64, tally: &mut Tally) {
+        let event = &self.event;
+        let before = self.before;
+        let Some(after) = self.after else {
+            return tally.undecided(event, "redrive progress was not read after the crash");
+        };
+        let change = format!("{before} recorded before the crash, {after} after");
+        if after < before {
+            tally.broken_because(event, change);
+        } else if after > before {
+            tally.undecided(event, change);
+        } else if before == 0 {
+            tally.undecided(event, "interrupted before anything was redriven");
+        } else if before >= dead_letters && dead_letters > 1 {
+            tally.undecided(event, "interrupted after everything was redriven");
         }
     }
 
-    fn sentence(&self) -> String {
+    fn describe(&self) -> String {
         let after = self.after.map_or_else(|| String::from("?"), |after| after.to_string());
         format!("; {} before the interruption, {after} after", self.before)
     }

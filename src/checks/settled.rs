@@ -1,6 +1,5 @@
-//! Rule `settled`, always on: the final reads were final.
-//! The final reads and those at teardown come in; events of which something changed come out.
-//! It must never hold where what was waited for did not come, or where teardown was not read.
+//! Always-on check `settled`: the scenario reached its expected state, and neither the database nor
+//! the broker's ACK state changed between the final reads and teardown.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +10,7 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, ReadWhy, SettleStep};
 use crate::names::{Grade, TopicRole};
 
-/// The rule; it has nothing to set.
+/// The `settled` check, which has no options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Settled;
 
@@ -26,19 +25,24 @@ impl Check for Settled {
         if !final_reads_done(history) {
             return tally.unknown("the final reads did not complete");
         }
-        let positions = history.cached(source_positions);
+        let positions_by_event = history.cached(source_positions);
         for destination in &scope.destinations {
-            let read = |why| history.cursor(TopicRole::Source, destination, why);
-            let (Some(last), Some(later)) = (read(ReadWhy::Final), read(ReadWhy::Teardown)) else {
+            let cursor_at = |read| history.cursor(TopicRole::Source, destination, read);
+            let cursors = cursor_at(ReadWhy::Final).zip(cursor_at(ReadWhy::Teardown));
+            let Some((at_end, at_teardown)) = cursors else {
                 return tally.unknown(format!(
                     "the committed offset or cursor of `{destination}` was not read twice"
                 ));
             };
             tally.examined();
-            // Compared by what they acknowledge: an empty new ledger moves a mark, and no message.
-            for (event, positions) in positions.iter().filter(|_| last != later) {
-                let moved = |at| last.acknowledges(at) != later.acknowledges(at);
-                if positions.iter().any(moved) {
+            if at_end == at_teardown {
+                continue;
+            }
+            // An empty new Pulsar ledger moves the cursor without acknowledging any message.
+            for (event, positions) in positions_by_event.iter() {
+                let has_changed =
+                    |position| at_end.acknowledges(position) != at_teardown.acknowledges(position);
+                if positions.iter().any(has_changed) {
                     tally.broken_because(
                         event,
                         format!("ACK state for `{destination}` changed after the final read"),
@@ -46,33 +50,33 @@ impl Check for Settled {
                 }
             }
         }
-        let rows = |why| -> BTreeMap<i64, &str> {
-            history.audit(why).map(|row| (row.audit_seq, row.event.as_str())).collect()
+        let rows_at = |read| -> BTreeMap<i64, &str> {
+            history.audit(read).map(|row| (row.audit_seq, row.event.as_str())).collect()
         };
-        let is_same =
+        let is_unchanged =
             history.global_events().any(|event| matches!(event, Event::AuditUnchanged { .. }));
-        let later = rows(if is_same { ReadWhy::Final } else { ReadWhy::Teardown });
-        let last = rows(ReadWhy::Final);
-        for (seq, event) in last.iter().chain(&later) {
+        let teardown_rows = rows_at(if is_unchanged { ReadWhy::Final } else { ReadWhy::Teardown });
+        let final_rows = rows_at(ReadWhy::Final);
+        for (seq, event) in final_rows.iter().chain(&teardown_rows) {
             tally.examined();
-            if !is_same && last.contains_key(seq) != later.contains_key(seq) {
+            if !is_unchanged && final_rows.contains_key(seq) != teardown_rows.contains_key(seq) {
                 tally.broken_because(event, format!("audit row {seq} is in only one of two reads"));
             }
         }
-        unmet(history, &mut tally);
+        report_timeouts(history, &mut tally);
         tally.decide(format!(
             "audit rows: {} at the final read, {} at teardown",
-            last.len(),
-            later.len()
+            final_rows.len(),
+            teardown_rows.len()
         ))
     }
 }
 
-/// What was waited for in vain: the story did not come to its end, whatever the reads show.
-fn unmet(history: &History, tally: &mut Tally) {
+/// After a timeout the scenario is unfinished, even if both reads agree.
+fn report_timeouts(history: &History, tally: &mut Tally) {
     for event in history.global_events() {
-        if let Event::Waited { what, met: false, last_seen, .. } = event {
-            tally.doubt(format!("timed out waiting for {what}, last seen: {last_seen}"));
+        if let Event::Waited { what: condition, met: false, last_seen, .. } = event {
+            tally.doubt(format!("timed out waiting for {condition}, last seen: {last_seen}"));
         }
     }
     if settle_step(history, SettleStep::Expected) != Some(true) {

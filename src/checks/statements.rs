@@ -1,6 +1,5 @@
-//! Check `statements`: what the handling of the workload cost the database, counted on the wire.
-//! Statements that passed the consumers' links come in; more of them than expected come out.
-//! It must never count what the runner asks, nor statements of other workers.
+//! Check `statements`: bounds the number of SQL statements that consumers send through the proxy.
+//! Statements of the runner and of other workers do not count.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +29,7 @@ impl Check for StatementsSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("{} for the whole workload", self.count.of("SQL statement"));
         let mut tally = Tally::new(self.name(), expected, Grade::Wire);
-        let sent: BTreeMap<&Process, u64> = history
+        let sent_by_consumer: BTreeMap<&Process, u64> = history
             .events()
             .filter_map(|event| match event {
                 Event::Statements { process, sent } if is_consumer(history, process) => {
@@ -39,27 +38,27 @@ impl Check for StatementsSpec {
                 _ => None,
             })
             .collect();
-        if sent.is_empty() {
+        if sent_by_consumer.is_empty() {
             return tally.unknown("the consumers' SQL statements were not counted");
         }
-        // A part of them could be few enough where all are too many.
+        // A partial count could be within the bound although the full count is not.
         for event in history.events() {
             if let Event::WorkerStarted { process, role: Role::Consumer, .. } = event
-                && !sent.contains_key(process)
+                && !sent_by_consumer.contains_key(process)
             {
                 tally.doubt(format!("the SQL statements of {process} were not counted"));
             }
         }
-        let sent: u64 = sent.into_values().sum();
+        let total: u64 = sent_by_consumer.into_values().sum();
         let events = history.ids(EventSet::All);
         for event in &events {
             tally.examined();
-            // The cost is that of all of them.
-            if !self.count.admits(sent) {
+            // The count belongs to the whole workload, so all events fail together.
+            if !self.count.admits(total) {
                 tally.broken(event);
             }
         }
-        let of = counted(events.len() as u64, "event");
-        tally.decide(format!("{} for {of}", counted(sent, "statement")))
+        let workload = counted(events.len() as u64, "event");
+        tally.decide(format!("{} for {workload}", counted(total, "statement")))
     }
 }

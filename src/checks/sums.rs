@@ -1,6 +1,4 @@
-//! Check `sums`: what many events changed together is what they say, neither more nor less.
-//! Amounts of the workload and the totals of the final read come in; keys that are off come out.
-//! It must never take the events' word for a total, nor a total for the events' ids.
+//! Check `sums`: each key's total in the database equals the sum of its events' amounts.
 
 use std::collections::BTreeMap;
 
@@ -30,21 +28,21 @@ impl Check for SumsSpec {
         if !final_reads_done(history) {
             return tally.unknown("the totals were not read");
         }
-        let totals = totals(history);
-        let mut seen = Vec::new();
+        let totals = totals_by_destination_and_key(history);
+        let mut observed = Vec::new();
         for destination in &scope.destinations {
             for (key, events) in published_by_key(history) {
                 tally.examined();
                 let total = totals.get(&(destination.as_str(), key)).copied().unwrap_or(0);
-                seen.push(format!("{key}: {total} from {}", counted(events.len() as u64, "event")));
-                // None if one of them does not say what it adds.
+                let event_count = counted(events.len() as u64, "event");
+                observed.push(format!("{key}: {total} from {event_count}"));
                 let sum = events
                     .iter()
                     .try_fold(0_i64, |sum, planned| Some(sum.saturating_add(planned.amount?)));
                 match sum {
                     None => tally.doubt(format!("an event with key {key} has no amount")),
                     Some(sum) if sum == total => {}
-                    // Any of them may be the one that is missing, or there twice.
+                    // Any of the key's events may be the lost or duplicated one.
                     Some(sum) => {
                         events.iter().for_each(|planned| tally.broken(&planned.event));
                         tally.broken_because(&events[0].event, format!("{key} should total {sum}"));
@@ -52,11 +50,11 @@ impl Check for SumsSpec {
                 }
             }
         }
-        tally.decide(seen.join(", "))
+        tally.decide(observed.join(", "))
     }
 }
 
-fn totals(history: &History) -> BTreeMap<(&str, &str), i64> {
+fn totals_by_destination_and_key(history: &History) -> BTreeMap<(&str, &str), i64> {
     let rows = history.events().filter_map(|event| match event {
         Event::TotalRow { destination, entity, amount } => {
             Some(((destination.as_str(), entity.as_str()), *amount))

@@ -1,7 +1,5 @@
-//! Check `survives`: topics hold what they held before a fault, and everybody stands where he did.
-//! The last reading of each topic before the fault and the first one after it come in; events that
-//! are gone, changed, done or to be done again come out.
-//! It must never compare readings between which a worker did something.
+//! Check `survives`: the broker has the same messages, ACK state and settings after a fault as
+//! before it. Compares the last read of each topic before the fault with the first read after it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,115 +33,120 @@ impl Check for SurvivesSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("the same broker state before and after fault {}", self.during);
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
-        let Some((from, to)) = self.window(history) else {
+        let Some((from_seq, to_seq)) = self.window(history) else {
             return tally.unknown(format!("the start or end of fault {} is missing", self.during));
         };
-        let (mut told, mut is_empty) = (Vec::new(), true);
-        for (topic, (before, after)) in pairs(history, from, to) {
-            let (Some(before), Some(after)) = (before, after) else {
+        let mut observed = Vec::new();
+        let mut all_empty = true;
+        for (topic, snapshots) in snapshots_around(history, from_seq, to_seq) {
+            let BeforeAndAfter { before: Some(before), after: Some(after) } = snapshots else {
                 tally.doubt(format!("the `{topic}` topic was not read both before and after"));
                 continue;
             };
-            if let Some(who) = at_work(history, before.seq, after.seq) {
-                return tally.unknown(format!("{who} was active between the two reads"));
+            if let Some(process) = active_process(history, before.seq, after.seq) {
+                return tally.unknown(format!("{process} was active between the two reads"));
             }
-            is_empty &= before.entries.is_empty() && after.entries.is_empty();
-            told.push(format!("{topic}: {}", before.compare(&after, &mut tally)));
+            all_empty &= before.entries.is_empty() && after.entries.is_empty();
+            observed.push(format!("{topic}: {}", before.compare(&after, &mut tally)));
         }
-        if is_empty {
+        if all_empty {
             tally.doubt("every topic was empty before and after the fault");
         }
-        match settings(history, from, to) {
+        let settings_before = settings_reads(history).rfind(|(seq, _)| *seq < from_seq);
+        let settings_after = settings_reads(history).find(|(seq, _)| *seq > to_seq);
+        match (settings_before, settings_after) {
             (None, _) => {}
             (Some(_), None) => tally.doubt("the settings were not read both before and after"),
-            (Some(before), Some(after)) => {
-                for (name, value) in before {
+            (Some((_, before)), Some((_, after))) => {
+                for (name, old_value) in before {
                     tally.examined();
-                    let now = after.get(name).map_or("unset", String::as_str);
-                    if now != value {
-                        tally.breach(format!("{name} changed from {value} to {now}"));
+                    let new_value = after.get(name).map_or("unset", String::as_str);
+                    if new_value != old_value {
+                        tally.breach(format!("{name} changed from {old_value} to {new_value}"));
                     }
                 }
-                told.push(counted(before.len() as u64, "setting"));
+                observed.push(counted(before.len() as u64, "setting"));
             }
         }
-        tally.decide(told.join("; "))
+        tally.decide(observed.join("; "))
     }
 }
 
 impl SurvivesSpec {
-    /// Numbers of the records with which the fault begins and is over.
+    /// The sequence numbers of the records that start and end the fault.
     fn window(&self, history: &History) -> Option<(u64, u64)> {
-        let own = || {
+        use FaultStage::{Administered, Healed, Triggered};
+        let stages = || {
             history.records().iter().filter_map(|record| match &record.event {
                 Event::Fault(step) if step.fault == self.during => Some((record.seq, &step.stage)),
                 _ => None,
             })
         };
-        let from = own().find(|(_, stage)| matches!(stage, FaultStage::Triggered { .. }))?.0;
-        let over = |stage: &FaultStage| {
-            matches!(stage, FaultStage::Healed { .. } | FaultStage::Administered { .. })
-        };
-        let to = own().rfind(|(_, stage)| over(stage))?.0;
-        Some((from, to))
+        let (from_seq, _) = stages().find(|(_, stage)| matches!(stage, Triggered { .. }))?;
+        let (to_seq, _) =
+            stages().rfind(|(_, stage)| matches!(stage, Healed { .. } | Administered { .. }))?;
+        Some((from_seq, to_seq))
     }
 }
 
-/// One complete reading of a topic.
-#[derive(Clone, Default)]
-struct Reading<'a> {
+/// One complete read of a topic.
+#[derive(Default)]
+struct TopicSnapshot<'a> {
     seq: u64,
     entries: BTreeMap<Position, &'a LogEntry>,
-    stands: BTreeMap<&'a str, &'a Cursor>,
+    cursors: BTreeMap<&'a str, &'a Cursor>,
 }
 
-type Pair<'a> = (Option<Reading<'a>>, Option<Reading<'a>>);
+#[derive(Default)]
+struct BeforeAndAfter<'a> {
+    before: Option<TopicSnapshot<'a>>,
+    after: Option<TopicSnapshot<'a>>,
+}
 
-/// The last reading of each topic before a fault, and the first one after it.
-fn pairs(history: &History, from: u64, to: u64) -> BTreeMap<TopicRole, Pair<'_>> {
-    let mut open: BTreeMap<TopicRole, Reading<'_>> = BTreeMap::new();
-    let mut pairs: BTreeMap<TopicRole, Pair<'_>> = BTreeMap::new();
+/// The last read of each topic before `from_seq`, and the first one after `to_seq`.
+fn snapshots_around(
+    history: &History,
+    from_seq: u64,
+    to_seq: u64,
+) -> BTreeMap<TopicRole, BeforeAndAfter<'_>> {
+    let mut partial: BTreeMap<TopicRole, TopicSnapshot<'_>> = BTreeMap::new();
+    let mut by_topic: BTreeMap<TopicRole, BeforeAndAfter<'_>> = BTreeMap::new();
     for record in history.records() {
         match &record.event {
             Event::Stands { topic, destination, cursor, .. } => {
-                open.entry(*topic).or_default().stands.insert(destination, cursor);
+                partial.entry(*topic).or_default().cursors.insert(destination, cursor);
             }
             Event::LogEntry(entry) if !entry.aborted => {
-                let reading = open.entry(entry.topic).or_default();
-                reading.entries.insert(entry.position.clone(), entry);
+                let snapshot = partial.entry(entry.topic).or_default();
+                snapshot.entries.insert(entry.position.clone(), entry);
             }
             Event::LogRead { topic, .. } => {
-                let reading = Reading { seq: record.seq, ..open.remove(topic).unwrap_or_default() };
-                let pair = pairs.entry(*topic).or_default();
-                if record.seq < from {
-                    pair.0 = Some(reading);
-                } else if record.seq > to && pair.1.is_none() {
-                    pair.1 = Some(reading);
+                let mut snapshot = partial.remove(topic).unwrap_or_default();
+                snapshot.seq = record.seq;
+                let snapshots = by_topic.entry(*topic).or_default();
+                if record.seq < from_seq {
+                    snapshots.before = Some(snapshot);
+                } else if record.seq > to_seq && snapshots.after.is_none() {
+                    snapshots.after = Some(snapshot);
                 }
             }
             _ => {}
         }
     }
-    pairs
+    by_topic
 }
 
-/// The last settings that were read before a fault, and the first ones after it.
-fn settings(history: &History, from: u64, to: u64) -> (Option<&Properties>, Option<&Properties>) {
-    let read = || {
-        history.records().iter().filter_map(|record| match &record.event {
-            Event::Settings { values } => Some((record.seq, values)),
-            _ => None,
-        })
-    };
-    let before = read().rfind(|(seq, _)| *seq < from);
-    let after = read().find(|(seq, _)| *seq > to);
-    (before.map(|(_, values)| values), after.map(|(_, values)| values))
+fn settings_reads(history: &History) -> impl DoubleEndedIterator<Item = (u64, &Properties)> {
+    history.records().iter().filter_map(|record| match &record.event {
+        Event::Settings { values } => Some((record.seq, values)),
+        _ => None,
+    })
 }
 
-/// A worker that has told of its work between two records.
-fn at_work(history: &History, from: u64, to: u64) -> Option<String> {
+/// A process that reported work between two records, and so may have changed the broker's state.
+fn active_process(history: &History, from_seq: u64, to_seq: u64) -> Option<String> {
     let mut between =
-        history.records().iter().filter(|record| from < record.seq && record.seq < to);
+        history.records().iter().filter(|record| from_seq < record.seq && record.seq < to_seq);
     between.find_map(|record| match &record.event {
         Event::ClaimAt(at) => Some(at.process.to_string()),
         Event::ClaimResult(result) => Some(result.process.to_string()),
@@ -151,37 +154,40 @@ fn at_work(history: &History, from: u64, to: u64) -> Option<String> {
     })
 }
 
-impl Reading<'_> {
-    /// Tells what is otherwise, and gives a sentence about what was compared.
+impl TopicSnapshot<'_> {
+    /// Adds the differences to the tally, and describes what was compared.
     fn compare(&self, after: &Self, tally: &mut Tally) -> String {
-        for (who, cursor) in &self.stands {
-            let is_there = after.stands.get(who).is_some_and(|now| !now.is_blank());
-            if !cursor.is_blank() && !is_there {
-                tally.breach(format!("the broker lost the committed offset or cursor of `{who}`"));
+        for (group, cursor) in &self.cursors {
+            let is_gone = after.cursors.get(group).is_none_or(|cursor| cursor.is_blank());
+            if !cursor.is_blank() && is_gone {
+                tally
+                    .breach(format!("the broker lost the committed offset or cursor of `{group}`"));
             }
         }
-        let mut left = BTreeSet::new();
+        let mut backlog = BTreeSet::new();
         for (position, entry) in &self.entries {
             let event = entry.event.clone().unwrap_or_else(|| position.to_string());
-            let waits = self.waits(position);
+            let pending_before = self.pending_groups(position);
             tally.examined();
             match after.entries.get(position) {
-                // What everybody is done with may go.
-                None if waits.is_empty() && !self.stands.is_empty() => continue,
+                // The broker may delete a message that every group has acknowledged.
+                None if pending_before.is_empty() && !self.cursors.is_empty() => continue,
                 None => tally.broken_because(&event, "missing after the fault"),
-                Some(now) if !is_same(entry, now) => tally.broken_because(&event, "changed"),
+                Some(later) if !same_content(entry, later) => {
+                    tally.broken_because(&event, "changed")
+                }
                 Some(_) => {
-                    let still = after.waits(position);
-                    for who in waits.difference(&still) {
-                        tally.broken_because(&event, format!("skipped unprocessed for `{who}`"));
+                    let pending_after = after.pending_groups(position);
+                    for group in pending_before.difference(&pending_after) {
+                        tally.broken_because(&event, format!("skipped unprocessed for `{group}`"));
                     }
-                    for who in still.difference(&waits) {
-                        tally.broken_because(&event, format!("the ACK from `{who}` was lost"));
+                    for group in pending_after.difference(&pending_before) {
+                        tally.broken_because(&event, format!("the ACK from `{group}` was lost"));
                     }
                 }
             }
-            if !waits.is_empty() {
-                left.insert(message(position));
+            if !pending_before.is_empty() {
+                backlog.insert(message(position));
             }
         }
         for (position, entry) in &after.entries {
@@ -190,20 +196,21 @@ impl Reading<'_> {
                 tally.broken_because(&event, "appeared only after the fault");
             }
         }
-        format!("{}, {} unacknowledged", counted(self.entries.len() as u64, "message"), left.len())
+        let messages = counted(self.entries.len() as u64, "message");
+        format!("{messages}, {} unacknowledged", backlog.len())
     }
 
-    /// Who still has to handle the message.
-    fn waits(&self, position: &Position) -> BTreeSet<&str> {
-        let waits = self.stands.iter().filter(|(_, cursor)| !cursor.acknowledges(position));
-        waits.map(|(who, _)| *who).collect()
+    /// The consumer groups or subscriptions that have not acknowledged the message.
+    fn pending_groups(&self, position: &Position) -> BTreeSet<&str> {
+        let pending = self.cursors.iter().filter(|(_, cursor)| !cursor.acknowledges(position));
+        pending.map(|(group, _)| *group).collect()
     }
 }
 
-fn is_same(before: &LogEntry, after: &LogEntry) -> bool {
-    let told = |entry: &LogEntry| {
-        let LogEntry { event, key, payload_sha256, properties, event_time_ms, .. } = entry.clone();
-        (event, key, payload_sha256, properties, event_time_ms)
-    };
-    told(before) == told(after)
+fn same_content(before: &LogEntry, after: &LogEntry) -> bool {
+    before.event == after.event
+        && before.key == after.key
+        && before.payload_sha256 == after.payload_sha256
+        && before.properties == after.properties
+        && before.event_time_ms == after.event_time_ms
 }

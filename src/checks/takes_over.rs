@@ -1,6 +1,5 @@
-//! Check `takes_over`: each version did with the data of another one what its path says.
-//! Receipts of swaps and the path of the plan come in; versions that did otherwise come out.
-//! It must never take a server that was never started on those data for one that refused them.
+//! Check `takes_over`: after an upgrade or rollback, the server accepts or rejects the existing
+//! data as the upgrade path declares.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -32,41 +31,41 @@ impl Check for TakesOverSpec {
         let Some(path) = &scope.path else {
             return tally.unknown("the plan has no upgrade path");
         };
-        let (mut taken, mut refused) = (0, 0);
-        let swaps = scope.faults.iter().filter_map(|fault| match fault {
-            FaultSpec::Swap(spec) => Some(spec),
-            _ => None,
-        });
-        for swap in swaps {
-            let (pin, wanted) = (path.version(swap.to), path.ending(swap));
+        let mut accepted = 0;
+        let mut rejected = 0;
+        for fault in &scope.faults {
+            let FaultSpec::Swap(swap) = fault else { continue };
+            let version = path.version(swap.to);
+            let declared = path.ending(swap);
             let stages: Vec<&FaultStage> =
                 history.fault_steps(&swap.id).map(|(_, stage)| stage).collect();
-            // One broker after the other, each until it is ready again.
-            for one in stages.split_inclusive(|stage| matches!(stage, FaultStage::Healed { .. })) {
-                let said = one.iter().find_map(|stage| match stage {
-                    FaultStage::Refused { said, .. } => Some(said),
+            // Brokers restart one at a time, and each restart ends with `Healed`.
+            let restarts =
+                stages.split_inclusive(|stage| matches!(stage, FaultStage::Healed { .. }));
+            for restart in restarts {
+                let refusal = restart.iter().find_map(|stage| match stage {
+                    FaultStage::Refused { said: reason, .. } => Some(reason),
                     _ => None,
                 });
                 let is_ready =
-                    matches!(one.last(), Some(FaultStage::Healed { verified: true, .. }));
-                match (said, wanted) {
-                    (None, _) if !is_ready => tally.doubt(format!("{pin} never became ready")),
-                    (Some(_), Ending::Refuses) => refused += 1,
-                    (None, Ending::TakesOver) => taken += 1,
-                    (Some(said), Ending::TakesOver) => {
-                        tally.breach(format!("{pin} rejected the data: {said}"));
+                    matches!(restart.last(), Some(FaultStage::Healed { verified: true, .. }));
+                match (refusal, declared) {
+                    // A server that merely failed to start has not rejected the data.
+                    (None, _) if !is_ready => tally.doubt(format!("{version} never became ready")),
+                    (Some(_), Ending::Refuses) => rejected += 1,
+                    (None, Ending::TakesOver) => accepted += 1,
+                    (Some(reason), Ending::TakesOver) => {
+                        tally.breach(format!("{version} rejected the data: {reason}"));
                     }
                     (None, Ending::Refuses) => {
-                        tally.breach(format!("{pin} accepted data that it should reject"));
+                        tally.breach(format!("{version} accepted data that it should reject"));
                     }
                 }
                 tally.examined();
             }
         }
-        let taken = counted(taken, "time");
-        tally.decide(format!(
-            "data accepted {taken}, rejected as expected {}",
-            counted(refused, "time")
-        ))
+        let accepted = counted(accepted, "time");
+        let rejected = counted(rejected, "time");
+        tally.decide(format!("data accepted {accepted}, rejected as expected {rejected}"))
     }
 }

@@ -1,88 +1,28 @@
-//! Unavailability: how long nothing was confirmed or handed over while a server was down, and how
-//! soon something was again. Records with their times come in; the longest stretches come out.
-//! It must never count time in which nobody was at work, or nothing was there to be handed over.
+//! Measures how long publishing and delivery stopped during a server outage, and how soon they
+//! resumed. Time without a running worker or a pending message does not count.
 
 use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
 
-use super::numbers::longer;
+use super::numbers::keep_longest;
 use super::observed::other_roles;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process, Record};
 use crate::names::{CallOutcome, Operation, Point, Role};
 
-/// Longest stretches around outages of servers, in milliseconds; absent where there was none, or
-/// where nothing of the kind came afterwards.
+/// The longest interruptions around server outages. Each is `None` if there was no outage, or if
+/// the operation never succeeded afterwards.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Unavailable {
-    /// Between two confirmed publications, from when a server went down until it was ready again.
+    /// The longest gap between producer acknowledgments while a server was down or not yet ready.
     pub unconfirmed_ms: Option<u64>,
-    /// Between two handings-over to consumers meanwhile.
+    /// The longest gap between deliveries to consumers in the same period.
     pub undelivered_ms: Option<u64>,
-    /// From a server that is ready again to the next confirmation or handing-over.
+    /// From a server becoming ready again to the next producer acknowledgment or delivery.
     pub recovery_ms: Option<u64>,
 }
 
-/// One kind of success, and who could have it. Clients may go on for a while from what they hold.
-#[derive(Default)]
-struct Successes<'a> {
-    /// Without anybody at work nothing is missed.
-    at_work: BTreeSet<&'a Process>,
-    /// The last one, or since when somebody has waited for the first.
-    last_us: Option<u64>,
-    outage: Outage,
-    longest_ms: Option<u64>,
-}
-
-#[derive(Default, Clone, Copy, PartialEq, Eq)]
-enum Outage {
-    #[default]
-    None,
-    Stands,
-    /// The next success is the first one after it.
-    Over,
-}
-
-impl<'a> Successes<'a> {
-    fn begins(&mut self, who: &'a Process, at_us: u64) {
-        if self.at_work.is_empty() {
-            self.last_us = Some(at_us);
-            // Whoever comes when the server is back has not missed it.
-            if self.outage == Outage::Over {
-                self.outage = Outage::None;
-            }
-        }
-        self.at_work.insert(who);
-    }
-
-    fn ends(&mut self, who: &Process) {
-        if self.at_work.remove(who) && self.at_work.is_empty() {
-            self.last_us = None;
-        }
-    }
-
-    fn is_ready(&mut self) {
-        if self.outage == Outage::Stands {
-            self.outage = Outage::Over;
-        }
-    }
-
-    /// Takes note of a success that was possible from a certain time on, and gives the time since
-    /// which it was waited for.
-    fn comes(&mut self, at_us: u64, possible_us: Option<u64>) -> Option<u64> {
-        let since_us = self.last_us.replace(at_us).max(possible_us);
-        if self.outage != Outage::None {
-            longer(&mut self.longest_ms, since_us, at_us);
-        }
-        if self.outage == Outage::Over {
-            self.outage = Outage::None;
-        }
-        since_us
-    }
-}
-
-/// The longest stretches of a history.
 pub fn unavailable(history: &History) -> Unavailable {
     around_outages(history, successes(history))
 }
@@ -92,11 +32,11 @@ pub(crate) struct Success {
     seq: u64,
     at_us: u64,
     /// For a delivery, since when it was possible. The publish can be reported later or not at all.
-    possible_us: Option<u64>,
+    possible_since_us: Option<u64>,
     is_delivery: bool,
 }
 
-/// The successes of a history; none unless a server was down.
+/// The confirmed publishes and the deliveries of a history. Empty unless a server was down.
 pub(crate) fn successes(history: &History) -> Vec<Success> {
     let is_outage = |event: &Event| match event {
         Event::Fault(step) => matches!(step.stage, FaultStage::ServerDown { .. }),
@@ -105,113 +45,175 @@ pub(crate) fn successes(history: &History) -> Vec<Success> {
     if !history.global_events().any(is_outage) {
         return Vec::new();
     }
-    let (mut there_us, others) = (FxHashMap::default(), other_roles(history));
+    let non_consumers = other_roles(history);
+    let mut published_us = FxHashMap::default();
     for record in history.records() {
-        if let Some(event) = confirmed(&record.event) {
-            there_us.entry(event).or_insert(record.at_us);
+        if let Some(event) = confirmed_event(&record.event) {
+            published_us.entry(event).or_insert(record.at_us);
         }
     }
-    let success = |record: &Record| {
-        let (seq, at_us) = (record.seq, record.at_us);
-        let (possible_us, is_delivery) = match &record.event {
-            Event::ClaimAt(at) if at.point == Point::Received && !others.contains(&at.process) => {
-                (there_us.get(at.event.as_str()).map(|there| at_us.min(*there)), true)
+    let to_success = |record: &Record| {
+        let Record { seq, at_us, .. } = *record;
+        match &record.event {
+            Event::ClaimAt(at)
+                if at.point == Point::Received && !non_consumers.contains(&at.process) =>
+            {
+                let publish_us = published_us.get(at.event.as_str());
+                let possible_since_us = publish_us.map(|publish_us| at_us.min(*publish_us));
+                Some(Success { seq, at_us, possible_since_us, is_delivery: true })
             }
-            other if confirmed(other).is_some() => (None, false),
-            _ => return None,
-        };
-        Some(Success { seq, at_us, possible_us, is_delivery })
+            event if confirmed_event(event).is_some() => {
+                Some(Success { seq, at_us, possible_since_us: None, is_delivery: false })
+            }
+            _ => None,
+        }
     };
-    history.records().iter().filter_map(success).collect()
+    history.records().iter().filter_map(to_success).collect()
 }
 
-/// The same as [`unavailable`], from the global records and the successes of all slices.
+/// The id of the event, if this record is a producer acknowledgment.
+fn confirmed_event(event: &Event) -> Option<&str> {
+    let Event::ClaimResult(result) = event else { return None };
+    let is_confirmed = result.operation == Operation::Publish && result.outcome == CallOutcome::Ok;
+    is_confirmed.then_some(result.event.as_str())
+}
+
+/// Measures the outages from the global records of a history and the successes of all its slices.
 pub(crate) fn around_outages(history: &History, mut successes: Vec<Success>) -> Unavailable {
     successes.sort_unstable_by_key(|success| success.seq);
-    let (mut course, mut global) = (Course::default(), history.global().peekable());
-    for Success { seq, at_us, possible_us, is_delivery } in successes {
-        while let Some(record) = global.next_if(|record| record.seq < seq) {
-            course.take(&record.event, record.at_us);
+    let mut tracker = OutageTracker::default();
+    let mut global_records = history.global().peekable();
+    for success in &successes {
+        while let Some(record) = global_records.next_if(|record| record.seq < success.seq) {
+            tracker.on_record(record);
         }
-        let side = if is_delivery { &mut course.delivered } else { &mut course.confirmed };
-        let since_us = side.comes(at_us, possible_us);
-        course.recovers(since_us, at_us);
+        tracker.on_success(success);
     }
     Unavailable {
-        unconfirmed_ms: course.confirmed.longest_ms,
-        undelivered_ms: course.delivered.longest_ms,
-        recovery_ms: course.recovery_ms,
-    }
-}
-
-/// The event whose publication the broker has confirmed.
-fn confirmed(event: &Event) -> Option<&str> {
-    match event {
-        Event::ClaimResult(result)
-            if (result.operation, result.outcome) == (Operation::Publish, CallOutcome::Ok) =>
-        {
-            Some(&result.event)
-        }
-        _ => None,
+        unconfirmed_ms: tracker.publishes.longest_ms,
+        undelivered_ms: tracker.deliveries.longest_ms,
+        recovery_ms: tracker.recovery_ms,
     }
 }
 
 #[derive(Default)]
-struct Course<'a> {
-    confirmed: Successes<'a>,
-    delivered: Successes<'a>,
-    /// When a server was ready again after which nothing has succeeded yet.
+struct OutageTracker<'a> {
+    publishes: GapTracker<'a>,
+    deliveries: GapTracker<'a>,
+    /// When the server became ready again, if nothing has succeeded since.
     ready_us: Option<u64>,
     recovery_ms: Option<u64>,
 }
 
-impl<'a> Course<'a> {
-    fn take(&mut self, event: &'a Event, at_us: u64) {
-        match event {
-            Event::Fault(step) => self.server(&step.stage, at_us),
-            Event::WorkerStarted { process, role, .. } => self.begins(process, *role, at_us),
+impl<'a> OutageTracker<'a> {
+    fn on_record(&mut self, record: &'a Record) {
+        match &record.event {
+            Event::Fault(step) => self.on_fault_stage(&step.stage, record.at_us),
+            Event::WorkerStarted { process, role, .. } => {
+                self.on_worker_start(process, *role, record.at_us);
+            }
             Event::WorkerExited { process, .. } => {
-                self.confirmed.ends(process);
-                self.delivered.ends(process);
+                self.publishes.on_worker_exit(process);
+                self.deliveries.on_worker_exit(process);
             }
             _ => {}
         }
     }
 
-    fn begins(&mut self, process: &'a Process, role: Role, at_us: u64) {
-        if self.confirmed.at_work.is_empty() && self.delivered.at_work.is_empty() {
+    fn on_worker_start(&mut self, process: &'a Process, role: Role, at_us: u64) {
+        if self.publishes.running.is_empty() && self.deliveries.running.is_empty() {
             self.ready_us = None;
         }
         match role {
-            Role::Consumer => self.delivered.begins(process, at_us),
+            Role::Consumer => self.deliveries.on_worker_start(process, at_us),
             Role::Producer | Role::Application | Role::Relay => {
-                self.confirmed.begins(process, at_us);
+                self.publishes.on_worker_start(process, at_us);
             }
             Role::Redriver | Role::Reconciler => {}
         }
     }
 
-    fn server(&mut self, stage: &FaultStage, at_us: u64) {
+    fn on_fault_stage(&mut self, stage: &FaultStage, at_us: u64) {
         match stage {
             FaultStage::ServerDown { .. } => {
-                self.confirmed.outage = Outage::Stands;
-                self.delivered.outage = Outage::Stands;
+                self.publishes.outage = Outage::Active;
+                self.deliveries.outage = Outage::Active;
                 self.ready_us = None;
             }
             FaultStage::Healed { verified: true, .. } => {
-                if self.delivered.outage == Outage::Stands {
+                if self.deliveries.outage == Outage::Active {
                     self.ready_us = Some(at_us);
                 }
-                self.confirmed.is_ready();
-                self.delivered.is_ready();
+                self.publishes.on_server_ready();
+                self.deliveries.on_server_ready();
             }
             _ => {}
         }
     }
 
-    fn recovers(&mut self, since_us: Option<u64>, at_us: u64) {
+    fn on_success(&mut self, success: &Success) {
+        let gaps = if success.is_delivery { &mut self.deliveries } else { &mut self.publishes };
+        let since_us = gaps.on_success(success);
         if let Some(ready_us) = self.ready_us.take() {
-            longer(&mut self.recovery_ms, since_us.max(Some(ready_us)), at_us);
+            keep_longest(&mut self.recovery_ms, since_us.max(Some(ready_us)), success.at_us);
         }
+    }
+}
+
+/// The gaps between publishes, or between deliveries. A client can keep working from its buffers
+/// for a while, so a success does not end an outage.
+#[derive(Default)]
+struct GapTracker<'a> {
+    /// The processes that could have a success. Time without any is not a gap.
+    running: BTreeSet<&'a Process>,
+    /// The time of the last success or, before the first, of the first process's start.
+    waiting_since_us: Option<u64>,
+    outage: Outage,
+    longest_ms: Option<u64>,
+}
+
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+enum Outage {
+    #[default]
+    None,
+    Active,
+    /// The server is ready again, and the next success closes the last gap.
+    Healed,
+}
+
+impl<'a> GapTracker<'a> {
+    fn on_worker_start(&mut self, process: &'a Process, at_us: u64) {
+        if self.running.is_empty() {
+            self.waiting_since_us = Some(at_us);
+            // A worker that starts after the outage was not affected by it.
+            if self.outage == Outage::Healed {
+                self.outage = Outage::None;
+            }
+        }
+        self.running.insert(process);
+    }
+
+    fn on_worker_exit(&mut self, process: &Process) {
+        if self.running.remove(process) && self.running.is_empty() {
+            self.waiting_since_us = None;
+        }
+    }
+
+    fn on_server_ready(&mut self) {
+        if self.outage == Outage::Active {
+            self.outage = Outage::Healed;
+        }
+    }
+
+    /// Returns the start of the gap that this success ends.
+    fn on_success(&mut self, success: &Success) -> Option<u64> {
+        let since_us = self.waiting_since_us.replace(success.at_us).max(success.possible_since_us);
+        if self.outage != Outage::None {
+            keep_longest(&mut self.longest_ms, since_us, success.at_us);
+        }
+        if self.outage == Outage::Healed {
+            self.outage = Outage::None;
+        }
+        since_us
     }
 }

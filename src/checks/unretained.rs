@@ -1,7 +1,5 @@
-//! Check `unretained`, of hazard scenarios: dead letters that were published and are gone.
-//! The broker's counts before an administrative fault and its log after it come in; letters that
-//! are still there come out, or the names of those that are gone.
-//! It must never show a hazard where it was not proven that the letters were ever published.
+//! Check `unretained`, for an expected loss: the broker's counters prove that dead letters were
+//! published, but after an administrative action the DLQ does not have them.
 
 use std::collections::BTreeSet;
 
@@ -31,99 +29,96 @@ impl Check for UnretainedSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("dead letters (set `{}`) published but not retained", self.of);
         let mut tally = Tally::new(self.name(), expected, Grade::Broker);
-        let Some(done) = administered(history) else {
+        let Some(action_seq) = first_admin_action_seq(history) else {
             return tally.unknown("no administrative action took effect");
         };
-        let Some(kept) = kept_after(history, done) else {
+        let Some(retained) = dlq_events_after(history, action_seq) else {
             return tally.unknown("the DLQ was not fully read after the action");
         };
-        let set = history.ids(self.of);
-        for event in &set {
+        let events = history.ids(self.of);
+        let mut deleted = Vec::new();
+        for event in &events {
             tally.examined();
-            if kept.contains(event.as_str()) {
+            if retained.contains(event.as_str()) {
                 tally.broken_because(event, "still in the DLQ");
+            } else {
+                deleted.push(event);
             }
         }
-        let published = counts_before(history, done);
-        if kept.is_disjoint(&set.iter().map(String::as_str).collect()) {
-            match published {
+        let counters = dlq_counters_before(history, action_seq);
+        if deleted.len() == events.len() {
+            match counters {
                 None => tally.doubt("the broker's counters were not read before the action"),
-                Some(counts) if !counts.subscriptions.is_empty() => {
-                    tally.doubt(format!(
-                        "DLQ subscriptions exist: {}",
-                        counts.subscriptions.join(", ")
-                    ));
+                Some(counters) if !counters.subscriptions.is_empty() => {
+                    let subscriptions = counters.subscriptions.join(", ");
+                    tally.doubt(format!("DLQ subscriptions exist: {subscriptions}"));
                 }
-                Some(counts) if counts.messages_in.unwrap_or(0) < set.len() as u64 => {
+                Some(counters) if counters.messages_in.unwrap_or(0) < events.len() as u64 => {
                     tally.doubt("the broker counted fewer dead letters than events");
                 }
                 Some(_) => {}
             }
-            would_come_again(history, scope, &set, &mut tally);
+            check_source_acked(history, scope, &events, &mut tally);
         }
-        let published = published.and_then(|counts| counts.messages_in);
-        let published = published.map_or_else(|| String::from("?"), |number| number.to_string());
-        let gone = set.iter().filter(|event| !kept.contains(event.as_str()));
+        let published = counters.and_then(|counters| counters.messages_in);
+        let published = published.map_or_else(|| String::from("?"), |count| count.to_string());
         let mut finding = tally.decide(format!(
             "{published} published, {} retained; deleted: {}",
-            counted(kept.len() as u64, "event"),
-            named(gone)
+            counted(retained.len() as u64, "event"),
+            named(deleted)
         ));
         if finding.result == FindingResult::Holds {
-            finding.events = set;
+            finding.events = events;
         }
         finding
     }
 }
 
-/// Number of the record in which the first administrative action took effect.
-fn administered(history: &History) -> Option<u64> {
-    history.records().iter().find_map(|record| match &record.event {
-        Event::Fault(step) => match step.stage {
-            FaultStage::Administered { took_effect: true, .. } => Some(record.seq),
-            _ => None,
-        },
-        _ => None,
+/// The sequence number of the first administrative action that took effect.
+fn first_admin_action_seq(history: &History) -> Option<u64> {
+    history.records().iter().find_map(|record| {
+        let Event::Fault(step) = &record.event else { return None };
+        let took_effect = matches!(step.stage, FaultStage::Administered { took_effect: true, .. });
+        took_effect.then_some(record.seq)
     })
 }
 
-/// The last counts of the dead letter topic before that record.
-fn counts_before(history: &History, done: u64) -> Option<&TopicCounts> {
-    let before = history.records().iter().take_while(|record| record.seq < done);
-    let counts = before.filter_map(|record| match &record.event {
-        Event::TopicCounts(counts) if counts.topic == TopicRole::DeadLetter => Some(counts),
+fn dlq_counters_before(history: &History, seq: u64) -> Option<&TopicCounts> {
+    let before = history.records().iter().take_while(|record| record.seq < seq);
+    let reads = before.filter_map(|record| match &record.event {
+        Event::TopicCounts(counters) if counters.topic == TopicRole::DeadLetter => Some(counters),
         _ => None,
     });
-    counts.last()
+    reads.last()
 }
 
-/// Events with a letter in the last complete read after that record; `None` without such a read.
-fn kept_after(history: &History, done: u64) -> Option<BTreeSet<&str>> {
-    let mut complete = None;
-    let mut reading = BTreeSet::new();
-    for record in history.records().iter().filter(|record| record.seq > done) {
+/// The events in the last complete read of the DLQ after `seq`, or `None` without such a read.
+fn dlq_events_after(history: &History, seq: u64) -> Option<BTreeSet<&str>> {
+    let mut complete_read = None;
+    let mut partial_read = BTreeSet::new();
+    for record in history.records().iter().filter(|record| record.seq > seq) {
         match &record.event {
             Event::LogEntry(entry) if entry.topic == TopicRole::DeadLetter => {
-                reading.extend(entry.event.as_deref());
+                partial_read.extend(entry.event.as_deref());
             }
             Event::LogRead { topic: TopicRole::DeadLetter, .. } => {
-                complete = Some(std::mem::take(&mut reading));
+                complete_read = Some(std::mem::take(&mut partial_read));
             }
             _ => {}
         }
     }
-    complete
+    complete_read
 }
 
-/// A letter is not gone for good while its source message would be handed out again.
-fn would_come_again(history: &History, scope: &Scope, set: &BTreeSet<String>, tally: &mut Tally) {
+/// An event is not lost while its source message can still be redelivered.
+fn check_source_acked(history: &History, scope: &Scope, ids: &BTreeSet<String>, tally: &mut Tally) {
     let Some(log) = history.log(TopicRole::Source, ReadWhy::Final) else { return };
     let cursors = final_cursors(history, &scope.destinations).unwrap_or_default();
     for entry in log {
-        let Some(event) = entry.event.as_ref().filter(|event| set.contains(*event)) else {
-            continue;
-        };
-        if cursors.values().any(|cursor| !cursor.acknowledges(&entry.position)) {
+        if let Some(event) = &entry.event
+            && ids.contains(event)
+            && cursors.values().any(|cursor| !cursor.acknowledges(&entry.position))
+        {
             tally.undecided(event, "its source message is unacknowledged and will be redelivered");
         }
     }

@@ -17,10 +17,11 @@ pub(crate) struct Window {
 
 /// The windows of all faults, in order of their start.
 pub(crate) fn windows(records: &[Record]) -> Vec<Window> {
-    let (mut windows, mut indexes) = (Vec::new(), BTreeMap::new());
+    let mut windows = Vec::new();
+    let mut index_by_fault = BTreeMap::new();
     for record in records {
         let Event::Fault(step) = &record.event else { continue };
-        let index = *indexes.entry(&step.fault).or_insert_with(|| {
+        let index = *index_by_fault.entry(&step.fault).or_insert_with(|| {
             let fault = step.fault.clone();
             windows.push(Window { fault, from_us: record.at_us, to_us: 0, reloads: false });
             windows.len() - 1

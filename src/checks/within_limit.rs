@@ -1,8 +1,4 @@
-//! Check `within_limit`: the handling of an event ended inside the ack timeout, by a margin.
-//! Times at which the runner heard of the start and the end of a handling come in, with the gaps of
-//! the runner itself; handlings past the limit come out.
-//! It must never decide by a margin that is smaller than a stretch in which the runner was not
-//! there.
+//! Check `within_limit`: each delivery of an event is acknowledged within the ack timeout.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,7 +8,7 @@ use super::finding::Tally;
 use super::observed::is_consumer;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{At, Event};
+use crate::evidence::event::Event;
 use crate::names::{EventSet, Grade, Point};
 
 /// Requires each of these events to be handled within the ack timeout.
@@ -34,7 +30,7 @@ impl Check for WithinLimitSpec {
         let Some(limit_ms) = scope.ack_timeout_ms else {
             return tally.unknown("no ack timeout is configured");
         };
-        let Some(absence) = Absence::of(history) else {
+        let Some(runner_pauses) = Absence::of(history) else {
             return tally.unknown("the runner's health was not recorded");
         };
         let limit_us = limit_ms.saturating_mul(1000);
@@ -50,14 +46,15 @@ impl Check for WithinLimitSpec {
                     continue;
                 };
                 tally.examined();
-                let took_us = to_us.saturating_sub(from_us);
-                longest_us = longest_us.max(took_us);
-                let away_us = absence.around(from_us, to_us);
-                if took_us.abs_diff(limit_us) < away_us {
-                    let away_ms = away_us / 1000;
-                    tally.undecided(&event, format!("the runner stalled for {away_ms} ms"));
-                } else if took_us >= limit_us {
-                    tally.broken_because(&event, format!("took {} ms", took_us / 1000));
+                let elapsed_us = to_us.saturating_sub(from_us);
+                longest_us = longest_us.max(elapsed_us);
+                // The runner timestamps the reports, so its pauses are the measurement error.
+                let pause_us = runner_pauses.around(from_us, to_us);
+                if elapsed_us.abs_diff(limit_us) < pause_us {
+                    let pause_ms = pause_us / 1000;
+                    tally.undecided(&event, format!("the runner stalled for {pause_ms} ms"));
+                } else if elapsed_us >= limit_us {
+                    tally.broken_because(&event, format!("took {} ms", elapsed_us / 1000));
                 }
             }
         }
@@ -68,14 +65,14 @@ impl Check for WithinLimitSpec {
     }
 }
 
-/// One handing-over: when it began and when its ACK returned.
+/// The time from a delivery until its ACK call returned.
 struct Handling {
     from_us: u64,
     to_us: Option<u64>,
 }
 
 fn handlings(history: &History, event: &str) -> Vec<Handling> {
-    let at = |point: Point| {
+    let reports_at = |point: Point| {
         history.about(event).filter_map(move |record| match &record.event {
             Event::ClaimAt(at) if at.point == point && at.event == event => {
                 Some((record.at_us, at))
@@ -83,13 +80,15 @@ fn handlings(history: &History, event: &str) -> Vec<Handling> {
             _ => None,
         })
     };
-    let same = |a: &At, b: &At| a.process == b.process && a.delivery == b.delivery;
-    at(Point::Received)
+    reports_at(Point::Received)
         .filter(|(_, received)| is_consumer(history, &received.process))
         .map(|(from_us, received)| {
-            let mut returned = at(Point::AckReturned)
-                .filter(|(at_us, returned)| *at_us >= from_us && same(received, returned));
-            Handling { from_us, to_us: returned.next().map(|(at_us, _)| at_us) }
+            let ack = reports_at(Point::AckReturned).find(|(at_us, ack)| {
+                *at_us >= from_us
+                    && ack.process == received.process
+                    && ack.delivery == received.delivery
+            });
+            Handling { from_us, to_us: ack.map(|(at_us, _)| at_us) }
         })
         .collect()
 }
