@@ -2,7 +2,7 @@
 
 use super::diff::{Difference, Mask};
 use super::timed_columns::{self, Snapshot};
-use super::times::Period;
+use super::times::{Period, SLACK_MS};
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
 
@@ -18,30 +18,30 @@ pub(super) struct Comparison {
 impl Comparison {
     /// Both arrays hold the run first, and then its two references.
     pub(super) fn of(tables: &[Table; 3], histories: [&History; 3], ignore: &[String]) -> Self {
-        let [found, first, second] = tables;
+        let [actual, first, second] = tables;
         let mask = Mask::of(first, second, ignore);
-        let mut differences = mask.differences(found, [first, second], histories[0]);
-        let snapshot = |nth: usize| {
-            Period::of(histories[nth]).map(|period| Snapshot { table: &tables[nth], period })
+        let mut differences = mask.differences(actual, [first, second], histories[0]);
+        let snapshot = |index: usize| {
+            Period::of(histories[index]).map(|period| Snapshot { table: &tables[index], period })
         };
         let mut timed = Vec::new();
-        let mut moved = Vec::new();
+        let mut shifted = Vec::new();
         if differences.is_ok()
             && let [Some(run), Some(first), Some(second)] = [0, 1, 2].map(snapshot)
         {
             timed = timed_columns::comparable(&mask, [first, second]);
             for column in &timed {
-                moved.extend(timed_columns::differences(&mask, column, [run, first]));
+                shifted.extend(timed_columns::shifted_times(&mask, column, [run, first], SLACK_MS));
             }
         }
         // Two fault-free runs can agree on a random time by chance. A fault moves a time through
         // an extra or missing write.
-        match (&mut differences, moved.first()) {
-            (Ok(others), Some(time)) if others.is_empty() && found.writes == first.writes => {
-                let why = "but the table had no extra write, so the time may be random";
-                differences = Err(format!("{}, {why}", time.text));
+        match (&mut differences, shifted.first()) {
+            (Ok(untimed), Some(shift)) if untimed.is_empty() && actual.writes == first.writes => {
+                let caveat = "but the table had no extra write, so the time may be random";
+                differences = Err(format!("{}, {caveat}", shift.text));
             }
-            (Ok(others), _) => others.extend(moved),
+            (Ok(untimed), _) => untimed.extend(shifted),
             (Err(_), _) => {}
         }
         let ignored = mask.columns().map(String::as_str).filter(|column| !timed.contains(column));

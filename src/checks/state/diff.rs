@@ -10,7 +10,12 @@ use crate::evidence::event::table::{Row, Table, TableKind, is_within};
 /// Stands for an ignored value that must still be present.
 const ANY: &str = "(any value)";
 
-pub(super) type Values<'a> = BTreeMap<&'a str, &'a str>;
+/// A row's values by column, after masking.
+type MaskedRow<'a> = BTreeMap<&'a str, &'a str>;
+/// A table's rows, grouped by their masked values.
+type RowGroups<'a> = BTreeMap<MaskedRow<'a>, Vec<&'a Row>>;
+/// The values that match a row with its counterpart in the other fault-free run.
+type RowId<'a> = Vec<&'a String>;
 
 #[derive(Debug)]
 pub(super) struct Difference {
@@ -21,38 +26,37 @@ pub(super) struct Difference {
 /// The columns whose values are not compared, and whether each must still be set in the same rows.
 pub(super) struct Mask(BTreeMap<String, bool>);
 
-fn rows(table: &Table) -> &[Row] {
+pub(super) fn rows(table: &Table) -> &[Row] {
     table.rows.as_deref().unwrap_or_default()
 }
 
-type RowName<'a> = Vec<&'a String>;
-
-/// Names each row of both tables by its primary key and events, as far as those are stable.
-fn row_names<'a>(tables: [&'a Table; 2]) -> [Vec<RowName<'a>>; 2] {
-    let named = |(by_key, by_events): (bool, bool)| {
+/// Identifies each row of both tables by its primary key and events, as far as those are stable.
+fn row_ids<'a>(tables: [&'a Table; 2]) -> [Vec<RowId<'a>>; 2] {
+    let ids_using = |(use_key, use_events): (bool, bool)| {
         tables.map(|table| {
-            let name = |row: &'a Row| {
-                let key = table.primary_key.iter().filter(|_| by_key);
-                let events = row.events.iter().filter(|_| by_events);
+            let id_of = |row: &'a Row| {
+                let key = table.primary_key.iter().filter(|_| use_key);
+                let events = row.events.iter().filter(|_| use_events);
                 key.filter_map(|column| row.values.get(column)).chain(events).collect()
             };
-            rows(table).iter().map(name).collect::<Vec<RowName<'a>>>()
+            rows(table).iter().map(id_of).collect::<Vec<RowId<'a>>>()
         })
     };
-    let mut ways = [(true, true), (false, true), (true, false)].into_iter().map(named);
-    let stable = ways.find(|[a, b]| BTreeSet::from_iter(a) == BTreeSet::from_iter(b));
-    stable.unwrap_or_else(|| named((false, false)))
+    let mut candidates = [(true, true), (false, true), (true, false)].into_iter().map(ids_using);
+    candidates
+        .find(|[first, second]| BTreeSet::from_iter(first) == BTreeSet::from_iter(second))
+        .unwrap_or_else(|| ids_using((false, false)))
 }
 
-/// The values of each column, with the names of their rows.
-fn by_column<'a>(
+/// The values of each column, with the ids of their rows.
+fn values_by_column<'a>(
     table: &'a Table,
-    names: &'a [RowName<'a>],
-) -> BTreeMap<&'a String, Vec<(&'a RowName<'a>, &'a String)>> {
+    ids: &'a [RowId<'a>],
+) -> BTreeMap<&'a String, Vec<(&'a RowId<'a>, &'a String)>> {
     let mut columns: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (row, name) in rows(table).iter().zip(names) {
+    for (row, id) in rows(table).iter().zip(ids) {
         for (column, value) in &row.values {
-            columns.entry(column).or_default().push((name, value));
+            columns.entry(column).or_default().push((id, value));
         }
     }
     columns.values_mut().for_each(|values| values.sort_unstable());
@@ -60,26 +64,28 @@ fn by_column<'a>(
 }
 
 impl Mask {
-    /// Sequences start at different values in the two fault-free runs, so generated keys and all
-    /// references to them are among the columns that differ.
+    /// Masks the ignored columns and those that differ between the two fault-free runs. Sequences
+    /// start at different values in those runs, so that includes generated keys and their uses.
     pub fn of(first: &Table, second: &Table, ignore: &[String]) -> Self {
         let mut mask = BTreeMap::new();
         if first.kind != TableKind::Database {
             return Self(mask);
         }
-        let names = row_names([first, second]);
-        let (a, b) = (by_column(first, &names[0]), by_column(second, &names[1]));
-        for column in a.keys().chain(b.keys()).copied().chain(&first.clocks) {
-            match (a.get(column), b.get(column)) {
-                (Some(a), Some(b)) if a == b && !first.clocks.contains(column) => {}
-                (Some(a), Some(b)) => {
-                    let is_set = a.iter().map(|own| own.0).eq(b.iter().map(|own| own.0));
-                    mask.insert(column.clone(), is_set);
+        let ids = row_ids([first, second]);
+        let in_first = values_by_column(first, &ids[0]);
+        let in_second = values_by_column(second, &ids[1]);
+        for column in in_first.keys().chain(in_second.keys()).copied().chain(&first.clocks) {
+            match (in_first.get(column), in_second.get(column)) {
+                (Some(left), Some(right)) if left == right && !first.clocks.contains(column) => {}
+                (Some(left), Some(right)) => {
+                    let same_rows =
+                        left.iter().map(|(id, _)| id).eq(right.iter().map(|(id, _)| id));
+                    mask.insert(column.clone(), same_rows);
                 }
                 // A JSON document whose field names vary is ignored as a whole.
                 _ => {
-                    let whole = first.columns.iter().find(|own| is_within(column, own));
-                    mask.insert(whole.unwrap_or(column).clone(), false);
+                    let document = first.columns.iter().find(|parent| is_within(column, parent));
+                    mask.insert(document.unwrap_or(column).clone(), false);
                 }
             }
         }
@@ -93,135 +99,172 @@ impl Mask {
 
     /// The masked columns that are set in the same rows in every run.
     pub(super) fn varying_columns(&self) -> impl Iterator<Item = &str> {
-        let is_ignored = |column: &str| {
-            self.0.iter().any(|(masked, is_set)| !is_set && is_within(column, masked))
-        };
-        self.0.keys().map(String::as_str).filter(move |column| !is_ignored(column))
+        self.0.keys().map(String::as_str).filter(|column| self.must_be_set(column) == Some(true))
     }
 
-    pub(super) fn group<'a>(&self, table: &'a Table) -> BTreeMap<Values<'a>, Vec<&'a Row>> {
-        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    /// `None` if the column is not masked, either itself or as part of a JSON document.
+    fn must_be_set(&self, column: &str) -> Option<bool> {
+        let masks = self.0.iter().filter(|(masked, _)| is_within(column, masked));
+        masks.map(|(_, must_be_set)| *must_be_set).min()
+    }
+
+    pub(super) fn group<'a>(&self, table: &'a Table) -> RowGroups<'a> {
+        let mut groups = RowGroups::new();
         for row in rows(table) {
-            let values = row.values.iter().filter_map(|(column, value)| {
-                let masks = self.0.iter().filter(|(own, _)| is_within(column, own));
-                match masks.map(|(_, is_set)| *is_set).min() {
+            let values =
+                row.values.iter().filter_map(|(column, value)| match self.must_be_set(column) {
                     None => Some((column.as_str(), value.as_str())),
-                    Some(is_set) => is_set.then_some((column.as_str(), ANY)),
-                }
-            });
+                    Some(must_be_set) => must_be_set.then_some((column.as_str(), ANY)),
+                });
             groups.entry(values.collect()).or_default().push(row);
         }
         groups
     }
 
+    /// The rows on which both fault-free runs agree, or `None` if they differ.
+    fn expected_groups<'a>(&self, [first, second]: [&'a Table; 2]) -> Option<RowGroups<'a>> {
+        let mut groups = self.group(first);
+        let second_groups = self.group(second);
+        if !groups.keys().eq(second_groups.keys()) {
+            return None;
+        }
+        for (group, second_group) in groups.values_mut().zip(second_groups.values()) {
+            if first.kind == TableKind::Database && group.len() != second_group.len() {
+                return None;
+            }
+            group.truncate(second_group.len());
+        }
+        Some(groups)
+    }
+
     /// The differences from the fault-free state, or why there is no such state.
     pub fn differences(
         &self,
-        own: &Table,
+        table: &Table,
         [first, second]: [&Table; 2],
         history: &History,
     ) -> Result<Vec<Difference>, String> {
         let label = first.label();
-        if [own, first, second].iter().any(|table| table.rows.is_none()) {
+        if [table, first, second].iter().any(|version| version.rows.is_none()) {
             return Err(format!("{label} is too large to compare"));
         }
-        let (found, mut expected, again) = (self.group(own), self.group(first), self.group(second));
+        let Some(expected) = self.expected_groups([first, second]) else {
+            return Err(format!("{label} differs between two fault-free runs"));
+        };
+        let actual = self.group(table);
+        let mut extra: BTreeMap<_, _> =
+            actual.iter().filter(|&(values, _)| !expected.contains_key(values)).collect();
+        let mut extra_by_identity: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (&values, &group) in extra.iter().rev() {
+            if let Some(key) = identity(first, values, group[0]) {
+                extra_by_identity.entry((key, group.len())).or_default().push((values, group));
+            }
+        }
         // Topics are at-least-once: further copies of a message are no difference.
         let is_topic = first.kind != TableKind::Database;
-        let pairs = || expected.values().zip(again.values());
-        if !expected.keys().eq(again.keys())
-            || !is_topic && pairs().any(|(a, b)| a.len() != b.len())
-        {
-            return Err(format!("{label} differs between two fault-free runs"));
-        }
-        expected.values_mut().zip(again.values()).for_each(|(a, b)| a.truncate(b.len()));
-        let mut extra: BTreeMap<_, _> =
-            found.iter().filter(|(v, _)| !expected.contains_key(v)).collect();
-        let mut by_identity: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (&values, &rows) in extra.iter().rev() {
-            if let Some(key) = identity(first, values, rows[0]) {
-                by_identity.entry((key, rows.len())).or_default().push((values, rows));
-            }
-        }
         let mut differences = Vec::new();
-        for (values, wanted) in &expected {
-            let there = found.get(values).map_or(&[][..], Vec::as_slice);
-            if there.len() == wanted.len() || is_topic && there.len() > wanted.len() {
+        for (values, expected_rows) in &expected {
+            let actual_rows = actual.get(values).map_or(&[][..], Vec::as_slice);
+            let count = expected_rows.len();
+            if actual_rows.len() == count || is_topic && actual_rows.len() > count {
                 continue;
             }
-            let key = identity(first, values, wanted[0]).filter(|_| there.is_empty() && !is_topic);
-            let same = key.clone().and_then(|key| by_identity.get_mut(&(key, wanted.len()))?.pop());
-            match (same, &key) {
-                (Some((now, rows)), Some(key)) => {
-                    extra.remove(now);
-                    differences.extend(changed(&label, key, [now, values], rows, history));
-                }
-                _ => differences.push(miscounted(first, values, there, wanted)),
+            // A missing row and an extra one with the same identity are one changed row.
+            if actual_rows.is_empty()
+                && !is_topic
+                && let Some(key) = identity(first, values, expected_rows[0])
+                && let Some(candidates) = extra_by_identity.get_mut(&(key.clone(), count))
+                && let Some((changed, group)) = candidates.pop()
+            {
+                extra.remove(changed);
+                differences.extend(changed_columns(
+                    &label,
+                    &key,
+                    [changed, values],
+                    group,
+                    history,
+                ));
+            } else {
+                differences.push(wrong_count(first, values, actual_rows, expected_rows));
             }
         }
         let extra = extra.into_iter().filter(|_| first.kind != TableKind::Dlq);
-        differences.extend(extra.map(|(values, rows)| miscounted(first, values, rows, &[])));
+        differences.extend(extra.map(|(values, group)| wrong_count(first, values, group, &[])));
         Ok(differences)
     }
 }
 
-/// What identifies a row in every run: its primary key, or else its events.
-pub(super) fn identity(table: &Table, values: &Values<'_>, row: &Row) -> Option<String> {
-    let key = table.primary_key.iter().map(|column| values.get(column.as_str()).copied());
-    let key: Option<Vec<&str>> = key.map(|value| value.filter(|value| *value != ANY)).collect();
-    let key = key.filter(|key| !key.is_empty());
-    let key = key.unwrap_or_else(|| row.events.iter().map(String::as_str).collect());
+/// The text that identifies a row in every run: its primary key, or else its events.
+pub(super) fn identity(table: &Table, values: &MaskedRow<'_>, row: &Row) -> Option<String> {
+    let unmasked =
+        |column: &String| values.get(column.as_str()).copied().filter(|value| *value != ANY);
+    let primary_key: Option<Vec<&str>> = table.primary_key.iter().map(unmasked).collect();
+    let key = match primary_key {
+        Some(key) if !key.is_empty() => key,
+        _ => row.events.iter().map(String::as_str).collect(),
+    };
     (!key.is_empty()).then(|| key.join(", "))
 }
 
-pub(super) fn writers(rows: &[&Row]) -> String {
-    let writers: BTreeSet<&str> = rows.iter().filter_map(|row| row.writer.as_deref()).collect();
+pub(super) fn writers_suffix(group: &[&Row]) -> String {
+    let writers: BTreeSet<&str> = group.iter().filter_map(|row| row.writer.as_deref()).collect();
     match writers.into_iter().take(3).collect::<Vec<_>>().as_slice() {
         [] => String::new(),
         writers => format!(" (last written by {})", writers.join(" and ")),
     }
 }
 
-fn miscounted(table: &Table, values: &Values<'_>, there: &[&Row], wanted: &[&Row]) -> Difference {
-    let shown = values.iter().filter(|(_, value)| **value != ANY);
-    let shown: Vec<String> = shown.map(|(column, value)| format!("{column}={value}")).collect();
+fn wrong_count(
+    table: &Table,
+    row: &MaskedRow<'_>,
+    actual: &[&Row],
+    expected: &[&Row],
+) -> Difference {
+    let unmasked = row.iter().filter(|(_, value)| **value != ANY);
+    let fields: Vec<String> = unmasked.map(|(column, value)| format!("{column}={value}")).collect();
     let noun = if table.kind == TableKind::Database { "row" } else { "message" };
     let text = format!(
         "{} has {} with {{{}}}, expected {}{}",
         table.label(),
-        counted(there.len() as u64, noun),
-        shown.join(", "),
-        wanted.len(),
-        writers(there)
+        counted(actual.len() as u64, noun),
+        fields.join(", "),
+        expected.len(),
+        writers_suffix(actual)
     );
     let mut events = Attribution::default();
-    let side = if there.len() < wanted.len() { &mut events.lost } else { &mut events.doubled };
-    side.extend(wanted.iter().flat_map(|row| row.events.iter().cloned()));
+    let ids = if actual.len() < expected.len() { &mut events.lost } else { &mut events.doubled };
+    ids.extend(expected.iter().flat_map(|row| row.events.iter().cloned()));
     Difference { text, events }
 }
 
 /// One difference per changed column. Amounts are distinct, so one identifies its event.
-fn changed(
+fn changed_columns(
     label: &str,
     key: &str,
-    [now, expected]: [&Values<'_>; 2],
-    rows: &[&Row],
+    [actual, expected]: [&MaskedRow<'_>; 2],
+    group: &[&Row],
     history: &History,
 ) -> Vec<Difference> {
-    let columns: BTreeSet<&str> = now.keys().chain(expected.keys()).copied().collect();
-    let columns = columns.into_iter().filter(|column| now.get(column) != expected.get(column));
-    let difference = |column| {
-        let [now, expected] = [now, expected].map(|row| row.get(column).copied().unwrap_or("NULL"));
-        let text = format!("{label}.{column} for {key} is {now}, expected {expected}");
+    let columns: BTreeSet<&str> = actual.keys().chain(expected.keys()).copied().collect();
+    let mut differences = Vec::new();
+    for column in columns.into_iter().filter(|column| actual.get(column) != expected.get(column)) {
+        let actual_value = actual.get(column).copied().unwrap_or("NULL");
+        let expected_value = expected.get(column).copied().unwrap_or("NULL");
+        let mut text =
+            format!("{label}.{column} for {key} is {actual_value}, expected {expected_value}");
         let mut events = Attribution::default();
-        let amount = now.parse().ok().zip(expected.parse().ok()).map(|(a, b)| i64::abs_diff(a, b));
-        let by_amount = history.cached(events_by_amount);
-        let event = amount.and_then(|amount| by_amount.get(&amount));
-        events.changed.extend(event.cloned());
-        let cause = event.map(|event| format!(", off by the amount of {event}"));
-        Difference { text: text + &cause.unwrap_or_default() + &writers(rows), events }
-    };
-    columns.map(difference).collect()
+        if let Ok(actual_sum) = actual_value.parse::<i64>()
+            && let Ok(expected_sum) = expected_value.parse::<i64>()
+            && let Some(event) =
+                history.cached(events_by_amount).get(&actual_sum.abs_diff(expected_sum))
+        {
+            events.off_by_amount.insert(event.clone());
+            text += &format!(", off by the amount of {event}");
+        }
+        text += &writers_suffix(group);
+        differences.push(Difference { text, events });
+    }
+    differences
 }
 
 /// The first event with each absolute amount.
@@ -237,9 +280,10 @@ fn events_by_amount(history: &History) -> BTreeMap<u64, String> {
 
 /// Whether another order alone explains the differences: the same number of rows, changed the same
 /// number of times.
-pub(super) fn is_reordering(own: &Table, reference: &Table, found: &[Difference]) -> bool {
-    !found.is_empty()
-        && own.kind == TableKind::Database
-        && (own.writes, rows(own).len()) == (reference.writes, rows(reference).len())
-        && found.iter().all(|difference| difference.events.doubled.is_empty())
+pub(super) fn is_reordering(table: &Table, reference: &Table, differences: &[Difference]) -> bool {
+    !differences.is_empty()
+        && table.kind == TableKind::Database
+        && table.writes == reference.writes
+        && rows(table).len() == rows(reference).len()
+        && differences.iter().all(|difference| difference.events.doubled.is_empty())
 }

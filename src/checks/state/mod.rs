@@ -1,4 +1,5 @@
-//! Check `state`: faults do not change the final state of a service.
+//! Check `state`: faults do not change the final state of a service. The state is compared with two
+//! fault-free runs, called references, which also show the columns that vary without a fault.
 
 mod comparison;
 mod diff;
@@ -14,7 +15,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::comparison::Comparison;
-use self::diff::Difference;
+use self::diff::{Difference, rows};
 use self::times::{Period, TimedValue};
 use super::finding::{Tally, counted, named};
 use super::observed::final_reads_done;
@@ -59,8 +60,8 @@ pub(crate) struct Attribution {
     pub(crate) doubled: BTreeSet<String>,
     /// Whether these events explain every difference.
     pub(crate) is_complete: bool,
-    /// Events by whose amount a sum is off, in either direction.
-    changed: BTreeSet<String>,
+    /// Events whose amount equals the error in a sum. They may be either lost or duplicated.
+    off_by_amount: BTreeSet<String>,
 }
 
 impl Check for StateSpec {
@@ -73,6 +74,7 @@ impl Check for StateSpec {
     }
 }
 
+/// The service's final tables and topics.
 pub(crate) fn tables(history: &History) -> impl Iterator<Item = &Table> {
     history.events().filter_map(|event| match event {
         Event::Table(table) => Some(table),
@@ -83,28 +85,28 @@ pub(crate) fn tables(history: &History) -> impl Iterator<Item = &Table> {
 /// Whether any recorded value contains a time.
 pub(crate) fn has_times(history: &History) -> bool {
     let Some(period) = Period::of(history) else { return false };
-    let rows = tables(history).flat_map(|table| table.rows.iter().flatten());
-    rows.flat_map(|row| row.values.values())
-        .any(|value| TimedValue::parse(value, period).has_time())
+    let mut values = tables(history).flat_map(rows).flat_map(|row| row.values.values());
+    values.any(|value| TimedValue::parse(value, period).has_time())
 }
 
 /// Why the recorded state is not final.
-fn unfinished(history: &History, names: SettingNames) -> Option<String> {
-    let late = history.events().find_map(|event| match event {
+fn unfinished_reason(history: &History, names: SettingNames) -> Option<String> {
+    let timeout = history.events().find_map(|event| match event {
         Event::Waited { met: false, last_seen, .. } => Some(last_seen.clone()),
         Event::Settle { step: SettleStep::Expected, done: false, detail } => {
             Some(format!("{detail}; add tables that never stop changing to {}", names.ignore))
         }
         _ => None,
     });
-    let unread = || String::from("the final reads did not complete");
-    let late = late.map(|why| format!("the service did not finish its work: {why}"));
-    late.or_else(|| (!final_reads_done(history)).then(unread))
+    if let Some(detail) = timeout {
+        return Some(format!("the service did not finish its work: {detail}"));
+    }
+    (!final_reads_done(history)).then(|| String::from("the final reads did not complete"))
 }
 
-fn dead_letters(history: &History) -> BTreeSet<&String> {
-    let dlq = tables(history).filter(|table| table.kind == TableKind::Dlq);
-    dlq.flat_map(|table| table.rows.iter().flatten()).flat_map(|row| &row.events).collect()
+fn dlq_events(history: &History) -> BTreeSet<&String> {
+    let dlqs = tables(history).filter(|table| table.kind == TableKind::Dlq);
+    dlqs.flat_map(rows).flat_map(|row| &row.events).collect()
 }
 
 impl StateSpec {
@@ -116,6 +118,7 @@ impl StateSpec {
         self.ignore.iter().any(|name| table.select(name).is_some_and(|column| column.is_empty()))
     }
 
+    /// Whether a difference in this table fails the check.
     pub(crate) fn decides(&self, table: &Table) -> bool {
         let is_named = self.tables.iter().any(|name| table.select(name).is_some());
         !self.ignores(table)
@@ -123,40 +126,41 @@ impl StateSpec {
     }
 
     /// Why a fault-free run cannot serve as a reference.
-    fn unusable(&self, reference: &History, settings: SettingNames) -> Option<String> {
-        let all: Vec<&Table> = tables(reference).collect();
-        let mut names = self.tables.iter().chain(&self.ignore);
-        if let Some(name) = names.find(|name| all.iter().all(|own| own.select(name).is_none())) {
-            let known: Vec<String> = all.iter().map(|table| table.label()).collect();
-            let setting =
-                if self.tables.contains(name) { settings.tables } else { settings.ignore };
-            let known = named(&known);
-            return Some(format!("unknown table or column `{name}` in {setting}; tables: {known}"));
+    fn unusable_reason(&self, reference: &History, names: SettingNames) -> Option<String> {
+        for name in self.tables.iter().chain(&self.ignore) {
+            if tables(reference).all(|table| table.select(name).is_none()) {
+                let labels: Vec<String> = tables(reference).map(Table::label).collect();
+                let setting = if self.tables.contains(name) { names.tables } else { names.ignore };
+                let known = named(&labels);
+                return Some(format!(
+                    "unknown table or column `{name}` in {setting}; tables: {known}"
+                ));
+            }
         }
-        let deciding = || all.iter().filter(|own| self.decides(own) && own.kind != TableKind::Dlq);
-        if deciding().all(|table| table.writes == 0) {
+        let is_judged = |table: &&Table| self.decides(table) && table.kind != TableKind::Dlq;
+        let judged: Vec<&Table> = tables(reference).filter(is_judged).collect();
+        if judged.iter().all(|table| table.writes == 0) {
             return Some(String::from(
                 "the service wrote nothing to the judged tables without faults; check the message \
                  template, its database settings and its log",
             ));
         }
-        let is_named = |own: &Table| own.kind == TableKind::Output || !self.tables.is_empty();
-        if let Some(idle) = deciding().find(|own| own.writes == 0 && is_named(own)) {
+        let is_named = |table: &Table| table.kind == TableKind::Output || !self.tables.is_empty();
+        if let Some(idle) = judged.iter().find(|table| table.writes == 0 && is_named(table)) {
             return Some(format!("the service wrote nothing to {} without faults", idle.label()));
         }
-        let kept = dead_letters(reference);
-        let has_dlq = all.iter().any(|table| table.kind == TableKind::Dlq);
-        let mut poison = reference.planned().filter(|own| own.poison && has_dlq);
-        poison.find(|own| !kept.contains(&own.event)).map(|own| {
-            format!(
-                "poison message {} was not found in the DLQ without faults; check the DLQ name, \
-                 and that the dead letter keeps the event id",
-                own.event
-            )
-        })
+        let dead_lettered = dlq_events(reference);
+        let has_dlq = tables(reference).any(|table| table.kind == TableKind::Dlq);
+        let mut poison = reference.planned().filter(|planned| planned.poison && has_dlq);
+        let missing = poison.find(|planned| !dead_lettered.contains(&planned.event))?;
+        Some(format!(
+            "poison message {} was not found in the DLQ without faults; check the DLQ name, and \
+             that the dead letter keeps the event id",
+            missing.event
+        ))
     }
 
-    /// Compares a unit with two fault-free ones. `is_ordered` says whether its broker promises to
+    /// Compares a unit with two fault-free ones. `is_ordered` is whether its broker promises to
     /// deliver in publish order.
     pub(crate) fn compare(
         &self,
@@ -166,15 +170,16 @@ impl StateSpec {
         names: SettingNames,
     ) -> (Finding, Attribution) {
         let mut tally = self.tally();
-        let unfinished =
-            [history].into_iter().chain(references).find_map(|run| unfinished(run, names));
-        if let Some(why) = unfinished.or_else(|| self.unusable(references[0], names)) {
-            return (tally.unknown(why), Attribution::default());
-        }
-        let (mut notes, mut ignored, mut differences) = (Vec::new(), Vec::new(), Vec::new());
-        let mut timed = Vec::new();
         let histories = [history, references[0], references[1]];
-        for versions in written(histories) {
+        let unfinished = histories.into_iter().find_map(|run| unfinished_reason(run, names));
+        if let Some(reason) = unfinished.or_else(|| self.unusable_reason(references[0], names)) {
+            return (tally.unknown(reason), Attribution::default());
+        }
+        let mut notes = Vec::new();
+        let mut ignored = Vec::new();
+        let mut timed = Vec::new();
+        let mut differences = Vec::new();
+        for versions in written_tables(histories) {
             let [table, reference, _] = &versions;
             if self.ignores(reference) {
                 ignored.push(reference.label());
@@ -182,32 +187,32 @@ impl StateSpec {
             }
             let comparison = Comparison::of(&versions, histories, &self.ignore);
             if !self.decides(reference) {
-                let found = comparison.differences.unwrap_or_default().into_iter().take(3);
-                notes.extend(found.map(|difference| format!("; warning: {}", difference.text)));
+                let warnings = comparison.differences.unwrap_or_default().into_iter().take(3);
+                notes.extend(warnings.map(|difference| format!("; warning: {}", difference.text)));
                 continue;
             }
             ignored.extend(comparison.ignored);
             timed.extend(comparison.timed);
-            reference.rows.iter().flatten().for_each(|_| tally.examined());
+            rows(reference).iter().for_each(|_| tally.examined());
             match comparison.differences {
-                Err(why) => tally.doubt(format!("{why}; add it to {}", names.ignore)),
-                Ok(found) if !is_ordered && diff::is_reordering(table, reference, &found) => {
-                    let why = "the state depends on the delivery order, which is not guaranteed";
-                    tally.doubt(format!("{why}: {}", found[0].text));
+                Err(reason) => tally.doubt(format!("{reason}; add it to {}", names.ignore)),
+                Ok(diffs) if !is_ordered && diff::is_reordering(table, reference, &diffs) => {
+                    let reason = "the state depends on the delivery order, which is not guaranteed";
+                    tally.doubt(format!("{reason}: {}", diffs[0].text));
                 }
-                Ok(found) => differences.extend(found),
+                Ok(diffs) => differences.extend(diffs),
             }
         }
-        let diverted = &dead_letters(history) - &dead_letters(references[0]);
+        let diverted = &dlq_events(history) - &dlq_events(references[0]);
         if !diverted.is_empty() && differences.is_empty() {
             notes.push(format!("; warning: also in the DLQ: {}", named(diverted.iter().copied())));
         }
         let summary = counted(differences.len() as u64, "difference");
         match self.lease_advice(history, references, &differences, names) {
             Ok(advice) => notes.extend(advice),
-            Err(why) => return (tally.unknown(why), Attribution::default()),
+            Err(reason) => return (tally.unknown(reason), Attribution::default()),
         }
-        let attribution = account(&mut tally, differences, &diverted);
+        let attribution = tally_differences(&mut tally, differences, &diverted);
         let mut finding = tally.decide(summary);
         if !timed.is_empty() {
             notes.push(format!("; compared as times: {}", timed.join(", ")));
@@ -220,42 +225,42 @@ impl StateSpec {
     }
 }
 
-/// Each table that any of the runs wrote to, as it is in each run.
-fn written(histories: [&History; 3]) -> Vec<[Table; 3]> {
+/// Each table that any of the runs wrote to, as it is in each run. A missing table counts as empty.
+fn written_tables(histories: [&History; 3]) -> Vec<[Table; 3]> {
     let mut seen = BTreeSet::new();
-    let all = histories.into_iter().flat_map(tables);
-    let written = all.filter(|table| table.writes > 0 && seen.insert(table.label()));
+    let all_tables = histories.into_iter().flat_map(tables);
+    let written = all_tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
     let versions = |table: &Table| {
         histories.map(|history| {
-            let own = tables(history).find(|own| own.label() == table.label()).cloned();
-            own.unwrap_or_else(|| Table { rows: Some(Vec::new()), writes: 0, ..table.clone() })
+            let version = tables(history).find(|version| version.label() == table.label()).cloned();
+            version.unwrap_or_else(|| Table { rows: Some(Vec::new()), writes: 0, ..table.clone() })
         })
     };
     written.map(versions).collect()
 }
 
 /// An event that a fault `diverted` to the DLQ is not lost, but its effect cannot be checked.
-fn account(
+fn tally_differences(
     tally: &mut Tally,
     differences: Vec<Difference>,
     diverted: &BTreeSet<&String>,
 ) -> Attribution {
-    let mut all = Attribution { is_complete: true, ..Attribution::default() };
-    for Difference { text, events, .. } in differences {
+    let mut total = Attribution { is_complete: true, ..Attribution::default() };
+    for Difference { text, events } in differences {
         let is_explained = !diverted.is_empty()
             && events.doubled.is_empty()
-            && events.lost.union(&events.changed).all(|event| diverted.contains(event));
+            && events.lost.union(&events.off_by_amount).all(|event| diverted.contains(event));
         if is_explained {
-            let waiting = named(diverted.iter().copied());
-            tally.doubt(format!("{text}, but the DLQ holds {waiting} for a redrive"));
+            let dead_letters = named(diverted.iter().copied());
+            tally.doubt(format!("{text}, but the DLQ holds {dead_letters} for a redrive"));
             continue;
         }
-        all.is_complete &= !(events.lost.is_empty() && events.doubled.is_empty());
+        total.is_complete &= !(events.lost.is_empty() && events.doubled.is_empty());
         tally.breach(text);
-        let affected = events.lost.iter().chain(&events.doubled).chain(&events.changed);
+        let affected = events.lost.iter().chain(&events.doubled).chain(&events.off_by_amount);
         affected.for_each(|event| tally.broken(event));
-        all.lost.extend(events.lost);
-        all.doubled.extend(events.doubled);
+        total.lost.extend(events.lost);
+        total.doubled.extend(events.doubled);
     }
-    all
+    total
 }

@@ -13,13 +13,18 @@ fn table(name: &str, rows: &str) -> Table {
         pairs.map(|(column, value)| (column.to_owned(), value.to_owned())).collect()
     };
     let columns: Vec<String> = pairs(rows).into_iter().map(|(column, _)| column).collect();
-    let row = |row| Row {
-        events: pairs(row).into_iter().map(|own| own.1).filter(|v| v.starts_with("e-")).collect(),
+    let parse_row = |row| Row {
+        events: pairs(row)
+            .into_iter()
+            .map(|(_, value)| value)
+            .filter(|value| value.starts_with("e-"))
+            .collect(),
         values: pairs(row).into_iter().collect(),
         writer: None,
     };
-    let rows: Vec<Row> = rows.split_terminator(',').map(row).collect();
-    let (name, writes) = (name.to_owned(), rows.len() as u64);
+    let rows: Vec<Row> = rows.split_terminator(',').map(parse_row).collect();
+    let name = name.to_owned();
+    let writes = rows.len() as u64;
     let primary_key = columns.iter().take(1).cloned().collect();
     Table { name, columns, primary_key, writes, rows: Some(rows), ..Table::default() }
 }
@@ -28,12 +33,17 @@ fn history(tables: &[Table]) -> History {
     history_from(tables, None, &[])
 }
 
-fn history_from(tables: &[Table], began_ms: Option<i64>, more: &[Event]) -> History {
+fn history_from(tables: &[Table], began_ms: Option<i64>, extra_events: &[Event]) -> History {
     let done = |step| Event::Settle { step, done: true, detail: String::new() };
-    let (unit, run) = (String::new(), String::new());
-    let mut events = vec![Event::Unit { version: 1, unit, run, seed: 0, began_ms }];
+    let mut events = vec![Event::Unit {
+        version: 1,
+        unit: String::new(),
+        run: String::new(),
+        seed: 0,
+        began_ms,
+    }];
     events.extend(tables.iter().cloned().map(Event::Table));
-    events.extend_from_slice(more);
+    events.extend_from_slice(extra_events);
     events.extend([done(SettleStep::Expected), done(SettleStep::FinalReads)]);
     events.push(Event::Sealed { records: events.len() as u64 });
     let line = |(seq, event)| json!({"seq": seq, "at_us": seq, "event": event}).to_string() + "\n";
@@ -41,29 +51,34 @@ fn history_from(tables: &[Table], began_ms: Option<i64>, more: &[Event]) -> Hist
 }
 
 fn compare(spec: &StateSpec, runs: [&[Table]; 3], is_ordered: bool) -> Finding {
-    let [own, first, second] = runs.map(history);
-    spec.compare(&own, [&first, &second], is_ordered, SettingNames::KEYS).0
+    let [run, first, second] = runs.map(history);
+    spec.compare(&run, [&first, &second], is_ordered, SettingNames::KEYS).0
+}
+
+/// Compares one table with the default options. The run comes first, then its references.
+fn compare_rows(versions: [&str; 3], is_ordered: bool) -> Finding {
+    let [run, first, second] = versions.map(|rows| [table("t", rows)]);
+    compare(&StateSpec::default(), [&run, &first, &second], is_ordered)
 }
 
 #[test]
 fn rows_are_compared_without_the_columns_that_vary() {
-    let (first, second) =
-        ("id=1 o=e-1 n=5 at=a,id=2 o=e-2 at=b", "id=8 o=e-1 n=5 at=c,id=9 o=e-2 at=d");
-    for (own, result, said) in [
+    let first = "id=1 o=e-1 n=5 at=a,id=2 o=e-2 at=b";
+    let second = "id=8 o=e-1 n=5 at=c,id=9 o=e-2 at=d";
+    for (run, result, message) in [
         ("id=4 o=e-2 at=x,id=6 o=e-1 n=5 at=y", Holds, "ignored: t.at, t.id"),
         ("id=1 o=e-1 n=5 at=x", Violated, "t has 0 rows with {o=e-2}, expected 1"),
         ("id=1 o=e-2 at=x,id=2 o=e-2 at=x", Violated, "t has 2 rows with {o=e-2}, expected 1"),
         ("id=1 o=e-1 n=7 at=x,id=2 o=e-2 at=y", Violated, "t.n for e-1 is 7, expected 5"),
         ("id=1 o=e-1 n=5,id=2 o=e-2 at=y", Violated, "t.at for e-1 is NULL"),
     ] {
-        let [a, b, c] = [own, first, second].map(|rows| [table("t", rows)]);
-        let finding = compare(&StateSpec::default(), [&a, &b, &c], true);
-        assert!(finding.result == result && finding.observed.contains(said), "{finding:?}");
+        let finding = compare_rows([run, first, second], true);
+        assert!(finding.result == result && finding.observed.contains(message), "{finding:?}");
     }
 }
 
 #[test]
-fn an_empty_or_unstable_reference_decides_nothing() {
+fn an_empty_or_unstable_reference_is_indeterminate() {
     let [none, one, two] = ["", "o=e-1", "o=e-1,o=e-1"].map(|rows| [table("t", rows)]);
     let spec = StateSpec::default();
     assert_eq!(compare(&spec, [&none, &none, &none], true).result, Indeterminate);
@@ -73,10 +88,10 @@ fn an_empty_or_unstable_reference_decides_nothing() {
 }
 
 #[test]
-fn only_named_tables_decide() {
+fn only_named_tables_are_judged() {
     let reference = [table("t", "o=e-1"), table("log", "o=e-1")];
-    let own = [table("t", "o=e-1"), table("log", "o=e-1,o=e-1")];
-    let with = |spec| compare(&spec, [&own, &reference, &reference], true);
+    let run = [table("t", "o=e-1"), table("log", "o=e-1,o=e-1")];
+    let with = |spec| compare(&spec, [&run, &reference, &reference], true);
     assert_eq!(with(StateSpec::default()).result, Violated);
     assert_eq!(with(StateSpec { ignore: vec!["LOG".into()], ..Default::default() }).result, Holds);
     let named = with(StateSpec { tables: vec!["public.\"t\".o".into()], ..Default::default() });
@@ -84,11 +99,10 @@ fn only_named_tables_decide() {
 }
 
 #[test]
-fn another_order_is_no_failure_where_none_is_promised() {
-    let [own, reference] = ["k=1 last=e-1", "k=1 last=e-2"].map(|rows| [table("t", rows)]);
-    let result =
-        |ordered| compare(&StateSpec::default(), [&own, &reference, &reference], ordered).result;
-    assert_eq!((result(true), result(false)), (Violated, Indeterminate));
+fn reordering_fails_only_if_the_broker_guarantees_order() {
+    let versions = ["k=1 last=e-1", "k=1 last=e-2", "k=1 last=e-2"];
+    assert_eq!(compare_rows(versions, true).result, Violated);
+    assert_eq!(compare_rows(versions, false).result, Indeterminate);
 }
 
 #[test]
@@ -98,13 +112,13 @@ fn topics_are_at_least_once_and_a_dead_letter_is_not_lost() {
         [out, Table { kind: TableKind::Dlq, ..table("DLQ", dlq) }]
     };
     let reference = run("e=e-1,e=e-2", "");
-    for (own, result) in [
+    for (topics, result) in [
         (run("e=e-1,e=e-2,e=e-2", ""), Holds),
         (run("e=e-1,e=e-1", ""), Violated),
         (run("e=e-1", "e=e-2"), Indeterminate),
         (run("", "e=e-2"), Violated),
     ] {
-        let finding = compare(&StateSpec::default(), [&own, &reference, &reference], true);
+        let finding = compare(&StateSpec::default(), [&topics, &reference, &reference], true);
         assert_eq!(finding.result, result, "{finding:?}");
     }
 }
@@ -115,8 +129,7 @@ fn a_varying_column_hides_neither_another_column_nor_a_missing_value() {
         ["k=1 last=e-1 sum=9", "k=1 last=e-1 sum=5", "k=1 last=e-2 sum=5"],
         ["k=1,k=2", "k=1 at=a,k=2", "k=1 at=b,k=2"],
     ] {
-        let [a, b, c] = runs.map(|rows| [table("t", rows)]);
-        assert_eq!(compare(&StateSpec::default(), [&a, &b, &c], true).result, Violated, "{runs:?}");
+        assert_eq!(compare_rows(runs, true).result, Violated, "{runs:?}");
     }
 }
 
@@ -133,7 +146,8 @@ fn compare_timed(spec: &StateSpec, [first, second, run]: [&str; 3], writes: u64)
 #[test]
 fn a_time_that_a_fault_moved_is_a_difference() {
     let spec = StateSpec::default();
-    let (first, second) = ("k=1 until=1802592000", "k=1 until=1802592100");
+    let first = "k=1 until=1802592000";
+    let second = "k=1 until=1802592100";
     let same = compare_timed(&spec, [first, second, "k=1 until=1802592200"], 2);
     assert_eq!(same.result, Holds, "{same:?}");
     assert!(same.observed.ends_with("compared as times: t.until"), "{same:?}");
@@ -157,24 +171,25 @@ fn a_time_that_varies_without_faults_is_ignored() {
 
 #[test]
 fn a_missing_row_is_undecided_only_while_a_polled_job_can_still_write_it() {
-    let run = |payments, jobs, more: &[Event]| {
+    let run = |payments, jobs, events: &[Event]| {
         let tables = [table("payments", payments), table("jobs", jobs)];
-        history_from(&tables, Some(1_800_000_000_000), more)
+        history_from(&tables, Some(1_800_000_000_000), events)
     };
     let reference =
         run("o=e-1,o=e-2", "o=e-1 done=t at=1800000000,o=e-2 done=t at=1800000000", &[]);
     let polling = &[Event::StillPolling { quiet_s: 80 }][..];
-    for (jobs, more, result) in [
+    for (jobs, events, result) in [
         ("o=e-1 done=t at=1800000000,o=e-2 done=f at=1800000000", polling, Indeterminate),
         ("o=e-1 done=t at=1800000000,o=e-2 done=f at=1800000000", &[], Violated),
         ("o=e-1 done=t at=1800000000,o=e-2 done=t at=1800000000", polling, Violated),
         ("o=e-1 done=t at=1800000000,o=e-2 done=f", polling, Violated),
         ("o=e-1 done=f at=1800000000", polling, Violated),
     ] {
-        let found = run("o=e-1", jobs, more);
+        let actual = run("o=e-1", jobs, events);
         let (finding, _) =
-            StateSpec::default().compare(&found, [&reference; 2], true, SettingNames::FLAGS);
+            StateSpec::default().compare(&actual, [&reference; 2], true, SettingNames::FLAGS);
         assert_eq!(finding.result, result, "{jobs}: {finding:?}");
-        assert_eq!(finding.observed.contains("raise `--settle`"), !more.is_empty(), "{finding:?}");
+        let has_advice = finding.observed.contains("raise `--settle`");
+        assert_eq!(has_advice, !events.is_empty(), "{finding:?}");
     }
 }

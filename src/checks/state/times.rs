@@ -59,7 +59,7 @@ impl<'a> TimedValue<'a> {
         if let Some(ms) = epoch_ms(value, period) {
             return Self { text: Vec::new(), times_ms: vec![ms], value };
         }
-        let times_ms = ISO_8601.find_iter(value).map(|found| iso_ms(found.as_str())).collect();
+        let times_ms = ISO_8601.find_iter(value).map(|time| iso_ms(time.as_str())).collect();
         match times_ms {
             Some(times_ms) => Self { text: ISO_8601.split(value).collect(), times_ms, value },
             None => Self { text: vec![value], times_ms: Vec::new(), value },
@@ -82,9 +82,9 @@ fn iso_ms(text: &str) -> Option<i64> {
 /// because an id or amount can have the same number of digits.
 fn epoch_ms(text: &str, period: Period) -> Option<i64> {
     let number: f64 = text.parse().ok()?;
-    let readings = [1e3, 1.0, 1e-3, 1e-6].map(|unit_ms| (number * unit_ms).round() as i64);
+    let candidates = [1e3, 1.0, 1e-3, 1e-6].map(|unit_ms| (number * unit_ms).round() as i64);
     let plausible = -YEAR_MS..=3 * YEAR_MS;
-    readings.into_iter().find(|ms| plausible.contains(&ms.saturating_sub(period.start_ms)))
+    candidates.into_iter().find(|ms| plausible.contains(&ms.saturating_sub(period.start_ms)))
 }
 
 /// How far a time in one run may be from the same time in a reference run.
@@ -96,16 +96,16 @@ pub(super) struct Tolerance {
 }
 
 impl Tolerance {
-    pub(super) fn allows(&self, found: &TimedValue<'_>, expected: &TimedValue<'_>) -> bool {
-        let mut pairs = found.times_ms.iter().zip(&expected.times_ms);
-        found.text == expected.text
-            && pairs.all(|(found_ms, expected_ms)| self.allows_time(*found_ms, *expected_ms))
+    pub(super) fn allows(&self, actual: &TimedValue<'_>, expected: &TimedValue<'_>) -> bool {
+        let mut pairs = actual.times_ms.iter().zip(&expected.times_ms);
+        actual.text == expected.text
+            && pairs.all(|(actual_ms, expected_ms)| self.allows_time(*actual_ms, *expected_ms))
     }
 
-    fn allows_time(&self, found_ms: i64, expected_ms: i64) -> bool {
+    fn allows_time(&self, actual_ms: i64, expected_ms: i64) -> bool {
         let Self { run, reference, slack_ms } = *self;
         // A time that was truncated, for example to a date, moves in whole steps.
-        let is_step = |step: &i64| found_ms % step == 0 && expected_ms % step == 0;
+        let is_step = |step: &i64| actual_ms % step == 0 && expected_ms % step == 0;
         let step = [DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS].into_iter().find(is_step).unwrap_or(1);
         // It moves only if the clock has passed a step. Time zones differ by half hours.
         let grid = step.min(30 * MINUTE_MS);
@@ -113,7 +113,7 @@ impl Tolerance {
         let margin = if has_passed_step { step.max(slack_ms) } else { slack_ms };
         let earliest = run.start_ms.saturating_sub(reference.end_ms).saturating_sub(margin);
         let latest = run.end_ms.saturating_sub(reference.start_ms).saturating_add(margin);
-        let shift = found_ms.saturating_sub(expected_ms);
+        let shift = actual_ms.saturating_sub(expected_ms);
         shift == 0 || earliest < shift && shift < latest
     }
 }
@@ -126,9 +126,9 @@ mod tests {
     const REFERENCE: Period = Period { start_ms: 1_798_286_400_000, end_ms: 1_798_286_410_000 };
     const RUN: Period = Period { start_ms: 1_798_286_700_000, end_ms: 1_798_286_710_000 };
 
-    fn allows(found: &str, expected: &str) -> bool {
+    fn allows(actual: &str, expected: &str) -> bool {
         let tolerance = Tolerance { run: RUN, reference: REFERENCE, slack_ms: SLACK_MS };
-        tolerance.allows(&TimedValue::parse(found, RUN), &TimedValue::parse(expected, REFERENCE))
+        tolerance.allows(&TimedValue::parse(actual, RUN), &TimedValue::parse(expected, REFERENCE))
     }
 
     #[test]
