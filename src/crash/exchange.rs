@@ -1,6 +1,5 @@
-//! The exchange about one event: the frames that a worker and its servers have sent, in turns.
-//! The history of a recording comes in; what each side asked, and when it was answered, comes out.
-//! It must never take a heartbeat for a part of it: `wire` lists what is background.
+//! Extracts from a recording the requests and responses with which a worker processed one event.
+//! Background traffic, such as heartbeats, is left out.
 
 use std::collections::BTreeMap;
 
@@ -9,19 +8,20 @@ use crate::evidence::event::Event;
 use crate::names::{ServerKind, goes_by};
 use crate::wire::{Handling, answer_to, is_acknowledgment, is_background};
 
-/// A frame that answers no other one, with its answer.
+/// A request or a delivery, with its response if it has one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Turn {
     pub server: ServerKind,
     pub frame: String,
-    /// Which of the frames with that name since the event was handed over, from 1.
+    /// Its number among the frames with this name since the event's delivery, from 1.
     pub nth: u32,
-    /// Microseconds since the event was handed over.
+    /// Microseconds since the event's delivery.
     pub at_us: u64,
+    /// The response.
     pub answer: Option<Answer>,
 }
 
-/// The frame that ends a turn.
+/// The frame that responds to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
     pub frame: String,
@@ -29,51 +29,54 @@ pub struct Answer {
     pub at_us: u64,
 }
 
-/// The turns from the delivery of the event, which is the first one, to the last request that
-/// mentions it or commits.
+/// The round trips from the event's delivery, which is the first, to the last request that mentions
+/// the event or commits.
 pub fn exchange(history: &History, event: &str) -> Vec<Turn> {
-    let mut turns: Vec<Turn> = Vec::new();
-    let mut numbers: BTreeMap<(ServerKind, &str), u32> = BTreeMap::new();
-    let (mut handling, mut began_us, mut needed) = (Handling::default(), None, 0);
+    let mut trips: Vec<Turn> = Vec::new();
+    let mut frame_counts: BTreeMap<(ServerKind, &str), u32> = BTreeMap::new();
+    let mut handling = Handling::default();
+    let mut delivered_us = None;
+    let mut relevant_len = 0;
     for record in history.records() {
         let Event::FramePassed { server, frame, events, .. } = &record.event else { continue };
         if !handling.includes(event, *server, frame, events) {
             continue;
         }
-        let is_first = began_us.is_none();
-        let at_us = record.at_us - *began_us.get_or_insert(record.at_us);
-        if !is_first && is_background(*server, frame) && !is_acknowledgment(*server, frame) {
+        let is_delivery = delivered_us.is_none();
+        let at_us = record.at_us - *delivered_us.get_or_insert(record.at_us);
+        if !is_delivery && is_background(*server, frame) && !is_acknowledgment(*server, frame) {
             continue;
         }
-        // A fault counts every frame that answers to its name.
-        *numbers.entry((*server, frame)).or_default() += 1;
-        let named = numbers.iter().filter(|((of, kind), _)| of == server && goes_by(kind, frame));
-        let nth = named.map(|(_, number)| number).sum();
-        let is_answered = |turn: &&mut Turn| {
-            turn.server == *server
-                && turn.answer.is_none()
-                && answer_to(*server, &turn.frame).as_ref() == Some(frame)
+        // Count as a fault does: every frame that matches the name, even through an alias.
+        *frame_counts.entry((*server, frame)).or_default() += 1;
+        let matching =
+            frame_counts.iter().filter(|((peer, kind), _)| peer == server && goes_by(kind, frame));
+        let nth = matching.map(|(_, count)| count).sum();
+        let awaits_frame = |trip: &&mut Turn| {
+            trip.server == *server
+                && trip.answer.is_none()
+                && answer_to(*server, &trip.frame).as_ref() == Some(frame)
         };
         let frame = frame.clone();
-        if let Some(turn) = turns.iter_mut().find(is_answered) {
-            turn.answer = Some(Answer { frame, nth, at_us });
-        } else if !is_covered(&frame, &turns) {
+        if let Some(trip) = trips.iter_mut().find(awaits_frame) {
+            trip.answer = Some(Answer { frame, nth, at_us });
+        } else if !is_covered(&frame, &trips) {
             if !events.is_empty() || goes_by(&frame, "Commit") {
-                needed = turns.len() + 1;
+                relevant_len = trips.len() + 1;
             }
-            turns.push(Turn { server: *server, frame, nth, at_us, answer: None });
+            trips.push(Turn { server: *server, frame, nth, at_us, answer: None });
         } else if goes_by(&frame, "Commit") {
-            needed = turns.len();
+            relevant_len = trips.len();
         }
     }
-    turns.truncate(needed);
-    turns
+    trips.truncate(relevant_len);
+    trips
 }
 
-/// Whether the crash points of an earlier turn cover this frame too: a further response to one
-/// query, or a Sync that was sent together with its statement.
-fn is_covered(frame: &str, turns: &[Turn]) -> bool {
-    let last = turns.iter().rfind(|turn| turn.server == ServerKind::Postgres);
+/// Whether the crash points of an earlier round trip cover this frame too: a further response to
+/// one query, or a Sync that was sent together with its statement.
+fn is_covered(frame: &str, trips: &[Turn]) -> bool {
+    let last_query = trips.iter().rfind(|trip| trip.server == ServerKind::Postgres);
     frame.ends_with("Complete")
-        || frame == "Sync+Commit" && last.is_some_and(|turn| turn.answer.is_none())
+        || frame == "Sync+Commit" && last_query.is_some_and(|trip| trip.answer.is_none())
 }

@@ -1,7 +1,5 @@
-//! Crash points: one recorded exchange about an event becomes a story for each moment in it.
-//! The plan of a story comes in, and the history of its recording; a plan with a cell for each
-//! side of each frame comes out.
-//! It must never name a moment that the recording does not show.
+//! Plans a crash-point sweep. A fault-free run records the frames of one event, and the sweep then
+//! gets one cell for each crash point before or after one of those frames.
 
 mod exchange;
 mod spread;

@@ -1,6 +1,5 @@
-//! One story told once for each moment of an exchange, with a worker that dies there.
-//! A plan with that story and the turns of its recording come in; the plan of a sweep comes out.
-//! It must never change anything in the story but the fault: what differs then is the moment's.
+//! Builds the two plans of a sweep: the recording, and then one cell for each crash point. The
+//! cells differ only in their fault, so the crash point explains any difference in outcome.
 
 use std::collections::BTreeMap;
 
@@ -9,31 +8,31 @@ use crate::plan::{Cell, CrashPoint, Moment, Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
 use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec, Since, Which};
 
-/// What happens at each moment.
+/// The fault to inject at each crash point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum How {
-    /// The worker is killed, and starts again.
+    /// Kill the worker and restart it.
     Kill,
-    /// The connection on which the frame is ends, and the worker lives.
+    /// Close the frame's connection and leave the worker running.
     Cut,
 }
 
-/// Whom the fault of a story strikes, and over which event.
+/// The fault, worker and event that a sweep is about.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Swept {
     pub fault: String,
     pub worker: String,
-    /// The event of the workload, from 1.
+    /// The event's number in the workload, from 1.
     pub event: u32,
-    /// The unit in which the exchange is recorded.
+    /// The id of the unit that records the frames.
     pub recording: String,
 }
 
-/// The first part of a sweep: the story without its fault, with everything that its worker says on
-/// record, and the controls. Until there are moments to strike, its cell is about the recording.
+/// The first stage of a sweep: the negative controls, and the scenario without its fault but with
+/// its worker's frames recorded. Until the crash points are known, the cell reports that recording.
 ///
 /// # Errors
-/// Why this plan is no single story about a worker and an event.
+/// Unless the plan has one supported cell, whose only fault is a `frame` fault on an event.
 pub fn recording(plan: &Plan) -> Result<(Plan, Swept), String> {
     let [cell] = plan.cells.as_slice() else {
         let ids: Vec<&str> = plan.cells.iter().map(|cell| cell.id.as_str()).collect();
@@ -43,62 +42,61 @@ pub fn recording(plan: &Plan) -> Result<(Plan, Swept), String> {
             ids.join(", ")
         ));
     };
-    if let Some(lack) = &cell.unsupported {
-        return Err(format!("{}: {} is not supported: {}", cell.id, lack.capability, lack.reason));
+    if let Some(gap) = &cell.unsupported {
+        return Err(format!("{}: {} is not supported: {}", cell.id, gap.capability, gap.reason));
     }
     let subject = plan.units.iter().find(|unit| unit.id == cell.subject);
     let subject = subject.ok_or_else(|| format!("the plan has no unit for cell {}", cell.id))?;
     let [FaultSpec::Frame(fault)] = subject.faults.as_slice() else {
-        let why = "must have exactly one fault: a `frame` fault on the worker under test";
-        return Err(format!("{} {why}", cell.scenario));
+        let requirement = "must have exactly one fault: a `frame` fault on the worker under test";
+        return Err(format!("{} {requirement}", cell.scenario));
     };
     let event = fault.which.event();
     let event = event.ok_or_else(|| {
         format!("fault {} must select an event, for example `which: {{event: 1}}`", fault.id)
     })?;
-    let swept = Swept {
+    let target = Swept {
         fault: fault.id.clone(),
         worker: fault.worker.clone(),
         event,
         recording: format!("{}+recording", subject.id),
     };
-    let mut recording = struck(subject, swept.recording.clone(), Vec::new());
+    let mut recording = with_faults(subject, target.recording.clone(), Vec::new());
     recording.kind = UnitKind::Baseline;
-    recording.records = Some(swept.worker.clone());
-    let mut first = plan.clone();
-    first.units.retain(|unit| matches!(unit.kind, UnitKind::Control(_)));
-    first.units.insert(0, recording);
-    let cell = &mut first.cells[0];
-    (cell.subject, cell.baseline) = (swept.recording.clone(), swept.recording.clone());
-    Ok((first, swept))
+    recording.records = Some(target.worker.clone());
+    let mut first_stage = plan.clone();
+    first_stage.units.retain(|unit| matches!(unit.kind, UnitKind::Control(_)));
+    first_stage.units.insert(0, recording);
+    first_stage.cells[0].subject.clone_from(&target.recording);
+    first_stage.cells[0].baseline.clone_from(&target.recording);
+    Ok((first_stage, target))
 }
 
-/// The whole plan: the same units, and a cell with its unit for each moment.
-pub fn spread(plan: &Plan, first: &Plan, swept: &Swept, turns: &[Turn], how: How) -> Plan {
-    let mut whole = first.clone();
-    let story = plan.cells.first().and_then(|cell| {
-        let subject = plan.units.iter().find(|unit| unit.id == cell.subject)?;
-        Some((first.cells.first()?, subject))
-    });
-    let Some((cell, subject)) = story else { return whole };
-    whole.cells.clear();
-    for (place, turn) in (1_u32..).zip(turns) {
-        // What comes after the event was handed over is the next turn.
-        let moments =
-            if place == 1 { &[Moment::Before][..] } else { &[Moment::Before, Moment::After] };
-        for moment in moments {
-            let (point, fault) = strike(swept, turn, place, *moment, how);
-            let tail = tail(&point);
-            let unit = struck(subject, tailed(&subject.id, &tail), vec![FaultSpec::Frame(fault)]);
-            whole.cells.push(at(cell, &unit.id, &tail, point, how));
-            whole.units.push(unit);
+/// The full plan: the units of the first stage, and a cell and a unit for each crash point.
+pub fn spread(plan: &Plan, first_stage: &Plan, target: &Swept, trips: &[Turn], mode: How) -> Plan {
+    let mut sweep = first_stage.clone();
+    let Some(original) = plan.cells.first() else { return sweep };
+    let subject = plan.units.iter().find(|unit| unit.id == original.subject);
+    let Some(subject) = subject else { return sweep };
+    let Some(cell) = first_stage.cells.first() else { return sweep };
+    sweep.cells.clear();
+    for (number, trip) in (1_u32..).zip(trips) {
+        // After the delivery is the same crash point as before the next request.
+        let sides =
+            if number == 1 { &[Moment::Before][..] } else { &[Moment::Before, Moment::After] };
+        for side in sides {
+            let (point, fault) = crash_point_and_fault(target, trip, number, *side, mode);
+            let suffix = id_suffix(&point);
+            let unit_id = with_suffix(&subject.id, &suffix);
+            sweep.cells.push(crash_cell(cell, &unit_id, &suffix, point, mode));
+            sweep.units.push(with_faults(subject, unit_id, vec![FaultSpec::Frame(fault)]));
         }
     }
-    whole
+    sweep
 }
 
-/// The same unit with other faults. It keeps its seed: the events are the same, to the byte.
-fn struck(subject: &Unit, id: String, faults: Vec<FaultSpec>) -> Unit {
+/// A copy of the unit with other faults. It keeps its seed, so its events are identical.
+fn with_faults(subject: &Unit, id: String, faults: Vec<FaultSpec>) -> Unit {
     let mut unit = subject.clone();
     unit.id = id;
     unit.scope.faults.clone_from(&faults);
@@ -106,90 +104,85 @@ fn struck(subject: &Unit, id: String, faults: Vec<FaultSpec>) -> Unit {
     unit
 }
 
-/// The moment, and the fault that strikes there: on the frame itself, or on its answer, which says
-/// that it has done its work.
-fn strike(
-    swept: &Swept,
-    turn: &Turn,
+/// A fault after a request triggers on its response, if there is one, because that proves that the
+/// server has processed the request.
+fn crash_point_and_fault(
+    target: &Swept,
+    trip: &Turn,
     place: u32,
     moment: Moment,
-    how: How,
+    mode: How,
 ) -> (CrashPoint, FrameSpec) {
-    let answer = turn.answer.as_ref().filter(|_| moment == Moment::After);
-    let (frame, nth, at_us) = match answer {
-        Some(answer) => (&answer.frame, answer.nth, answer.at_us),
-        None => (&turn.frame, turn.nth, turn.at_us),
+    let response = trip.answer.as_ref().filter(|_| moment == Moment::After);
+    let (frame, nth, at_us) = match response {
+        Some(response) => (&response.frame, response.nth, response.at_us),
+        None => (&trip.frame, trip.nth, trip.at_us),
     };
-    let is_behind = moment == Moment::After && answer.is_none();
-    let action = match (how, is_behind) {
+    let forwards_frame = moment == Moment::After && response.is_none();
+    let action = match (mode, forwards_frame) {
         (How::Kill, false) => FrameAction::DieBefore,
         (How::Kill, true) => FrameAction::DieAfter,
         (How::Cut, false) => FrameAction::Sever,
         (How::Cut, true) => FrameAction::SeverAfter,
     };
     let fault = FrameSpec {
-        id: swept.fault.clone(),
-        worker: swept.worker.clone(),
-        frame: BTreeMap::from([(turn.server, frame.clone())]),
-        which: Which::During(Since { event: swept.event, nth }),
+        id: target.fault.clone(),
+        worker: target.worker.clone(),
+        frame: BTreeMap::from([(trip.server, frame.clone())]),
+        which: Which::During(Since { event: target.event, nth }),
         action,
-        then: (how == How::Kill).then_some(AfterFrame::Restart),
+        then: (mode == How::Kill).then_some(AfterFrame::Restart),
         held_for: None,
     };
-    let (server, frame, nth) = (turn.server, turn.frame.clone(), turn.nth);
-    (CrashPoint { place, server, frame, nth, moment, at_us }, fault)
+    let frame = trip.frame.clone();
+    (CrashPoint { place, server: trip.server, frame, nth: trip.nth, moment, at_us }, fault)
 }
 
-/// The cell of one moment.
-fn at(cell: &Cell, unit: &str, tail: &str, point: CrashPoint, how: How) -> Cell {
+fn crash_cell(cell: &Cell, unit_id: &str, suffix: &str, point: CrashPoint, mode: How) -> Cell {
     let Cell { id, scenario, title, about, .. } = cell;
-    let happens = match how {
+    let action = match mode {
         How::Kill => "the worker is killed",
         How::Cut => "the connection is closed",
     };
-    let CrashPoint { frame, nth, moment, server, .. } = &point;
-    let side = match moment {
-        Moment::Before => "before",
-        Moment::After => "after",
-    };
+    let CrashPoint { frame, nth, server, .. } = &point;
+    let side = side_name(point.moment);
     Cell {
-        id: tailed(id, tail),
-        scenario: format!("{scenario}{tail}"),
+        id: with_suffix(id, suffix),
+        scenario: format!("{scenario}{suffix}"),
         title: format!("{title}: {side} {frame} {nth} ({server})"),
-        about: format!("{about} At this crash point, {happens} {side} {frame} {nth} ({server})."),
-        subject: unit.to_owned(),
+        about: format!("{about} At this crash point, {action} {side} {frame} {nth} ({server})."),
+        subject: unit_id.to_owned(),
         crash_point: Some(point),
         ..cell.clone()
     }
 }
 
-/// `-03-before-offset-commit-request`.
-fn tail(point: &CrashPoint) -> String {
-    let CrashPoint { place, frame, nth, moment, .. } = point;
-    let mut name = String::new();
-    let mut was_small = false;
-    for letter in frame.chars() {
-        if letter == '+' {
-            continue;
-        }
-        if letter.is_ascii_uppercase() && was_small {
-            name.push('-');
-        }
-        was_small = letter.is_ascii_lowercase();
-        name.push(letter.to_ascii_lowercase());
-    }
-    let number = if *nth > 1 { format!("-{nth}") } else { String::new() };
-    let side = match moment {
+fn side_name(side: Moment) -> &'static str {
+    match side {
         Moment::Before => "before",
         Moment::After => "after",
-    };
-    format!("-{place:02}-{side}-{name}{number}")
+    }
 }
 
-/// An id with something behind its scenario: `property/scenario-…@place`.
-fn tailed(id: &str, tail: &str) -> String {
+/// For example, `-03-before-offset-commit-request`.
+fn id_suffix(point: &CrashPoint) -> String {
+    let mut kebab_name = String::new();
+    let mut after_lowercase = false;
+    for character in point.frame.chars().filter(|character| *character != '+') {
+        if character.is_ascii_uppercase() && after_lowercase {
+            kebab_name.push('-');
+        }
+        after_lowercase = character.is_ascii_lowercase();
+        kebab_name.push(character.to_ascii_lowercase());
+    }
+    let ordinal = if point.nth > 1 { format!("-{}", point.nth) } else { String::new() };
+    format!("-{:02}-{}-{kebab_name}{ordinal}", point.place, side_name(point.moment))
+}
+
+/// Appends the suffix to the scenario in an id of the form `property/scenario@versions`.
+fn with_suffix(id: &str, suffix: &str) -> String {
     match id.split_once('@') {
-        Some((story, place)) => format!("{story}{tail}@{place}"),
-        None => format!("{id}{tail}"),
+        Some((scenario, versions)) => format!("{scenario}{suffix}@{versions}"),
+        None => format!("{id}{suffix}"),
     }
 }

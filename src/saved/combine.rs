@@ -22,56 +22,57 @@ pub(crate) fn sort(parts: &mut [Part]) {
 /// By cell id, the result that counts and the index of its part. A later result replaces only an
 /// inconclusive one, unless it is the first failure: a rerun must not hide a failure.
 pub(crate) fn chosen(parts: &[Part]) -> BTreeMap<&str, (usize, &CellReport)> {
-    let mut chosen = BTreeMap::new();
+    let mut results = BTreeMap::new();
     for (index, part) in parts.iter().enumerate() {
         for cell in &part.report.cells {
-            let known = chosen.entry(cell.id.as_str()).or_insert((index, cell));
-            let is_new_failure = cell.outcome == Outcome::Fail && known.1.outcome != Outcome::Fail;
-            if is_new_failure || known.1.outcome == Outcome::Inconclusive {
-                *known = (index, cell);
+            let current = results.entry(cell.id.as_str()).or_insert((index, cell));
+            let earlier = current.1.outcome;
+            let is_new_failure = cell.outcome == Outcome::Fail && earlier != Outcome::Fail;
+            if is_new_failure || earlier == Outcome::Inconclusive {
+                *current = (index, cell);
             }
         }
     }
-    chosen
+    results
 }
 
-pub(super) fn report(parts: &[Part], root_hash: String) -> Result<RunReport, String> {
+pub(super) fn merged_report(parts: &[Part], root_hash: String) -> Result<RunReport, String> {
     of_one_run(parts)?;
-    let (first, others) = parts.split_first().ok_or("there is nothing to merge")?;
+    let (first, rest) = parts.split_first().ok_or("there is nothing to merge")?;
     let mut run = RunInfo { root_hash, ..first.report.run.clone() };
-    for part in others {
-        add(&mut run, &part.report.run);
+    for part in rest {
+        add_run_info(&mut run, &part.report.run);
     }
-    run.command = command(parts);
+    run.command = merged_command(parts);
     run.left_out.extend(missing(parts).into_iter().map(|word| LeftOut { word, cells: Vec::new() }));
     inherit_early_ends(&mut run, parts, keeps_early_end);
     let mut cells = Vec::new();
     for (index, cell) in chosen(parts).into_values() {
-        let (part, mut cell) = (&parts[index], cell.clone());
-        let own = cell.histories.iter_mut().map(|history| &mut history.path);
+        let mut cell = cell.clone();
+        let histories = cell.histories.iter_mut().map(|history| &mut history.path);
         let controls = cell.controls.iter_mut().map(|control| &mut control.history);
-        for path in own.chain(controls).filter(|path| !path.is_empty()) {
-            *path = format!("{}/{path}", part.folder());
+        for path in histories.chain(controls).filter(|path| !path.is_empty()) {
+            *path = format!("{}/{path}", parts[index].folder());
         }
         cells.push(cell);
     }
     let summary = summary(parts, &cells);
-    let crash_map = first.report.crash_map.clone().filter(|_| others.is_empty());
+    let crash_map = first.report.crash_map.clone().filter(|_| rest.is_empty());
     Ok(RunReport { version: first.report.version, run, cells, summary, crash_map })
 }
 
-/// Sets the early end of a merged run from the parts of the results that `counts` selects.
+/// Sets `cancelled` and `stopped_after` from the parts of the results that `inherits` selects.
 pub(super) fn inherit_early_ends(
     run: &mut RunInfo,
     parts: &[Part],
-    counts: fn(&Part, &CellReport) -> bool,
+    inherits: fn(&Part, &CellReport) -> bool,
 ) {
     run.cancelled = false;
     run.stopped_after = None;
     for (index, cell) in chosen(parts).into_values() {
         let part = &parts[index];
         let RunInfo { cancelled, stopped_after, .. } = &part.report.run;
-        if (*cancelled || stopped_after.is_some()) && counts(part, cell) {
+        if (*cancelled || stopped_after.is_some()) && inherits(part, cell) {
             run.cancelled |= *cancelled;
             run.stopped_after = run.stopped_after.take().or_else(|| stopped_after.clone());
         }
@@ -83,10 +84,10 @@ pub(super) fn inherit_early_ends(
 fn keeps_early_end(part: &Part, cell: &CellReport) -> bool {
     cell.outcome == Outcome::Inconclusive
         || part.report.summary.inconclusive == 0
-        || was_cut_short(part, cell)
+        || was_interrupted(part, cell)
 }
 
-fn was_cut_short(part: &Part, cell: &CellReport) -> bool {
+fn was_interrupted(part: &Part, cell: &CellReport) -> bool {
     let planned = part.evidence.plan.cells.iter().find(|planned| planned.id == cell.id);
     let Some(planned) = planned else { return false };
     let repetitions = planned.rate.iter().flat_map(|rate| &rate.others);
@@ -99,32 +100,36 @@ fn was_cut_short(part: &Part, cell: &CellReport) -> bool {
 
 /// The totals of these results. A control that several parts needed ran, and counts, in each.
 pub(crate) fn summary(parts: &[Part], cells: &[CellReport]) -> Summary {
-    let chosen = chosen(parts);
-    let results: BTreeMap<&String, &CellReport> = cells.iter().map(|c| (&c.id, c)).collect();
-    let mut whole = Summary::default();
+    let sources = chosen(parts);
+    let cells_by_id: BTreeMap<_, _> = cells.iter().map(|cell| (&cell.id, cell)).collect();
+    let mut total = Summary::default();
     for (index, part) in parts.iter().enumerate() {
+        let is_from_part = |id: &str| sources.get(id).is_some_and(|(source, _)| *source == index);
         let mut plan = part.evidence.plan.clone();
-        plan.cells.retain(|cell| chosen.get(cell.id.as_str()).is_some_and(|own| own.0 == index));
-        let own = plan.cells.iter().filter_map(|cell| results.get(&cell.id).copied());
-        sum(&mut whole, &verdict::summary(&plan, &own.cloned().collect::<Vec<_>>()));
+        plan.cells.retain(|cell| is_from_part(&cell.id));
+        let results = plan.cells.iter().filter_map(|cell| cells_by_id.get(&cell.id).copied());
+        add_summary(&mut total, &verdict::summary(&plan, &results.cloned().collect::<Vec<_>>()));
     }
-    whole
+    total
 }
 
-/// Parts of different runs would make a whole that was never run.
+/// Rejects parts of different runs, whose merged report would describe a run that never happened.
 pub(crate) fn of_one_run(parts: &[Part]) -> Result<(), String> {
-    for (before, part) in parts.iter().zip(parts.iter().skip(1)) {
-        let (first, run) = (&before.report.run, &part.report.run);
-        let seeds = (first.seed.to_string(), run.seed.to_string());
-        for (what, one, other) in [
-            ("suites", &first.suite_hash, &run.suite_hash),
-            ("profile", &first.profile, &run.profile),
-            ("ackproof", &first.ackproof, &run.ackproof),
-            ("seed", &seeds.0, &seeds.1),
+    for (previous, part) in parts.iter().zip(parts.iter().skip(1)) {
+        let left = &previous.report.run;
+        let right = &part.report.run;
+        for (setting, left_value, right_value) in [
+            ("suites", &left.suite_hash, &right.suite_hash),
+            ("profile", &left.profile, &right.profile),
+            ("ackproof", &left.ackproof, &right.ackproof),
+            ("seed", &left.seed.to_string(), &right.seed.to_string()),
         ] {
-            if one != other {
-                let (before, part) = (before.dir.display(), part.dir.display());
-                return Err(format!("{before} and {part} differ in {what}: {one}, {other}"));
+            if left_value != right_value {
+                return Err(format!(
+                    "{} and {} differ in {setting}: {left_value}, {right_value}",
+                    previous.dir.display(),
+                    part.dir.display()
+                ));
             }
         }
     }
@@ -132,69 +137,74 @@ pub(crate) fn of_one_run(parts: &[Part]) -> Result<(), String> {
 }
 
 /// The commands of the parts that are not reruns.
-fn commands(parts: &[Part]) -> Vec<&[String]> {
-    let mut seen: BTreeSet<&String> = BTreeSet::new();
+fn original_commands(parts: &[Part]) -> Vec<&[String]> {
+    let mut cell_ids: BTreeSet<&String> = BTreeSet::new();
     let mut commands = Vec::new();
     for Part { report, .. } in parts {
-        let before = seen.len();
-        seen.extend(report.cells.iter().map(|cell| &cell.id));
-        if seen.len() > before {
+        let count_before = cell_ids.len();
+        cell_ids.extend(report.cells.iter().map(|cell| &cell.id));
+        if cell_ids.len() > count_before {
             commands.push(report.run.command.as_slice());
         }
     }
     commands
 }
 
-/// Splits a command into these options, with their values, and the other words.
-fn split<'a>(
+/// Splits a command into these options, with their values, and the other arguments.
+fn extract_options<'a>(
     command: &'a [String],
-    options: &[&str],
+    names: &[&str],
 ) -> (BTreeSet<(&'a str, &'a str)>, Vec<String>) {
-    let (mut found, mut rest) = (BTreeSet::new(), Vec::new());
-    let mut words = command.iter().map(String::as_str);
-    while let Some(word) = words.next() {
-        let (name, mut value) = word.split_once('=').unwrap_or((word, ""));
-        if !options.contains(&name) {
-            rest.push(word.to_owned());
+    let mut options = BTreeSet::new();
+    let mut rest = Vec::new();
+    let mut args = command.iter().map(String::as_str);
+    while let Some(arg) = args.next() {
+        let (name, mut value) = arg.split_once('=').unwrap_or((arg, ""));
+        if !names.contains(&name) {
+            rest.push(arg.to_owned());
             continue;
         }
-        if name == word && name != "--only-controls" {
-            value = words.next().unwrap_or_default();
+        if name == arg && name != "--only-controls" {
+            value = args.next().unwrap_or_default();
         }
-        found.insert((name, value));
+        options.insert((name, value));
     }
-    (found, rest)
+    (options, rest)
 }
 
 /// The command of the whole run. A conformance document is partial if it selects a subset, so
 /// `--shard` is dropped only if all shards of the same selection are present.
-fn command(parts: &[Part]) -> Vec<String> {
-    let commands = commands(parts);
-    let options = [SUBSET.as_slice(), MATRIX.as_slice()].concat();
-    let selections: BTreeSet<_> = commands.iter().map(|own| split(own, &options).0).collect();
-    let is_whole = selections.len() == 1 && missing(parts).is_empty();
-    let narrowest =
-        commands.iter().min_by_key(|own| split(own, &SUBSET).0.is_empty() && shard(own).is_none());
-    let dropped: &[&str] = if is_whole { &["--out", SHARD] } else { &["--out"] };
-    narrowest.map(|own| split(own, dropped).1).unwrap_or_default()
+fn merged_command(parts: &[Part]) -> Vec<String> {
+    let commands = original_commands(parts);
+    let selectors = [SUBSET.as_slice(), MATRIX.as_slice()].concat();
+    let selections: BTreeSet<_> =
+        commands.iter().map(|command| extract_options(command, &selectors).0).collect();
+    let is_complete = selections.len() == 1 && missing(parts).is_empty();
+    let selects_all = |command: &[String]| {
+        extract_options(command, &SUBSET).0.is_empty() && shard_of(command).is_none()
+    };
+    let narrowest = commands.iter().min_by_key(|command| selects_all(command));
+    let dropped: &[&str] = if is_complete { &["--out", SHARD] } else { &["--out"] };
+    narrowest.map(|command| extract_options(command, dropped).1).unwrap_or_default()
 }
 
-fn shard(command: &[String]) -> Option<(u32, u32)> {
-    let (_, value) = split(command, &[SHARD]).0.pop_first()?;
-    let (index, of) = value.split_once('/')?;
-    Some((index.trim().parse().ok()?, of.trim().parse().ok()?))
+/// The index and count in `--shard INDEX/COUNT`.
+fn shard_of(command: &[String]) -> Option<(u32, u32)> {
+    let (_, value) = extract_options(command, &[SHARD]).0.pop_first()?;
+    let (index, count) = value.split_once('/')?;
+    Some((index.trim().parse().ok()?, count.trim().parse().ok()?))
 }
 
-/// The shards that the given ones imply and that are absent.
+/// The shards that are absent, according to the shard counts of those that are present.
 pub(crate) fn missing(parts: &[Part]) -> Vec<String> {
-    let given: BTreeSet<(u32, u32)> = commands(parts).into_iter().filter_map(shard).collect();
-    let numbers: BTreeSet<u32> = given.iter().map(|(_, of)| *of).collect();
-    let all = numbers.into_iter().flat_map(|of| (1..=of).map(move |index| (index, of)));
-    let missing = all.filter(|own| !given.contains(own));
-    missing.map(|(index, of)| format!("shard {index}/{of}")).collect()
+    let present: BTreeSet<_> = original_commands(parts).into_iter().filter_map(shard_of).collect();
+    let counts: BTreeSet<u32> = present.iter().map(|(_, count)| *count).collect();
+    let shards = counts.into_iter().flat_map(|count| (1..=count).map(move |index| (index, count)));
+    let absent = shards.filter(|shard| !present.contains(shard));
+    absent.map(|(index, count)| format!("shard {index}/{count}")).collect()
 }
 
-fn add(run: &mut RunInfo, part: &RunInfo) {
+fn add_run_info(run: &mut RunInfo, part: &RunInfo) {
     run.id = format!("{}, {}", run.id, part.id);
     run.duration_ms = run.duration_ms.max(part.duration_ms);
     run.strict |= part.strict;
@@ -211,15 +221,15 @@ fn add(run: &mut RunInfo, part: &RunInfo) {
     run.workers.extend_from_slice(&part.workers);
 }
 
-fn sum(whole: &mut Summary, part: &Summary) {
+fn add_summary(total: &mut Summary, part: &Summary) {
     let Summary { cells, pass, fail, inconclusive, known, unsupported, controls, controls_caught } =
         part;
-    whole.cells += cells;
-    whole.pass += pass;
-    whole.fail += fail;
-    whole.inconclusive += inconclusive;
-    whole.known += known;
-    whole.unsupported += unsupported;
-    whole.controls += controls;
-    whole.controls_caught += controls_caught;
+    total.cells += cells;
+    total.pass += pass;
+    total.fail += fail;
+    total.inconclusive += inconclusive;
+    total.known += known;
+    total.unsupported += unsupported;
+    total.controls += controls;
+    total.controls_caught += controls_caught;
 }

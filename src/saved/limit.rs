@@ -19,27 +19,27 @@ impl Limit {
 
     /// Reads a file or a stream, such as the output of a process substitution.
     pub(crate) fn bytes(self, path: &Path) -> Result<Vec<u8>, EvidenceError> {
-        let (Self(mib), failed) = (self, |e: std::io::Error| error(path, e));
-        let refused = |size: &str| {
+        let Self(mib) = self;
+        let too_large = |size: &str| {
             let fix = "check that this is the right file, or run fewer cells";
             error(path, format!("too large: {size} exceeds the limit of {mib} MiB; {fix}"))
         };
-        let most = mib * 1024 * 1024;
-        let file = File::open(path).map_err(failed)?;
-        let size = file.metadata().map_err(failed)?.len();
-        if size > most {
-            return Err(refused(&format!("{size} bytes")));
+        let max_bytes = mib * 1024 * 1024;
+        let file = File::open(path).map_err(|e| error(path, e))?;
+        let size = file.metadata().map_err(|e| error(path, e))?.len();
+        if size > max_bytes {
+            return Err(too_large(&format!("{size} bytes")));
         }
         let mut bytes = Vec::new();
-        file.take(most + 1).read_to_end(&mut bytes).map_err(failed)?;
-        if bytes.len() as u64 > most { Err(refused("the input")) } else { Ok(bytes) }
+        file.take(max_bytes + 1).read_to_end(&mut bytes).map_err(|e| error(path, e))?;
+        if bytes.len() as u64 > max_bytes { Err(too_large("the input")) } else { Ok(bytes) }
     }
 
     pub(crate) fn text(self, path: &Path) -> Result<String, EvidenceError> {
         String::from_utf8(self.bytes(path)?).map_err(|e| error(path, e))
     }
 
-    /// Like [`Self::text`], but rejects pipes and devices, which can block.
+    /// Reads text, but rejects pipes and devices, which can block.
     pub(crate) fn file(self, path: &Path) -> Result<String, EvidenceError> {
         if path.exists() && !path.is_file() {
             return Err(error(path, "not a regular file"));

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::{EvidenceError, PLAN, RUN, Verified, combine, error};
-use crate::evidence::seal::{root_hash, sha256_of_file};
+use super::{EvidenceError, PLAN, RUN, Verified, combine, error, evidence_path, name_and_hash};
+use crate::evidence::seal::root_hash;
 use crate::evidence::source::Source;
 use crate::names::Outcome;
 use crate::plan::Plan;
@@ -31,7 +31,7 @@ pub(crate) struct Index {
 
 impl Index {
     pub(crate) fn read(dir: &Path) -> Result<Self, EvidenceError> {
-        let path = super::part(dir, MERGED)?;
+        let path = evidence_path(dir, MERGED)?;
         let index: Self = super::versioned(&path, MERGED_VERSION)?;
         if !(2..=REVISION).contains(&index.revision) {
             let fix = "use the ackproof version that wrote it";
@@ -57,12 +57,12 @@ pub(crate) struct Part {
 
 impl Part {
     fn load(dir: &Path) -> Result<Self, EvidenceError> {
-        let evidence = super::verified(dir)?;
+        let evidence = super::verify_hashes(dir)?;
         let (_, revision) = super::record_and_revision(dir)?;
-        let Verified { plan, run, files, root_hash: actual } = &evidence;
-        let mut hashes = vec![(PLAN.to_owned(), run.plan_sha256.clone()), hashed(dir, RUN)?];
-        hashes.extend(run.units.values().map(|ran| (ran.history.clone(), ran.sha256.clone())));
-        let report = verdict::judge_from(plan, run, Source::Disk(files), actual);
+        let Verified { plan, run, files, root_hash: actual_hash } = &evidence;
+        let mut hashes = vec![(PLAN.to_owned(), run.plan_sha256.clone()), name_and_hash(dir, RUN)?];
+        hashes.extend(run.units.values().map(|unit| (unit.history.clone(), unit.sha256.clone())));
+        let report = verdict::judge_from(plan, run, Source::Disk(files), actual_hash);
         Ok(Self { dir: dir.to_owned(), name: root_hash(&hashes), evidence, revision, report })
     }
 
@@ -84,31 +84,33 @@ impl SavedRun {
     pub(crate) fn load(dir: &Path) -> Result<Self, EvidenceError> {
         if !is_merged(dir) {
             let part = Part::load(dir)?;
-            let (report, revision) = (part.report.clone(), part.revision);
-            return Ok(Self { parts: vec![part], report, revision });
+            let report = part.report.clone();
+            return Ok(Self { revision: part.revision, parts: vec![part], report });
         }
         let index = Index::read(dir)?;
-        let (mut parts, mut hashes) = (Vec::new(), vec![hashed(dir, MERGED)?]);
+        let mut parts = Vec::new();
+        let mut hashes = vec![name_and_hash(dir, MERGED)?];
         for name in &index.parts {
-            let record = super::part(dir, &format!("{PARTS}/{name}/{RUN}"))?;
+            let run_file = evidence_path(dir, &format!("{PARTS}/{name}/{RUN}"))?;
             let part = Part::load(&dir.join(PARTS).join(name))?;
             if part.name != *name {
-                return Err(error(&record, "the part was changed after the merge; merge again"));
+                return Err(error(&run_file, "the part was changed after the merge; merge again"));
             }
             hashes.push((part.folder(), part.evidence.root_hash.clone()));
             parts.push(part);
         }
         combine::sort(&mut parts);
-        let report = combine::report(&parts, root_hash(&hashes)).map_err(|e| error(dir, e))?;
+        let report =
+            combine::merged_report(&parts, root_hash(&hashes)).map_err(|e| error(dir, e))?;
         Ok(Self { parts, report, revision: index.revision })
     }
 
-    /// Gives the report the early end that a merge of revision 2 stored, which it took only from
-    /// the parts of inconclusive cells. Changes no other run.
+    /// Reproduces how a merge of revision 2 set `cancelled` and `stopped_after`: only from the
+    /// parts of inconclusive cells. Changes no other run.
     pub(crate) fn assume_stored_early_end(&mut self, dir: &Path) {
         if is_merged(dir) && self.revision == 2 {
-            let counts = |_: &Part, cell: &CellReport| cell.outcome == Outcome::Inconclusive;
-            combine::inherit_early_ends(&mut self.report.run, &self.parts, counts);
+            let inherits = |_: &Part, cell: &CellReport| cell.outcome == Outcome::Inconclusive;
+            combine::inherit_early_ends(&mut self.report.run, &self.parts, inherits);
         }
     }
 
@@ -125,18 +127,18 @@ impl SavedRun {
     /// One plan for these cells, with each shared unit once.
     pub(crate) fn plan_for(&self, cells: &BTreeSet<String>) -> Result<Plan, String> {
         let mut plans = self.parts.iter().map(|part| part.evidence.plan.clone().only(cells));
-        let mut whole = plans.next().ok_or("the run has no parts")?;
+        let mut merged = plans.next().ok_or("the run has no parts")?;
         for plan in plans {
-            let mut new = cells.clone();
-            for cell in &whole.cells {
-                new.remove(&cell.id);
+            let mut remaining = cells.clone();
+            for cell in &merged.cells {
+                remaining.remove(&cell.id);
             }
-            let plan = plan.only(&new);
-            whole.cells.extend(plan.cells);
+            let plan = plan.only(&remaining);
+            merged.cells.extend(plan.cells);
             for unit in plan.units {
-                match whole.units.iter().find(|known| known.id == unit.id) {
-                    None => whole.units.push(unit),
-                    Some(known) if *known == unit => {}
+                match merged.units.iter().find(|existing| existing.id == unit.id) {
+                    None => merged.units.push(unit),
+                    Some(existing) if *existing == unit => {}
                     Some(_) => {
                         let fix = "rerun each folder in parts/ separately";
                         return Err(format!("the parts define {} differently; {fix}", unit.id));
@@ -144,7 +146,7 @@ impl SavedRun {
                 }
             }
         }
-        Ok(whole)
+        Ok(merged)
     }
 }
 
@@ -161,17 +163,12 @@ pub(crate) fn plans(dir: &Path) -> Result<Vec<Plan>, EvidenceError> {
 }
 
 pub(crate) fn fingerprints<'a>(plans: impl IntoIterator<Item = &'a Plan>) -> Fingerprints {
-    let mut all: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
+    let mut merged: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
     for plan in plans {
-        let Fingerprints::Planned(own) = Fingerprints::of(plan) else { continue };
-        for (key, hashes) in own {
-            all.entry(key).or_default().extend(hashes);
+        let Fingerprints::Planned(hashes_by_key) = Fingerprints::of(plan) else { continue };
+        for (key, hashes) in hashes_by_key {
+            merged.entry(key).or_default().extend(hashes);
         }
     }
-    Fingerprints::Planned(all)
-}
-
-fn hashed(dir: &Path, name: &str) -> Result<(String, String), EvidenceError> {
-    let path = dir.join(name);
-    Ok((name.to_owned(), sha256_of_file(&path).map_err(|e| error(&path, e))?))
+    Fingerprints::Planned(merged)
 }
