@@ -27,6 +27,10 @@ pub enum Method {
 const SEVERAL: &[u8] = b"\x82SNAPPY\0";
 const VERSIONS: usize = 8;
 
+const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
+/// Limits the decoder's window to 128 MiB.
+const ZSTD_WINDOW_LOG_MAX: u32 = 27;
+
 /// The plain bytes.
 pub fn unpack(method: Method, packed: &[u8]) -> Option<Vec<u8>> {
     match method {
@@ -37,7 +41,7 @@ pub fn unpack(method: Method, packed: &[u8]) -> Option<Vec<u8>> {
             lz4_flex::block::decompress(packed, size).ok()
         }
         Method::Lz4Block(_) => None,
-        Method::Zstd => read(ruzstd::decoding::StreamingDecoder::new(packed).ok()?),
+        Method::Zstd => zstd_frame(packed),
         Method::Snappy => snappy(packed),
     }
 }
@@ -46,6 +50,17 @@ fn read(decoder: impl Read) -> Option<Vec<u8>> {
     let mut plain = Vec::new();
     let read = decoder.take(FRAME_MAX as u64 + 1).read_to_end(&mut plain).ok()?;
     (read <= FRAME_MAX).then_some(plain)
+}
+
+/// Decompresses the first frame and ignores any bytes after it.
+fn zstd_frame(compressed: &[u8]) -> Option<Vec<u8>> {
+    // libzstd would also accept a skippable frame, as an empty payload.
+    if !compressed.starts_with(ZSTD_MAGIC) {
+        return None;
+    }
+    let mut decoder = zstd::Decoder::with_buffer(compressed).ok()?.single_frame();
+    decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).ok()?;
+    read(decoder)
 }
 
 fn snappy(packed: &[u8]) -> Option<Vec<u8>> {
@@ -93,10 +108,7 @@ mod tests {
                 encoder.finish().unwrap()
             }
             Method::Lz4Block(_) => lz4_flex::block::compress(plain),
-            Method::Zstd => ruzstd::encoding::compress_to_vec(
-                plain,
-                ruzstd::encoding::CompressionLevel::Fastest,
-            ),
+            Method::Zstd => zstd::encode_all(plain, 1).unwrap(),
         }
     }
 
@@ -132,5 +144,29 @@ mod tests {
         assert!(unpack(Method::Snappy, &[0xff, 0xff, 0xff, 0xff, 0x0f]).is_none());
         let bomb = packed(Method::Gzip, &vec![0; FRAME_MAX + 1]);
         assert!(unpack(Method::Gzip, &bomb).is_none());
+        let bomb = packed(Method::Zstd, &vec![0; FRAME_MAX + 1]);
+        assert!(unpack(Method::Zstd, &bomb).is_none());
+    }
+
+    /// A zstd frame with a window of `2^window_log` bytes and one raw block, `x`.
+    fn zstd_with_window(window_log: u8) -> Vec<u8> {
+        [ZSTD_MAGIC, &[0, (window_log - 10) << 3, 9, 0, 0, b'x']].concat()
+    }
+
+    #[test]
+    fn zstd_window_is_limited() {
+        assert_eq!(unpack(Method::Zstd, &zstd_with_window(27)).unwrap(), b"x");
+        assert!(unpack(Method::Zstd, &zstd_with_window(28)).is_none());
+    }
+
+    #[test]
+    fn zstd_input_must_start_with_a_complete_frame() {
+        let frame = zstd_with_window(10);
+        for length in 0..frame.len() {
+            assert!(unpack(Method::Zstd, &frame[..length]).is_none(), "{length} bytes");
+        }
+        let skippable = [0x50, 0x2a, 0x4d, 0x18, 0, 0, 0, 0];
+        assert!(unpack(Method::Zstd, &skippable).is_none());
+        assert_eq!(unpack(Method::Zstd, &frame.repeat(2)).unwrap(), b"x");
     }
 }
