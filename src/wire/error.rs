@@ -73,7 +73,7 @@ impl BrokerError {
         self.definition().1
     }
 
-    /// The kinds of frame that can get this error.
+    /// The request kinds that can fail with this error.
     pub fn requests(self) -> &'static [&'static str] {
         match self {
             Self::NotLeader => &["ProduceRequest", "FetchRequest"],
@@ -93,13 +93,15 @@ impl BrokerError {
         self == Self::RequestTimedOut
     }
 
-    /// Whether a real broker could respond to this request with the error.
+    /// Whether a real broker could return this error for the request.
     pub fn fits(self, request: &Frame) -> bool {
         self.response(request).is_some()
     }
 
     pub(super) fn response(self, request: &Frame) -> Option<Vec<u8>> {
-        self.requests().contains(&request.kind.as_str()).then_some(())?;
+        if !self.requests().contains(&request.kind.as_str()) {
+            return None;
+        }
         match self.server() {
             ServerKind::Kafka => kafka::error_response(&request.bytes, self),
             ServerKind::Pulsar => pulsar::error_response(&request.bytes, self),
@@ -114,7 +116,7 @@ impl fmt::Display for BrokerError {
     }
 }
 
-/// What the proxy sends in place of a request that is to fail.
+/// The bytes that the proxy sends to make a request fail.
 #[derive(Debug)]
 pub(crate) enum Failing {
     /// A request for the server, whose response will be replaced with the error.

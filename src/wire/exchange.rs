@@ -1,12 +1,11 @@
-//! What an exchange about an event is made of: which kinds keep a connection alive, and which
-//! frame answers which.
-//! A server and the name of a frame come in; whether it is background, or its answer, comes out.
-//! It must never leave out a kind that can change what a server holds.
+//! Classifies frame kinds as background traffic, deliveries or acknowledgments, and pairs requests
+//! with their responses.
 
 use crate::names::{ACK, ServerKind, goes_by};
 
-/// Kinds that say nothing of an event: sessions, heartbeats, who is where, and what only prepares
-/// or accompanies a statement. One that hands an event over counts all the same.
+/// Sessions, heartbeats, discovery, and frames that only prepare or accompany a statement. A kind
+/// that can change a server's data does not belong here. Callers still count a frame of one of
+/// these kinds if it delivers an event.
 const BACKGROUND: [(ServerKind, &[&str]); 3] = [
     (
         ServerKind::Kafka,
@@ -130,8 +129,8 @@ const BACKGROUND: [(ServerKind, &[&str]); 3] = [
     ),
 ];
 
-/// Answers that do not carry the name of their question.
-const ANSWERS: [(&str, &str); 12] = [
+/// Pulsar and PostgreSQL requests, and their responses.
+const RESPONSES: [(&str, &str); 12] = [
     ("Ack", "AckResponse"),
     ("Begin", "BeginComplete"),
     ("Commit", "CommitComplete"),
@@ -146,39 +145,38 @@ const ANSWERS: [(&str, &str); 12] = [
     ("Sync+Commit", "ReadyForQuery+CommitComplete"),
 ];
 
-/// Whether frames of this name only keep an exchange going.
+/// Whether frames of this kind are routine traffic rather than a step in processing an event.
 pub fn is_background(server: ServerKind, kind: &str) -> bool {
-    let kinds = BACKGROUND.iter().filter(|(of, _)| *of == server).flat_map(|(_, kinds)| *kinds);
     let name = match server {
         ServerKind::Kafka => kind.trim_end_matches("Request").trim_end_matches("Response"),
         ServerKind::Pulsar | ServerKind::Postgres => kind,
     };
-    // A frame without a name cannot be the target of a fault.
-    kind == super::OTHER || kinds.into_iter().any(|known| *known == name)
+    let is_listed =
+        BACKGROUND.iter().any(|(protocol, names)| *protocol == server && names.contains(&name));
+    // An unknown frame cannot be the target of a fault.
+    kind == super::OTHER || is_listed
 }
 
-/// Whether frames of this name deliver messages to a consumer.
+/// Whether frames of this kind deliver messages to a consumer.
 pub(crate) fn is_delivery(kind: &str) -> bool {
     matches!(kind, "FetchResponse" | "ShareFetchResponse" | "Message")
 }
 
-/// Whether frames of this name acknowledge the events that they mention.
+/// Whether frames of this kind acknowledge the events that they mention.
 pub(crate) fn is_acknowledgment(server: ServerKind, kind: &str) -> bool {
     server != ServerKind::Postgres && goes_by(kind, ACK)
 }
 
-/// The name of the frame that answers one with this name, where its protocol has one.
+/// The kind of the response to a request, if the protocol has one.
 pub fn answer_to(server: ServerKind, kind: &str) -> Option<String> {
-    let named = ANSWERS.iter().find(|(question, _)| *question == kind);
-    match (server, named) {
-        (ServerKind::Kafka, _) => Some(format!("{}Response", kind.strip_suffix("Request")?)),
-        (_, Some((_, answer))) => Some((*answer).to_owned()),
-        (ServerKind::Pulsar, None) => {
-            let answer = format!("{kind}Response");
-            super::kinds(server).contains(&answer).then_some(answer)
-        }
-        (ServerKind::Postgres, None) => None,
+    if server == ServerKind::Kafka {
+        return Some(format!("{}Response", kind.strip_suffix("Request")?));
     }
+    if let Some((_, response)) = RESPONSES.iter().find(|(request, _)| *request == kind) {
+        return Some((*response).to_owned());
+    }
+    let response = format!("{kind}Response");
+    (server == ServerKind::Pulsar && super::kinds(server).contains(&response)).then_some(response)
 }
 
 #[cfg(test)]
@@ -186,23 +184,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_listed_is_a_name_of_its_protocol() {
+    fn every_background_kind_exists_in_its_protocol() {
         for (server, kinds) in BACKGROUND {
-            let known = super::super::kinds(server);
+            let all_kinds = super::super::kinds(server);
             for kind in kinds {
                 let name = match server {
                     ServerKind::Kafka => format!("{kind}Request"),
                     ServerKind::Pulsar | ServerKind::Postgres => (*kind).to_owned(),
                 };
-                assert!(known.contains(&name), "{server} has no {name}");
+                assert!(all_kinds.contains(&name), "{server} has no {name}");
                 assert!(is_background(server, &name), "{name}");
             }
         }
     }
 
     #[test]
-    fn a_frame_that_changes_what_a_server_holds_is_no_background() {
-        for (server, kind, answer) in [
+    fn frames_that_change_server_data_are_not_background() {
+        for (server, kind, response) in [
             (ServerKind::Kafka, "OffsetCommitRequest", Some("OffsetCommitResponse")),
             (ServerKind::Kafka, "ProduceRequest", Some("ProduceResponse")),
             (ServerKind::Kafka, "EndTxnRequest", Some("EndTxnResponse")),
@@ -215,7 +213,7 @@ mod tests {
             (ServerKind::Postgres, "CommitComplete", None),
         ] {
             assert!(!is_background(server, kind), "{kind}");
-            assert_eq!(answer_to(server, kind).as_deref(), answer, "{kind}");
+            assert_eq!(answer_to(server, kind).as_deref(), response, "{kind}");
         }
     }
 }

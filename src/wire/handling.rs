@@ -1,4 +1,4 @@
-//! Picks the frames that belong to the handling of one event out of all frames of a worker.
+//! Selects, from all of a worker's frames, those that belong to the processing of one event.
 //! A sweep's recording and its faults use the same filter, so they count the same frames however
 //! the events were batched.
 
@@ -16,13 +16,13 @@ pub(crate) struct Handling {
     is_current: bool,
     has_reached_database: bool,
     /// Database frame kinds whose latest frame mentioned the event.
-    mentioning: BTreeSet<String>,
+    mentioning_kinds: BTreeSet<String>,
     /// Acknowledgment frame kinds that have covered the event.
-    acknowledged: BTreeSet<String>,
+    acknowledged_kinds: BTreeSet<String>,
 }
 
 impl Handling {
-    /// Whether the worker's next frame, which mentions `events`, is part of handling `event`.
+    /// Whether the worker's next frame, which mentions `events`, is part of processing `event`.
     pub(crate) fn includes(
         &mut self,
         event: &str,
@@ -30,40 +30,41 @@ impl Handling {
         kind: &str,
         events: &[String],
     ) -> bool {
-        let is_about = events.iter().any(|own| own == event);
+        let mentions_event = events.iter().any(|mentioned| mentioned == event);
         if !self.has_begun {
             self.follows_others |= events.first().is_some_and(|first| first != event);
-            (self.has_begun, self.is_current) = (is_about, !self.follows_others);
-            if !is_about || is_delivery(kind) {
-                return is_about;
+            self.has_begun = mentions_event;
+            self.is_current = !self.follows_others;
+            if !mentions_event || is_delivery(kind) {
+                return mentions_event;
             }
         }
         if is_delivery(kind) {
             return false;
         }
         if server != ServerKind::Postgres {
-            if is_about && !self.has_reached_database {
+            if mentions_event && !self.has_reached_database {
                 self.is_current = true;
             }
             // Clients repeat offset commits on a timer; only the first is the event's ACK.
             if is_acknowledgment(server, &kind.replace("Response", "Request")) {
-                return is_about && self.acknowledged.insert(kind.to_owned());
+                return mentions_event && self.acknowledged_kinds.insert(kind.to_owned());
             }
         }
         if events.is_empty() {
             return self.is_current;
         }
         if server != ServerKind::Postgres {
-            return is_about;
+            return mentions_event;
         }
-        self.has_reached_database |= is_about;
-        self.is_current = is_about;
-        if !is_about {
-            self.mentioning.remove(kind);
+        self.has_reached_database |= mentions_event;
+        self.is_current = mentions_event;
+        if !mentions_event {
+            self.mentioning_kinds.remove(kind);
             return false;
         }
         // A statement lists every event of its transaction so far: skip those of later events.
-        let is_first = self.mentioning.insert(kind.to_owned());
+        let is_first = self.mentioning_kinds.insert(kind.to_owned());
         let commits = goes_by(kind, "Commit") || goes_by(kind, "CommitComplete");
         is_first || commits || events.last().is_some_and(|last| last == event)
     }
@@ -75,13 +76,13 @@ mod tests {
 
     /// The frames of event 2, from frames written as `Kind:events`.
     fn included(frames: &str) -> String {
-        let mut handling = Handling::default();
+        let mut filter = Handling::default();
         let included = frames.split_whitespace().filter(|frame| {
             let (kind, events) = frame.split_once(':').unwrap_or((frame, ""));
             let events: Vec<_> = events.chars().map(String::from).collect();
             let is_kafka = kind.ends_with("Request") || kind.ends_with("Response");
             let server = if is_kafka { ServerKind::Kafka } else { ServerKind::Postgres };
-            handling.includes("2", server, kind, &events)
+            filter.includes("2", server, kind, &events)
         });
         included.collect::<Vec<_>>().join(" ")
     }
@@ -91,9 +92,9 @@ mod tests {
         let frames = "FetchResponse:123 Begin Execute:1 Commit:1 OffsetCommitRequest:1 Begin \
             Execute:2 Commit:2 FetchResponse:4 Begin Execute:2 Commit:2 Execute:3 Commit:3 \
             OffsetCommitRequest:23 Begin OffsetCommitRequest:23";
-        let own = "FetchResponse:123 Execute:2 Commit:2 Begin Execute:2 Commit:2 \
+        let expected = "FetchResponse:123 Execute:2 Commit:2 Begin Execute:2 Commit:2 \
             OffsetCommitRequest:23";
-        assert_eq!(included(frames), own);
+        assert_eq!(included(frames), expected);
     }
 
     #[test]

@@ -1,107 +1,106 @@
-//! What the frames of a unit have told so far: which event lies at which place of a log.
-//! Places with events come in from messages; the events that an ACK covers come out.
-//! It must never grow without bound: of very many places the oldest are forgotten.
+//! Remembers which event was delivered at each Kafka offset or Pulsar entry, so that an ACK, which
+//! names only positions, can be mapped to its events. Old positions are evicted to bound memory.
 
 use std::collections::{BTreeMap, VecDeque};
 
-/// Events that are remembered: more than clients prefetch by default.
+/// More than clients prefetch by default.
 const EVENTS_MAX: usize = 1 << 18;
-/// Kafka records that are forgotten at once.
-const EVICTED: usize = 1 << 10;
-/// Topics and groups that are remembered.
-const NAMES_MAX: usize = 1 << 12;
+const RECORDS_PER_EVICTION: usize = 1 << 10;
+/// Bounds the numbers of topics, partitions, committed offsets and transactions.
+const KEYS_MAX: usize = 1 << 12;
 
-/// An entry of a Pulsar ledger.
-pub(super) type Entry = (u64, u64);
+/// A Pulsar ledger id and entry id.
+pub(super) type EntryId = (u64, u64);
 
-/// A partition of a Kafka topic, which goes by its name.
-pub(super) type Partition = (String, i32);
+/// A Kafka topic name and partition index.
+pub(super) type TopicPartition = (String, i32);
 
-/// A position that a group commits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Commit {
     pub group: String,
-    pub partition: Partition,
+    pub partition: TopicPartition,
     pub position: i64,
 }
 
-/// Shared by all connections of a unit to a server: a Kafka client fetches on one and commits on
-/// another.
+/// Shared by all of a unit's connections to a server, because a Kafka client fetches on one
+/// connection and commits on another.
 #[derive(Debug, Default)]
 pub struct Known {
-    entries: BTreeMap<Entry, Vec<String>>,
+    entries: BTreeMap<EntryId, Vec<String>>,
     /// The keys of `entries`, oldest first. Ledger ids do not order the entries of two partitions.
-    arrivals: VecDeque<Entry>,
+    entry_order: VecDeque<EntryId>,
     /// The number of events in `entries` and `records`.
-    events: usize,
-    records: BTreeMap<Partition, BTreeMap<i64, String>>,
-    /// Names of Kafka topics by their ids.
-    topics: BTreeMap<[u8; 16], String>,
-    /// The position that a group has committed last, as far as the broker has answered.
-    committed: BTreeMap<(String, Partition), i64>,
+    event_count: usize,
+    records: BTreeMap<TopicPartition, BTreeMap<i64, String>>,
+    topic_names: BTreeMap<[u8; 16], String>,
+    /// The last offset that the broker accepted, by group and partition.
+    committed: BTreeMap<(String, TopicPartition), i64>,
     transactions: BTreeMap<String, Vec<Commit>>,
 }
 
 impl Known {
-    pub(super) fn note_entry(&mut self, entry: Entry, events: Vec<String>) {
-        self.events += events.len().max(1);
+    pub(super) fn insert_entry(&mut self, entry: EntryId, events: Vec<String>) {
+        self.event_count += events.len().max(1);
         match self.entries.insert(entry, events) {
-            Some(earlier) => self.events -= earlier.len().max(1),
-            None => self.arrivals.push_back(entry),
+            Some(replaced) => self.event_count -= replaced.len().max(1),
+            None => self.entry_order.push_back(entry),
         }
-        while self.events > EVENTS_MAX
-            && let Some(oldest) = self.arrivals.pop_front()
+        while self.event_count > EVENTS_MAX
+            && let Some(oldest) = self.entry_order.pop_front()
         {
-            self.events -= self.entries.remove(&oldest).map_or(0, |events| events.len().max(1));
+            let evicted = self.entries.remove(&oldest);
+            self.event_count -= evicted.map_or(0, |events| events.len().max(1));
         }
     }
 
-    /// Events of an entry in the order of its batch.
-    pub(super) fn entry(&self, entry: Entry) -> &[String] {
+    /// The events of an entry, in batch order.
+    pub(super) fn entry_events(&self, entry: EntryId) -> &[String] {
         self.entries.get(&entry).map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn note_topic(&mut self, id: [u8; 16], name: &str) {
-        self.topics.insert(id, name.to_owned());
-        if self.topics.len() > NAMES_MAX {
-            self.topics.pop_first();
+    pub(super) fn insert_topic(&mut self, id: [u8; 16], name: String) {
+        self.topic_names.insert(id, name);
+        if self.topic_names.len() > KEYS_MAX {
+            self.topic_names.pop_first();
         }
     }
 
-    /// The name of a topic; one that was never named goes by its id.
-    pub(super) fn topic(&self, id: [u8; 16]) -> String {
-        let unnamed = || format!("{:032x}", u128::from_be_bytes(id));
-        self.topics.get(&id).cloned().unwrap_or_else(unnamed)
+    /// Falls back to the topic id, in hexadecimal.
+    pub(super) fn topic_name(&self, id: [u8; 16]) -> String {
+        let name = self.topic_names.get(&id).cloned();
+        name.unwrap_or_else(|| format!("{:032x}", u128::from_be_bytes(id)))
     }
 
-    pub(super) fn note_record(&mut self, partition: &Partition, offset: i64, event: String) {
+    pub(super) fn insert_record(&mut self, partition: &TopicPartition, offset: i64, event: String) {
         if !self.records.contains_key(partition) {
-            if self.records.len() >= NAMES_MAX {
-                self.events -= self.records.pop_first().map_or(0, |(_, records)| records.len());
+            if self.records.len() >= KEYS_MAX {
+                let evicted = self.records.pop_first();
+                self.event_count -= evicted.map_or(0, |(_, records)| records.len());
             }
             self.records.insert(partition.clone(), BTreeMap::new());
         }
         let Some(records) = self.records.get_mut(partition) else { return };
-        self.events += usize::from(records.insert(offset, event).is_none());
-        if self.events > EVENTS_MAX
-            && let Some(longest) = self.records.values_mut().max_by_key(|own| own.len())
+        self.event_count += usize::from(records.insert(offset, event).is_none());
+        if self.event_count > EVENTS_MAX
+            && let Some(longest) = self.records.values_mut().max_by_key(|records| records.len())
         {
-            self.events -= std::iter::from_fn(|| longest.pop_first()).take(EVICTED).count();
+            let evicted = std::iter::from_fn(|| longest.pop_first()).take(RECORDS_PER_EVICTION);
+            self.event_count -= evicted.count();
         }
     }
 
-    /// Events below a position that the group has not had answered yet.
-    pub(super) fn below(&self, group: &str, partition: &Partition, position: i64) -> Vec<String> {
-        let from = self.committed.get(&(group.to_owned(), partition.clone())).copied();
-        let from = from.unwrap_or(0).min(position);
-        let Some(records) = self.records.get(partition) else { return Vec::new() };
-        records.range(from..position).map(|(_, event)| event.clone()).collect()
+    /// The events from the group's last accepted offset up to this commit's, which is excluded.
+    pub(super) fn events_covered_by(&self, commit: &Commit) -> Vec<String> {
+        let committed = self.committed.get(&(commit.group.clone(), commit.partition.clone()));
+        let start = committed.copied().unwrap_or(0).min(commit.position);
+        let Some(records) = self.records.get(&commit.partition) else { return Vec::new() };
+        records.range(start..commit.position).map(|(_, event)| event.clone()).collect()
     }
 
-    /// The records from one offset to another, both included.
-    pub(super) fn between(
+    /// The offsets and events in `first..=last`.
+    pub(super) fn records_between(
         &self,
-        partition: &Partition,
+        partition: &TopicPartition,
         first: i64,
         last: i64,
     ) -> impl Iterator<Item = (&i64, &String)> {
@@ -110,16 +109,16 @@ impl Known {
     }
 
     /// The offsets that a transaction will commit when it ends.
-    pub(super) fn transaction(&mut self, id: &str) -> &mut Vec<Commit> {
-        if self.transactions.len() > NAMES_MAX {
+    pub(super) fn pending_commits(&mut self, transactional_id: &str) -> &mut Vec<Commit> {
+        if self.transactions.len() > KEYS_MAX {
             self.transactions.pop_first();
         }
-        self.transactions.entry(id.to_owned()).or_default()
+        self.transactions.entry(transactional_id.to_owned()).or_default()
     }
 
-    pub(super) fn note_committed(&mut self, group: String, partition: Partition, position: i64) {
-        self.committed.insert((group, partition), position);
-        if self.committed.len() > NAMES_MAX {
+    pub(super) fn mark_committed(&mut self, commit: Commit) {
+        self.committed.insert((commit.group, commit.partition), commit.position);
+        if self.committed.len() > KEYS_MAX {
             self.committed.pop_first();
         }
     }
@@ -131,21 +130,21 @@ mod tests {
 
     #[test]
     fn the_latest_entries_of_each_ledger_are_kept() {
-        let mut known = Known::default();
-        for n in 0..600 {
-            known.note_entry((n % 2, n), vec![String::new(); 1000]);
+        let mut index = Known::default();
+        for entry in 0..600 {
+            index.insert_entry((entry % 2, entry), vec![String::new(); 1000]);
         }
-        let kept = [(0, 0), (1, 1), (0, 598), (1, 599)].map(|entry| known.entry(entry).len());
+        let kept = [(0, 0), (1, 1), (0, 598), (1, 599)].map(|id| index.entry_events(id).len());
         assert_eq!(kept, [0, 0, 1000, 1000]);
     }
 
     #[test]
     fn partitions_share_one_limit() {
-        let mut known = Known::default();
-        for n in 0..300_000_i32 {
-            known.note_record(&(String::new(), n % 4), n.into(), String::new());
+        let mut index = Known::default();
+        for offset in 0..300_000_i32 {
+            index.insert_record(&(String::new(), offset % 4), offset.into(), String::new());
         }
-        assert!(known.records.values().map(BTreeMap::len).sum::<usize>() <= EVENTS_MAX);
-        assert_eq!(known.between(&(String::new(), 0), 100_000, 300_000).count(), 50_000);
+        assert!(index.records.values().map(BTreeMap::len).sum::<usize>() <= EVENTS_MAX);
+        assert_eq!(index.records_between(&(String::new(), 0), 100_000, 300_000).count(), 50_000);
     }
 }

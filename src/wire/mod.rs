@@ -1,7 +1,5 @@
-//! The frames of a connection: what each protocol message is, and which events it is about.
-//! Bytes of both directions come in, split anywhere; the same bytes come out, in whole frames where
-//! somebody wants to see them.
-//! It must never change a byte, trust a length, or lose what it does not understand.
+//! Splits Kafka, Pulsar and PostgreSQL traffic into frames, and finds the events in each frame.
+//! The proxy uses this to inject a fault at a particular frame.
 
 mod error;
 mod exchange;
@@ -13,7 +11,7 @@ mod packed;
 mod postgres;
 pub(crate) mod pulsar;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt;
 
 pub use error::BrokerError;
@@ -30,19 +28,22 @@ pub(crate) use pulsar::protobuf;
 
 use crate::names::ServerKind;
 
-/// The longest frame that is waited for. Pulsar's are at most 5 MiB by default, Kafka's a batch.
+/// The largest frame that is buffered, in bytes. Pulsar's default limit is 5 MiB, and a Kafka frame
+/// is about the size of a batch.
 pub const FRAME_MAX: usize = 64 << 20;
 
-/// The property or header in which a message carries the id of its event.
+/// The Kafka header or Pulsar property that holds a message's event id.
 pub const EVENT_ID: &str = "ce_id";
 
-/// Kind of bytes that are encrypted: they pass as they come, and nothing can be known of them.
+/// The frame kind of encrypted bytes, which are forwarded as they arrive.
 pub const TLS: &str = "TLS";
 
-/// Kind of a frame that its dissector does not know.
+/// The kind of a frame that cannot be parsed. It is still forwarded unchanged.
 pub const OTHER: &str = "other";
 
-/// Where bytes go.
+/// Bounds the queues of summaries and resources, which many callers never drain.
+const QUEUE_MAX: usize = 1 << 10;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Way {
     ToServer,
@@ -52,26 +53,26 @@ pub enum Way {
 /// One protocol message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Frame {
-    /// Its name in its own protocol, as `SendReceipt`, `OffsetCommitRequest`, `CommitComplete`.
+    /// The protocol's name for it, such as `SendReceipt` or `OffsetCommitRequest`.
     pub kind: String,
-    /// Correlation, request or sequence id, where it has one.
+    /// The correlation, request or sequence id, if it has one.
     pub id: Option<u64>,
-    /// Ids of the events that it carries, confirms or acknowledges. PostgreSQL
-    /// has no place for them: there it is every event that the open transaction has mentioned.
+    /// The ids of the events that it carries, confirms or acknowledges. PostgreSQL has no field for
+    /// them, so its frames list every event that the open transaction has mentioned.
     pub events: Vec<String>,
-    /// The whole frame, as it came.
     pub bytes: Vec<u8>,
 }
 
-/// What was read of a frame that is about events, whatever became of it.
+/// Describes a frame that has events, whether or not the frame was forwarded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Glimpse {
     pub kind: String,
     pub events: Vec<String>,
+    /// The length of the frame.
     pub bytes: usize,
 }
 
-/// A topic or group that a client has asked a broker for.
+/// A topic or group that a client has named in a request.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Resource {
     Topic(String),
@@ -79,45 +80,40 @@ pub enum Resource {
     Group(String),
 }
 
-/// Glimpses that wait for somebody who takes them; there is none in most places.
-const GLIMPSES_MAX: usize = 1 << 10;
-
-/// A frame is longer than anything that the protocol has; the connection cannot be followed.
+/// A frame exceeds `FRAME_MAX`, so the rest of its connection cannot be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("frame size of {length} bytes exceeds the limit of {FRAME_MAX}")]
 pub struct TooLong {
     pub length: usize,
 }
 
-/// What a dissector says of the bytes at the beginning of a frame.
-enum Length {
-    /// Too few to tell.
-    Unknown,
-    /// So many bytes, those of the length itself included.
-    Whole(usize),
-    /// No frames from here on, in neither direction.
+enum FrameLength {
+    NeedsMoreBytes,
+    /// Includes the length prefix.
+    Bytes(usize),
+    /// There are no more frames, in either direction.
     Encrypted,
 }
 
-/// What a dissector finds in a whole frame. An event without an id is an empty text.
 #[derive(Debug, Default)]
-struct Content {
+struct ParsedFrame {
     kind: String,
     id: Option<u64>,
+    /// A message without an event id is an empty string.
     events: Vec<String>,
     resources: Vec<Resource>,
 }
 
-impl Content {
-    fn of(kind: &str) -> Self {
+impl ParsedFrame {
+    fn of_kind(kind: &str) -> Self {
         Self { kind: kind.to_owned(), ..Self::default() }
     }
 
     fn into_frame(mut self, bytes: &[u8]) -> Frame {
         self.events.retain(|event| !event.is_empty());
-        // Two copies in one fetch are two deliveries.
+        // Remove duplicates, except in a delivery: two copies in one fetch are two deliveries.
         if self.events.len() > 1 && !is_delivery(&self.kind) {
-            let mut seen = std::collections::HashSet::with_capacity(self.events.len());
+            let mut seen = HashSet::with_capacity(self.events.len());
             let is_first: Vec<bool> = self.events.iter().map(|event| seen.insert(event)).collect();
             let mut is_first = is_first.into_iter();
             self.events.retain(|_| is_first.next() == Some(true));
@@ -126,164 +122,194 @@ impl Content {
     }
 }
 
-/// One protocol. What it remembers of a connection is bounded.
+/// Parses one protocol on one connection, in bounded memory.
 trait Dissector: Send {
-    /// How long the frame is that begins here.
-    fn length(&self, way: Way, bytes: &[u8]) -> Length;
-    /// What `read` will call the frame that begins here, where its beginning tells it.
-    fn kind(&self, _way: Way, _beginning: &[u8]) -> Option<String> {
+    /// The length of the frame that starts at `bytes`. The default reads the four-byte prefix that
+    /// Kafka and Pulsar use.
+    fn frame_length(&self, _direction: Way, mut bytes: &[u8]) -> FrameLength {
+        if is_tls_handshake(bytes) {
+            return FrameLength::Encrypted;
+        }
+        match fields::size(&mut bytes) {
+            Some(length) => FrameLength::Bytes(length.saturating_add(4)),
+            None => FrameLength::NeedsMoreBytes,
+        }
+    }
+
+    /// The kind that `parse` will return, if the start of the frame is enough to know it.
+    fn peek_kind(&self, _direction: Way, _frame_start: &[u8]) -> Option<String> {
         None
     }
-    /// What a whole frame is; `other` if it cannot be read.
-    fn read(&mut self, way: Way, frame: &[u8], known: &mut Known) -> Content;
-    /// What a server says that did what a frame asks; empty where it says nothing, and `None` where
-    /// that is not known.
-    fn answer(&self, _frame: &[u8]) -> Option<Vec<u8>> {
+
+    /// Parses a complete frame. Returns `None` if it is malformed or unknown.
+    fn parse(&mut self, direction: Way, frame: &[u8], index: &mut Known) -> Option<ParsedFrame>;
+
+    /// See `ConnectionParser::success_response`.
+    fn success_response(&self, _request: &[u8]) -> Option<Vec<u8>> {
         None
     }
 }
 
-/// Every name that a frame of such a server can have.
+/// Every frame kind that a suite can name for this server.
 pub fn kinds(server: ServerKind) -> Vec<String> {
     match server {
-        ServerKind::Kafka => kafka::kinds().collect(),
-        ServerKind::Pulsar => pulsar::kinds().collect(),
-        ServerKind::Postgres => postgres::kinds().collect(),
+        ServerKind::Kafka => kafka::frame_kinds().collect(),
+        ServerKind::Pulsar => pulsar::frame_kinds().collect(),
+        ServerKind::Postgres => postgres::frame_kinds().collect(),
     }
 }
 
-/// Names of the frames that `Conversation::answer` knows.
+/// The request kinds that `ConnectionParser::success_response` supports.
 pub fn answered(server: ServerKind) -> Vec<String> {
     match server {
-        ServerKind::Kafka => kafka::answered().collect(),
-        ServerKind::Pulsar => pulsar::answered().collect(),
+        ServerKind::Kafka => kafka::fakeable_kinds().collect(),
+        ServerKind::Pulsar => pulsar::fakeable_kinds().collect(),
         ServerKind::Postgres => Vec::new(),
     }
 }
 
-/// Why frames are told apart no more.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Sight {
-    Clear,
+enum ParserState {
+    Parsing,
     Encrypted,
-    Lost(TooLong),
+    Oversized(TooLong),
 }
 
-/// One connection, followed in both directions.
+/// Splits both directions of one connection into frames. Input may be split at any byte.
 pub struct Conversation {
     server: ServerKind,
     dissector: Box<dyn Dissector>,
-    /// Kinds of frames that may not go on before somebody has seen them.
-    wanted: BTreeSet<String>,
-    heard: [Heard; 2],
-    glimpses: Vec<Glimpse>,
+    /// Frames of these kinds are not forwarded until the caller has seen them.
+    held_kinds: BTreeSet<String>,
+    /// One for each direction.
+    buffers: [ReadBuffer; 2],
+    summaries: Vec<Glimpse>,
     resources: Vec<Resource>,
     /// Error responses that will replace Kafka's own, by correlation id.
-    errors: BTreeMap<u32, Vec<u8>>,
-    sight: Sight,
+    injected_errors: BTreeMap<u32, Vec<u8>>,
+    state: ParserState,
 }
 
-/// What one direction has said and nobody has read yet. It begins with a frame.
 #[derive(Default)]
-struct Heard {
+struct ReadBuffer {
+    /// Unparsed bytes, which start at a frame boundary.
     bytes: Vec<u8>,
-    /// So many of them have gone on already.
-    gone: usize,
+    /// How many of them have been forwarded already.
+    forwarded: usize,
 }
 
 impl fmt::Debug for Conversation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Conversation").field("sight", &self.sight).finish_non_exhaustive()
+        f.debug_struct("ConnectionParser").field("state", &self.state).finish_non_exhaustive()
     }
 }
 
 impl Conversation {
-    /// The beginning of a connection to such a server, of which frames of these kinds are wanted.
-    pub fn with(server: ServerKind, wanted: BTreeSet<String>) -> Self {
+    pub fn with(server: ServerKind, held_kinds: BTreeSet<String>) -> Self {
         let dissector: Box<dyn Dissector> = match server {
-            ServerKind::Kafka => Box::<kafka::Kafka>::default(),
-            ServerKind::Pulsar => Box::<pulsar::Pulsar>::default(),
-            ServerKind::Postgres => Box::<postgres::Postgres>::default(),
+            ServerKind::Kafka => Box::<kafka::KafkaDissector>::default(),
+            ServerKind::Pulsar => Box::<pulsar::PulsarDissector>::default(),
+            ServerKind::Postgres => Box::<postgres::PostgresDissector>::default(),
         };
-        let (heard, glimpses, resources, errors) = Default::default();
-        Self { server, dissector, wanted, heard, glimpses, resources, errors, sight: Sight::Clear }
+        Self {
+            server,
+            dissector,
+            held_kinds,
+            buffers: Default::default(),
+            summaries: Vec::new(),
+            resources: Vec::new(),
+            injected_errors: BTreeMap::new(),
+            state: ParserState::Parsing,
+        }
     }
 
-    /// Takes the next bytes of a direction, and gives those that may go on at once: they belong to
-    /// frames that nobody wants. `frames` has to follow before anything else is heard, or answers
-    /// cannot be matched to their questions.
-    pub fn hear(&mut self, way: Way, bytes: &[u8]) -> &[u8] {
-        let heard = &mut self.heard[way as usize];
-        heard.bytes.extend_from_slice(bytes);
-        let mut free = 0;
-        while self.sight == Sight::Clear
-            && let Some(rest) = heard.bytes.get(free..).filter(|rest| !rest.is_empty())
-            && let Length::Whole(length @ ..=FRAME_MAX) = self.dissector.length(way, rest)
-            && let Some(kind) = self.dissector.kind(way, &rest[..length.min(rest.len())])
-            && !self.wanted.contains(&kind)
-            && (way == Way::ToServer
-                || kafka::response_id(rest).is_none_or(|id| !self.errors.contains_key(&id)))
+    /// Buffers `bytes` and returns those that can be forwarded at once. Call `parse_frames` before
+    /// feeding more in either direction, or responses cannot be matched to their requests.
+    pub fn hear(&mut self, direction: Way, bytes: &[u8]) -> &[u8] {
+        self.buffers[direction as usize].bytes.extend_from_slice(bytes);
+        let mut end = 0;
+        while let Some(rest) = self.buffers[direction as usize].bytes.get(end..)
+            && let Some(length) = self.forwardable_length(direction, rest)
         {
-            free += length;
+            end += length;
         }
-        let gone = heard.gone;
-        heard.gone = free.min(heard.bytes.len()).max(gone);
-        &heard.bytes[gone..heard.gone]
+        let buffer = &mut self.buffers[direction as usize];
+        let start = buffer.forwarded;
+        buffer.forwarded = end.min(buffer.bytes.len()).max(start);
+        &buffer.bytes[start..buffer.forwarded]
     }
 
-    /// Reads all whole frames; those that have not gone on come out, in their order. Once bytes are
-    /// encrypted, or a frame was too long, whatever comes is a frame as it comes.
-    pub fn frames(&mut self, way: Way, known: &mut Known) -> Vec<Frame> {
-        let mut heard = std::mem::take(&mut self.heard[way as usize]);
-        let mut frames = Vec::new();
-        let mut at = 0;
-        while let Some(length) = self.length(way, &heard.bytes[at..]) {
-            let Some(frame) = heard.bytes.get(at..at + length) else { break };
-            let id = kafka::response_id(frame).filter(|_| way == Way::ToWorker);
-            let error = id.and_then(|id| self.errors.remove(&id));
-            let frame = error.as_deref().unwrap_or(frame);
-            let mut content = self.read(way, frame, known);
-            self.resources.append(&mut content.resources);
-            self.resources.truncate(GLIMPSES_MAX);
-            if !content.events.is_empty() && self.glimpses.len() < GLIMPSES_MAX {
-                let (kind, events) = (content.kind.clone(), content.events.clone());
-                self.glimpses.push(Glimpse { kind, events, bytes: length });
-            }
-            let gone = heard.gone.saturating_sub(at);
-            if let Some(left) = frame.get(gone..).filter(|left| !left.is_empty()) {
-                frames.push(content.into_frame(left));
-            }
-            at += length;
+    /// The length of the frame that starts at `rest`, if it is known not to be held or replaced.
+    fn forwardable_length(&self, direction: Way, rest: &[u8]) -> Option<usize> {
+        if self.state != ParserState::Parsing || rest.is_empty() {
+            return None;
         }
-        heard.bytes.drain(..at);
-        heard.gone = heard.gone.saturating_sub(at);
-        self.heard[way as usize] = heard;
+        let FrameLength::Bytes(length @ ..=FRAME_MAX) =
+            self.dissector.frame_length(direction, rest)
+        else {
+            return None;
+        };
+        let kind = self.dissector.peek_kind(direction, &rest[..length.min(rest.len())])?;
+        let is_replaced = direction == Way::ToWorker
+            && kafka::response_id(rest).is_some_and(|id| self.injected_errors.contains_key(&id));
+        (!self.held_kinds.contains(&kind) && !is_replaced).then_some(length)
+    }
+
+    /// Parses all complete frames, and returns in order those that have not been forwarded. After a
+    /// TLS handshake or an oversized frame, each chunk of input is returned as one frame.
+    pub fn frames(&mut self, direction: Way, index: &mut Known) -> Vec<Frame> {
+        let mut buffer = std::mem::take(&mut self.buffers[direction as usize]);
+        let mut frames = Vec::new();
+        let mut start = 0;
+        while let Some(length) = self.next_frame_length(direction, &buffer.bytes[start..]) {
+            let Some(frame) = buffer.bytes.get(start..start + length) else { break };
+            let response_id = kafka::response_id(frame).filter(|_| direction == Way::ToWorker);
+            let injected_error = response_id.and_then(|id| self.injected_errors.remove(&id));
+            let frame = injected_error.as_deref().unwrap_or(frame);
+            let mut parsed = self.parse(direction, frame, index);
+            self.resources.append(&mut parsed.resources);
+            self.resources.truncate(QUEUE_MAX);
+            if !parsed.events.is_empty() && self.summaries.len() < QUEUE_MAX {
+                let events = parsed.events.clone();
+                self.summaries.push(Glimpse { kind: parsed.kind.clone(), events, bytes: length });
+            }
+            let forwarded = buffer.forwarded.saturating_sub(start);
+            if forwarded < frame.len() {
+                frames.push(parsed.into_frame(&frame[forwarded..]));
+            }
+            start += length;
+        }
+        buffer.bytes.drain(..start);
+        buffer.forwarded = buffer.forwarded.saturating_sub(start);
+        self.buffers[direction as usize] = buffer;
         frames
     }
 
-    /// The frames about events that `frames` has read since the last time.
+    /// Summaries of the frames with events that were parsed since the last call.
     pub fn glimpses(&mut self) -> Vec<Glimpse> {
-        std::mem::take(&mut self.glimpses)
+        std::mem::take(&mut self.summaries)
     }
 
-    /// The topics and groups that `frames` has read since the last time.
+    /// The topics and groups in the frames that were parsed since the last call.
     pub(crate) fn resources(&mut self) -> Vec<Resource> {
         std::mem::take(&mut self.resources)
     }
 
-    /// Whether a frame has gone on without its end, so that nothing may come in between.
-    pub fn is_midway(&self, way: Way) -> bool {
-        self.heard[way as usize].gone > 0
+    /// Whether a frame is partly forwarded, so that no other bytes may be inserted.
+    pub fn is_midway(&self, direction: Way) -> bool {
+        self.buffers[direction as usize].forwarded > 0
     }
 
-    /// What a server says that did what this frame asks, for one that never gets it. Empty where it
-    /// says nothing; `None` for frames that are not `answered`.
-    pub fn answer(&self, frame: &Frame) -> Option<Vec<u8>> {
-        let is_answered = answered(self.server).contains(&frame.kind);
-        is_answered.then(|| self.dissector.answer(&frame.bytes)).flatten()
+    /// Fakes the server's success response to a request that it will never receive. The response is
+    /// empty if the client expects none, and `None` if the request is not supported.
+    pub fn answer(&self, request: &Frame) -> Option<Vec<u8>> {
+        if !answered(self.server).contains(&request.kind) {
+            return None;
+        }
+        self.dissector.success_response(&request.bytes)
     }
 
-    /// Makes a request fail, unless the error does not fit it.
+    /// Makes a request fail, unless a real broker could not return this error for it.
     pub(crate) fn fail(&mut self, request: &Frame, error: BrokerError) -> Option<Failing> {
         let response = error.response(request)?;
         if self.server != ServerKind::Kafka {
@@ -291,53 +317,52 @@ impl Conversation {
         }
         // Kafka clients require responses in the order of their requests.
         let id = kafka::response_id(&response)?;
-        self.errors.insert(id, response);
-        Some(Failing::Request(match error.is_applied() {
-            true => request.bytes.clone(),
-            false => kafka::placeholder(id),
-        }))
+        self.injected_errors.insert(id, response);
+        let bytes = if error.is_applied() { request.bytes.clone() } else { kafka::placeholder(id) };
+        Some(Failing::Request(bytes))
     }
 
-    /// What has not gone on of a frame that will not be completed, because the connection ends.
-    pub fn rest(&mut self, way: Way) -> Vec<u8> {
-        let Heard { bytes, gone } = std::mem::take(&mut self.heard[way as usize]);
-        bytes[gone..].to_vec()
+    /// The unforwarded bytes of an incomplete frame, for when the connection closes.
+    pub fn rest(&mut self, direction: Way) -> Vec<u8> {
+        let buffer = std::mem::take(&mut self.buffers[direction as usize]);
+        buffer.bytes[buffer.forwarded..].to_vec()
     }
 
-    /// The frame that was too long to be followed, if there was one.
+    /// The oversized frame that ended parsing, if any.
     pub fn lost(&self) -> Option<&TooLong> {
-        match &self.sight {
-            Sight::Lost(error) => Some(error),
-            Sight::Clear | Sight::Encrypted => None,
+        match &self.state {
+            ParserState::Oversized(error) => Some(error),
+            ParserState::Parsing | ParserState::Encrypted => None,
         }
     }
 
-    /// How many bytes the next frame has; nothing while that cannot be told.
-    fn length(&mut self, way: Way, rest: &[u8]) -> Option<usize> {
+    /// Returns `None` until enough bytes have arrived.
+    fn next_frame_length(&mut self, direction: Way, rest: &[u8]) -> Option<usize> {
         if rest.is_empty() {
             return None;
         }
-        if self.sight == Sight::Clear {
-            match self.dissector.length(way, rest) {
-                Length::Unknown => return None,
-                Length::Whole(length) if length <= FRAME_MAX => return Some(length),
-                Length::Whole(length) => self.sight = Sight::Lost(TooLong { length }),
-                Length::Encrypted => self.sight = Sight::Encrypted,
-            }
+        if self.state == ParserState::Parsing {
+            self.state = match self.dissector.frame_length(direction, rest) {
+                FrameLength::NeedsMoreBytes => return None,
+                FrameLength::Bytes(length) if length <= FRAME_MAX => return Some(length),
+                FrameLength::Bytes(length) => ParserState::Oversized(TooLong { length }),
+                FrameLength::Encrypted => ParserState::Encrypted,
+            };
         }
         Some(rest.len())
     }
 
-    fn read(&mut self, way: Way, frame: &[u8], known: &mut Known) -> Content {
-        match self.sight {
-            Sight::Clear => self.dissector.read(way, frame, known),
-            Sight::Encrypted => Content::of(TLS),
-            Sight::Lost(_) => Content::of(OTHER),
-        }
+    fn parse(&mut self, direction: Way, frame: &[u8], index: &mut Known) -> ParsedFrame {
+        let parsed = match self.state {
+            ParserState::Parsing => self.dissector.parse(direction, frame, index),
+            ParserState::Encrypted => Some(ParsedFrame::of_kind(TLS)),
+            ParserState::Oversized(_) => None,
+        };
+        parsed.unwrap_or_else(|| ParsedFrame::of_kind(OTHER))
     }
 }
 
-/// The first bytes of a TLS handshake, which no length of a frame begins with.
-fn is_tls(bytes: &[u8]) -> bool {
+/// No valid frame length starts with these bytes.
+fn is_tls_handshake(bytes: &[u8]) -> bool {
     bytes.starts_with(&[0x16, 0x03])
 }

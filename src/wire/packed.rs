@@ -1,6 +1,4 @@
-//! Compressed batches: clients pack several messages together, and their events with them.
-//! Packed bytes and their method come in; the plain bytes come out, or nothing.
-//! It must never unpack more than a frame may have, whatever the bytes promise.
+//! Decompresses Kafka and Pulsar batches, so that the events in them can be found.
 
 use std::io::Read;
 
@@ -9,47 +7,43 @@ use flate2::read::{GzDecoder, ZlibDecoder};
 use super::FRAME_MAX;
 use super::fields::{size, take};
 
-/// How bytes were packed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Method {
     Gzip,
     Zlib,
-    /// One block, or several with a length each, as Java clients of Kafka write it.
+    /// One raw block, or the length-prefixed blocks (xerial format) of Kafka's Java client.
     Snappy,
-    /// With a header of its own.
     Lz4Frame,
-    /// One block that has so many bytes when it is unpacked.
+    /// One raw block with this uncompressed size.
     Lz4Block(usize),
     Zstd,
 }
 
-/// What begins Snappy's several blocks, and what stands before the first of them.
-const SEVERAL: &[u8] = b"\x82SNAPPY\0";
-const VERSIONS: usize = 8;
+const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
+/// Two version numbers follow the magic bytes.
+const XERIAL_VERSION_BYTES: usize = 8;
 
 const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
 /// Limits the decoder's window to 128 MiB.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
-/// The plain bytes.
-pub fn unpack(method: Method, packed: &[u8]) -> Option<Vec<u8>> {
-    match method {
-        Method::Gzip => read(GzDecoder::new(packed)),
-        Method::Zlib => read(ZlibDecoder::new(packed)),
-        Method::Lz4Frame => read(lz4_flex::frame::FrameDecoder::new(packed)),
-        Method::Lz4Block(size) if size <= FRAME_MAX => {
-            lz4_flex::block::decompress(packed, size).ok()
-        }
-        Method::Lz4Block(_) => None,
-        Method::Zstd => zstd_frame(packed),
-        Method::Snappy => snappy(packed),
+/// Returns `None` if the input is damaged or expands to more than `FRAME_MAX` bytes.
+pub fn unpack(codec: Method, compressed: &[u8]) -> Option<Vec<u8>> {
+    match codec {
+        Method::Gzip => read_limited(GzDecoder::new(compressed)),
+        Method::Zlib => read_limited(ZlibDecoder::new(compressed)),
+        Method::Lz4Frame => read_limited(lz4_flex::frame::FrameDecoder::new(compressed)),
+        Method::Lz4Block(length) if length > FRAME_MAX => None,
+        Method::Lz4Block(length) => lz4_flex::block::decompress(compressed, length).ok(),
+        Method::Zstd => zstd_frame(compressed),
+        Method::Snappy => snappy(compressed),
     }
 }
 
-fn read(decoder: impl Read) -> Option<Vec<u8>> {
-    let mut plain = Vec::new();
-    let read = decoder.take(FRAME_MAX as u64 + 1).read_to_end(&mut plain).ok()?;
-    (read <= FRAME_MAX).then_some(plain)
+fn read_limited(decoder: impl Read) -> Option<Vec<u8>> {
+    let mut output = Vec::new();
+    decoder.take(FRAME_MAX as u64 + 1).read_to_end(&mut output).ok()?;
+    (output.len() <= FRAME_MAX).then_some(output)
 }
 
 /// Decompresses the first frame and ignores any bytes after it.
@@ -60,26 +54,30 @@ fn zstd_frame(compressed: &[u8]) -> Option<Vec<u8>> {
     }
     let mut decoder = zstd::Decoder::with_buffer(compressed).ok()?.single_frame();
     decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).ok()?;
-    read(decoder)
+    read_limited(decoder)
 }
 
-fn snappy(packed: &[u8]) -> Option<Vec<u8>> {
-    let Some(mut blocks) = packed.strip_prefix(SEVERAL) else { return snappy_block(packed) };
-    take(&mut blocks, VERSIONS)?;
-    let mut plain = Vec::new();
+fn snappy(compressed: &[u8]) -> Option<Vec<u8>> {
+    let Some(mut blocks) = compressed.strip_prefix(XERIAL_MAGIC) else {
+        return snappy_block(compressed);
+    };
+    take(&mut blocks, XERIAL_VERSION_BYTES)?;
+    let mut output = Vec::new();
     while !blocks.is_empty() {
-        let size = size(&mut blocks)?;
-        plain.extend(snappy_block(take(&mut blocks, size)?)?);
-        if plain.len() > FRAME_MAX {
+        let length = size(&mut blocks)?;
+        output.extend(snappy_block(take(&mut blocks, length)?)?);
+        if output.len() > FRAME_MAX {
             return None;
         }
     }
-    Some(plain)
+    Some(output)
 }
 
-fn snappy_block(packed: &[u8]) -> Option<Vec<u8>> {
-    let size = snap::raw::decompress_len(packed).ok()?;
-    (size <= FRAME_MAX).then(|| snap::raw::Decoder::new().decompress_vec(packed).ok()).flatten()
+fn snappy_block(compressed: &[u8]) -> Option<Vec<u8>> {
+    if snap::raw::decompress_len(compressed).ok()? > FRAME_MAX {
+        return None;
+    }
+    snap::raw::Decoder::new().decompress_vec(compressed).ok()
 }
 
 #[cfg(test)]
@@ -88,9 +86,9 @@ mod tests {
     use super::*;
     use std::io::Write;
 
-    fn packed(method: Method, plain: &[u8]) -> Vec<u8> {
+    fn compress(codec: Method, plain: &[u8]) -> Vec<u8> {
         let level = flate2::Compression::default();
-        match method {
+        match codec {
             Method::Gzip => {
                 let mut encoder = flate2::write::GzEncoder::new(Vec::new(), level);
                 encoder.write_all(plain).unwrap();
@@ -113,39 +111,38 @@ mod tests {
     }
 
     #[test]
-    fn what_was_packed_comes_out_and_damage_does_not() {
+    fn every_codec_round_trips_unless_the_input_is_truncated() {
+        use Method::{Gzip, Lz4Block, Lz4Frame, Snappy, Zlib, Zstd};
         let plain = b"e-0001 e-0002 e-0003 ".repeat(50);
-        let lz4_block = Method::Lz4Block(plain.len());
-        use Method::{Gzip, Lz4Frame, Snappy, Zlib, Zstd};
-        for method in [Gzip, Zlib, Snappy, Lz4Frame, lz4_block, Zstd] {
-            let packed = packed(method, &plain);
-            assert!(packed.len() < plain.len(), "{method:?}");
-            assert!(unpack(method, &packed).unwrap() == plain, "{method:?}");
-            let half = unpack(method, &packed[..packed.len() / 2]);
-            assert!(half.is_none_or(|half| half.len() < plain.len()), "{method:?}");
+        for codec in [Gzip, Zlib, Snappy, Lz4Frame, Lz4Block(plain.len()), Zstd] {
+            let compressed = compress(codec, &plain);
+            assert!(compressed.len() < plain.len(), "{codec:?}");
+            assert!(unpack(codec, &compressed).unwrap() == plain, "{codec:?}");
+            let half = unpack(codec, &compressed[..compressed.len() / 2]);
+            assert!(half.is_none_or(|half| half.len() < plain.len()), "{codec:?}");
         }
     }
 
     #[test]
-    fn several_blocks_of_snappy_are_one_text() {
+    fn xerial_snappy_blocks_are_concatenated() {
         let block = |text| {
-            let packed = packed(Method::Snappy, text);
-            [&u32::try_from(packed.len()).unwrap().to_be_bytes()[..], &packed].concat()
+            let compressed = compress(Method::Snappy, text);
+            [&u32::try_from(compressed.len()).unwrap().to_be_bytes()[..], &compressed].concat()
         };
-        let packed =
-            [SEVERAL, &[0, 0, 0, 1, 0, 0, 0, 1], &block(b"one "), &block(b"text")].concat();
-        assert_eq!(unpack(Method::Snappy, &packed).unwrap(), b"one text");
+        let compressed =
+            [XERIAL_MAGIC, &[0, 0, 0, 1, 0, 0, 0, 1], &block(b"one "), &block(b"text")].concat();
+        assert_eq!(unpack(Method::Snappy, &compressed).unwrap(), b"one text");
     }
 
     #[test]
-    fn what_would_be_too_large_is_not_unpacked() {
+    fn oversized_output_is_rejected() {
         assert!(unpack(Method::Lz4Block(FRAME_MAX + 1), &[0]).is_none());
-        // A length of 4 GiB and nothing behind it.
+        // A declared length of 4 GiB, with no data.
         assert!(unpack(Method::Snappy, &[0xff, 0xff, 0xff, 0xff, 0x0f]).is_none());
-        let bomb = packed(Method::Gzip, &vec![0; FRAME_MAX + 1]);
-        assert!(unpack(Method::Gzip, &bomb).is_none());
-        let bomb = packed(Method::Zstd, &vec![0; FRAME_MAX + 1]);
-        assert!(unpack(Method::Zstd, &bomb).is_none());
+        for codec in [Method::Gzip, Method::Zstd] {
+            let bomb = compress(codec, &vec![0; FRAME_MAX + 1]);
+            assert!(unpack(codec, &bomb).is_none(), "{codec:?}");
+        }
     }
 
     /// A zstd frame with a window of `2^window_log` bytes and one raw block, `x`.

@@ -69,7 +69,7 @@ fn every_version_decodes_with_the_error_code() {
 }
 
 #[test]
-fn a_request_that_cannot_get_the_error_is_left_alone() {
+fn no_response_is_built_if_a_broker_could_not_return_the_error() {
     assert!(responses(&produce(0, 1), BrokerError::NotLeader).is_none());
     assert!(responses(&produce(1, 1), BrokerError::NotEnoughReplicas).is_none());
     assert!(responses(&produce(-1, 0), BrokerError::NotLeader).is_none());

@@ -1,6 +1,6 @@
-//! Names of Kafka's requests, and since which version a body has its flexible form.
-//! Key and version of a header come in; a name comes out.
-//! It must never guess the form of a body that nobody reads.
+//! Kafka's API keys, their names, and the versions at which their encodings changed.
+
+use std::ops::RangeInclusive;
 
 pub const PRODUCE: i16 = 0;
 pub const FETCH: i16 = 1;
@@ -16,7 +16,7 @@ pub const SHARE_GROUP_HEARTBEAT: i16 = 76;
 pub const SHARE_FETCH: i16 = 78;
 pub const SHARE_ACKNOWLEDGE: i16 = 79;
 
-/// What a header says of a request. The answer has the same form.
+/// The API key and version in a request header. They also apply to the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Api {
     pub key: i16,
@@ -24,7 +24,13 @@ pub struct Api {
 }
 
 impl Api {
-    /// Whether texts and lists have the short lengths, and structures end with tagged fields.
+    /// Returns `None` for other versions, whose layout is unknown.
+    pub(super) fn if_version(self, supported: RangeInclusive<i16>) -> Option<Self> {
+        supported.contains(&self.version).then_some(self)
+    }
+
+    /// Whether lengths are varints and structures end with tagged fields. Only the APIs whose
+    /// bodies are read are listed.
     pub fn is_flexible(self) -> bool {
         let since = match self.key {
             PRODUCE | METADATA => 9,
@@ -39,7 +45,7 @@ impl Api {
         self.version >= since
     }
 
-    /// Whether topics go by their ids in this body.
+    /// Whether the body identifies topics by id.
     pub fn has_topic_ids(self) -> bool {
         let since = match self.key {
             PRODUCE | FETCH => 13,
@@ -59,16 +65,15 @@ impl Api {
         self.name() + "Response"
     }
 
-    /// Its name in the protocol, without `Request` or `Response`.
     fn name(self) -> String {
         name(self.key).map_or_else(|| format!("Api{}", self.key), str::to_owned)
     }
 }
 
-/// Behind the last key that has a name.
+/// One more than the highest key that has a name.
 pub const END: i16 = 90;
 
-/// The name of a request that clients make.
+/// The name of a client API, without `Request` or `Response`.
 pub fn name(key: i16) -> Option<&'static str> {
     Some(match key {
         PRODUCE => "Produce",

@@ -1,26 +1,24 @@
-//! The bodies that tell of events: Produce, Fetch, OffsetCommit, and Metadata for names of topics.
-//! What stands behind a header's correlation id comes in; events and committed positions come out.
-//! It must never read a body of another version than it knows: then nothing comes out.
+//! Reads events, offsets and topic names from Produce, Fetch, OffsetCommit and Metadata bodies.
+//! `rest` is the part of a frame after its correlation id. An unknown version gives `None`.
 
 use std::collections::BTreeMap;
 
-use super::super::Resource;
-use super::super::fields::{array, take, text, varint};
-use super::super::known::{Commit, Known, Partition};
 use super::api::{self, Api};
 use super::record::records;
+use crate::wire::Resource;
+use crate::wire::fields::{array, take, text, varint};
+use crate::wire::known::{Commit, Known, TopicPartition};
 
-/// Events of the records that a request wants to have written.
+/// The events in a `Produce` request.
 pub fn produced(api: Api, rest: &[u8]) -> Option<Vec<String>> {
-    (3..=13).contains(&api.version).then_some(())?;
-    let mut body = Body::of_question(api, rest)?;
-    body.text()?;
-    body.skip(2 + 4)?;
+    let mut body = Body::of_question(api.if_version(3..=13)?, rest)?;
+    body.text()?; // transactional id
+    body.skip(2 + 4)?; // acks, timeout
     let mut events = Vec::new();
     for _ in 0..body.items()? {
         body.topic(&Known::default())?;
         for _ in 0..body.items()? {
-            body.skip(4)?;
+            body.skip(4)?; // partition
             events.extend(records(body.blob()?).into_iter().map(|(_, event)| event));
             body.tags()?;
         }
@@ -29,48 +27,36 @@ pub fn produced(api: Api, rest: &[u8]) -> Option<Vec<String>> {
     Some(events)
 }
 
-/// The offset from which a fetch request reads each partition.
-pub fn fetch_offsets(api: Api, rest: &[u8], known: &Known) -> Option<Vec<(Partition, i64)>> {
-    (4..=18).contains(&api.version).then_some(())?;
-    let mut body = Body::of_question(api, rest)?;
+/// The offset from which a `Fetch` request reads each partition.
+pub fn fetch_offsets(api: Api, rest: &[u8], index: &Known) -> Option<Vec<(TopicPartition, i64)>> {
+    let mut body = Body::of_question(api.if_version(4..=18)?, rest)?;
     body.fetch_limits()?;
-    body.partitions(known, Body::fetch_offset)
+    body.partitions(index, Body::fetch_offset)
 }
 
-/// Events of the records that were fetched; where they lie is known from then on.
+/// The events in a `Fetch` response. Also adds their offsets to the index.
 pub fn fetched(
     api: Api,
     rest: &[u8],
-    from: &BTreeMap<Partition, i64>,
-    known: &mut Known,
+    start_offsets: &BTreeMap<TopicPartition, i64>,
+    index: &mut Known,
 ) -> Option<Vec<String>> {
-    (4..=18).contains(&api.version).then_some(())?;
-    let mut body = Body::of_answer(api, rest)?;
-    body.skip(4)?;
-    if api.version >= 7 {
-        body.skip(2 + 4)?;
-    }
+    let mut body = Body::of_answer(api.if_version(4..=18)?, rest)?;
+    body.skip(4)?; // throttle time
+    body.skip_since(7, 2 + 4)?; // error code, session id
     let mut events = Vec::new();
     for _ in 0..body.items()? {
-        let topic = body.topic(known)?;
+        let topic = body.topic(index)?;
         for _ in 0..body.items()? {
             let partition = (topic.clone(), body.i32()?);
-            // Error, high watermark, last stable offset.
-            body.skip(2 + 8 + 8)?;
-            if api.version >= 5 {
-                body.skip(8)?;
-            }
-            for _ in 0..body.items()? {
-                body.skip(8 + 8)?;
-                body.tags()?;
-            }
-            if api.version >= 11 {
-                body.skip(4)?;
-            }
+            body.skip(2 + 8 + 8)?; // error code, high watermark, last stable offset
+            body.skip_since(5, 8)?; // log start offset
+            body.list(|body| body.skip(8 + 8))?; // aborted transactions
+            body.skip_since(11, 4)?; // preferred read replica
             for (offset, event) in records(body.blob()?) {
-                known.note_record(&partition, offset, event.clone());
+                index.insert_record(&partition, offset, event.clone());
                 // The broker sends whole batches; the client drops the records before its offset.
-                if from.get(&partition).is_none_or(|from| offset >= *from) {
+                if start_offsets.get(&partition).is_none_or(|start| offset >= *start) {
                     events.push(event);
                 }
             }
@@ -81,15 +67,14 @@ pub fn fetched(
     Some(events)
 }
 
-/// The positions that a group commits.
-pub fn commits(api: Api, rest: &[u8], known: &Known) -> Option<Vec<Commit>> {
-    (2..=10).contains(&api.version).then_some(())?;
-    let mut body = Body::of_question(api, rest)?;
+/// The offsets in an `OffsetCommit` request.
+pub fn commits(api: Api, rest: &[u8], index: &Known) -> Option<Vec<Commit>> {
+    let mut body = Body::of_question(api.if_version(2..=10)?, rest)?;
     let group = text(body.member()?);
-    body.offsets(&group, known)
+    body.offsets(&group, index)
 }
 
-/// The topics or the group that a request asks for.
+/// The topics or the group that a request names.
 pub fn resources(api: Api, rest: &[u8]) -> Option<Vec<Resource>> {
     let mut body = Body::of_question(api, rest)?;
     match api.key {
@@ -103,7 +88,7 @@ pub fn resources(api: Api, rest: &[u8]) -> Option<Vec<Resource>> {
         | api::CONSUMER_GROUP_HEARTBEAT
         | api::SHARE_GROUP_HEARTBEAT => {
             if api.key == api::OFFSET_FETCH && api.version >= 8 {
-                body.items()?;
+                body.items()?; // number of groups; only the first is read
             }
             Some(vec![Resource::Group(text(body.text()?))])
         }
@@ -111,52 +96,51 @@ pub fn resources(api: Api, rest: &[u8]) -> Option<Vec<Resource>> {
     }
 }
 
-/// Remembers which topic has which id.
-pub fn name_topics(api: Api, rest: &[u8], known: &mut Known) -> Option<()> {
-    (10..=13).contains(&api.version).then_some(())?;
-    let mut body = Body::of_answer(api, rest)?;
-    body.skip(4)?;
+/// Adds the topic ids and names in a `Metadata` response to the index.
+pub fn name_topics(api: Api, rest: &[u8], index: &mut Known) -> Option<()> {
+    let mut body = Body::of_answer(api.if_version(10..=13)?, rest)?;
+    body.skip(4)?; // throttle time
     for _ in 0..body.items()? {
-        body.skip(4)?;
-        body.text()?;
-        body.skip(4)?;
-        body.text()?;
+        body.skip(4)?; // broker id
+        body.text()?; // host
+        body.skip(4)?; // port
+        body.text()?; // rack
         body.tags()?;
     }
-    body.text()?;
-    body.skip(4)?;
+    body.text()?; // cluster id
+    body.skip(4)?; // controller id
     for _ in 0..body.items()? {
-        body.skip(2)?;
+        body.skip(2)?; // error code
         let name = text(body.text()?);
-        known.note_topic(array(&mut body.rest)?, &name);
-        body.skip(1)?;
+        index.insert_topic(array(&mut body.rest)?, name);
+        body.skip(1)?; // is internal
         for _ in 0..body.items()? {
-            body.skip(2 + 4 + 4 + 4)?;
-            // Replicas, those in sync, those that are off line.
+            body.skip(2 + 4 + 4 + 4)?; // error code, partition, leader id, leader epoch
+            // All replicas, in-sync replicas and offline replicas.
             for _ in 0..3 {
-                let nodes = body.items()?;
-                body.skip(nodes.checked_mul(4)?)?;
+                let replicas = body.items()?;
+                body.skip(replicas.checked_mul(4)?)?;
             }
             body.tags()?;
         }
-        body.skip(4)?;
+        body.skip(4)?; // authorized operations
         body.tags()?;
     }
     Some(())
 }
 
-/// What is left of a body, in one of the two forms that lengths have.
+/// A cursor over a body, in the classic or the flexible encoding. Null values read as empty.
 pub(super) struct Body<'a> {
     pub rest: &'a [u8],
     pub api: Api,
 }
 
 impl<'a> Body<'a> {
-    /// Behind the correlation id of a request stands the client's own id, always in the old form.
     pub fn of_question(api: Api, rest: &'a [u8]) -> Option<Self> {
         let mut body = Self { rest, api };
-        let length = i16::from_be_bytes(array(&mut body.rest)?);
-        body.skip(usize::try_from(length).unwrap_or(0))?;
+        // The client id always has the classic encoding.
+        let client_id_length = body.i16()?;
+        body.skip(usize::try_from(client_id_length).unwrap_or(0))?;
         body.tags()?;
         Some(body)
     }
@@ -167,8 +151,13 @@ impl<'a> Body<'a> {
         Some(body)
     }
 
-    pub fn skip(&mut self, size: usize) -> Option<()> {
-        take(&mut self.rest, size).map(|_| ())
+    pub fn skip(&mut self, length: usize) -> Option<()> {
+        take(&mut self.rest, length).map(|_| ())
+    }
+
+    /// Skips a field that was added in `version`.
+    pub(super) fn skip_since(&mut self, version: i16, length: usize) -> Option<()> {
+        self.skip(if self.api.version >= version { length } else { 0 })
     }
 
     pub fn i16(&mut self) -> Option<i16> {
@@ -183,48 +172,49 @@ impl<'a> Body<'a> {
         array(&mut self.rest).map(i64::from_be_bytes)
     }
 
-    /// Who commits: the group, which comes out, then its generation, the member and the retention.
+    /// Reads an `OffsetCommit` request up to its topics, and returns the group id.
     pub fn member(&mut self) -> Option<&'a [u8]> {
         let group = self.text()?;
-        self.skip(4)?;
-        self.text()?;
+        self.skip(4)?; // generation
+        self.text()?; // member id
         if self.api.version >= 7 {
-            self.text()?;
+            self.text()?; // group instance id
         }
         if self.api.version <= 4 {
-            self.skip(8)?;
+            self.skip(8)?; // retention time
         }
         Some(group)
     }
 
-    /// The position that is committed for a partition, with its epoch and a text behind it.
+    /// Reads one partition of a commit request, and returns its offset.
     pub fn position(&mut self) -> Option<i64> {
-        let position = self.i64()?;
-        if self.api.version >= if self.api.key == api::TXN_OFFSET_COMMIT { 2 } else { 6 } {
-            self.skip(4)?;
-        }
-        self.text()?;
-        Some(position)
-    }
-
-    fn size_since(&self, version: i16, size: usize) -> usize {
-        if self.api.version >= version { size } else { 0 }
-    }
-
-    /// Skips the replica id (until version 14), three limits, the isolation level and the session.
-    pub fn fetch_limits(&mut self) -> Option<()> {
-        self.skip(4 - self.size_since(15, 4) + 3 * 4 + 1 + self.size_since(7, 8))
-    }
-
-    /// The offset in one partition of a fetch request.
-    pub fn fetch_offset(&mut self) -> Option<i64> {
-        self.skip(self.size_since(9, 4))?;
         let offset = self.i64()?;
-        self.skip(self.size_since(12, 4) + self.size_since(5, 8) + 4)?;
+        let leader_epoch_since = if self.api.key == api::TXN_OFFSET_COMMIT { 2 } else { 6 };
+        self.skip_since(leader_epoch_since, 4)?;
+        self.text()?; // metadata
         Some(offset)
     }
 
-    /// A list of structures.
+    /// Skips a `Fetch` request up to its topics.
+    pub fn fetch_limits(&mut self) -> Option<()> {
+        if self.api.version < 15 {
+            self.skip(4)?; // replica id
+        }
+        self.skip(3 * 4 + 1)?; // max wait, min bytes, max bytes, isolation level
+        self.skip_since(7, 8) // session id and epoch
+    }
+
+    /// Reads one partition of a `Fetch` request, and returns its offset.
+    pub fn fetch_offset(&mut self) -> Option<i64> {
+        self.skip_since(9, 4)?; // leader epoch
+        let offset = self.i64()?;
+        self.skip_since(12, 4)?; // last fetched epoch
+        self.skip_since(5, 8)?; // log start offset
+        self.skip(4)?; // max bytes
+        Some(offset)
+    }
+
+    /// Reads an array of structures.
     pub fn list<T>(&mut self, mut read: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
         let mut items = Vec::new();
         for _ in 0..self.items()? {
@@ -234,71 +224,70 @@ impl<'a> Body<'a> {
         Some(items)
     }
 
-    /// A list of topics with their partitions; `read` takes what follows a partition's index.
+    /// Reads an array of topics with their partitions. `read` starts after a partition's index.
     pub fn partitions<T>(
         &mut self,
-        known: &Known,
+        index: &Known,
         mut read: impl FnMut(&mut Self) -> Option<T>,
-    ) -> Option<Vec<(Partition, T)>> {
+    ) -> Option<Vec<(TopicPartition, T)>> {
         let topics = self.list(|body| {
-            let topic = body.topic(known)?;
+            let topic = body.topic(index)?;
             body.list(|body| Some(((topic.clone(), body.i32()?), read(body)?)))
         })?;
         Some(topics.into_iter().flatten().collect())
     }
 
-    /// The offsets of a commit request.
-    pub fn offsets(&mut self, group: &str, known: &Known) -> Option<Vec<Commit>> {
-        let commit =
+    /// Reads the topics of a commit request.
+    pub fn offsets(&mut self, group: &str, index: &Known) -> Option<Vec<Commit>> {
+        let to_commit =
             |(partition, position)| Commit { group: group.to_owned(), partition, position };
-        Some(self.partitions(known, Self::position)?.into_iter().map(commit).collect())
+        Some(self.partitions(index, Self::position)?.into_iter().map(to_commit).collect())
     }
 
-    /// A text; one that is null is empty.
     pub fn text(&mut self) -> Option<&'a [u8]> {
-        let length = match self.api.is_flexible() {
-            true => self.short()?,
-            false => usize::try_from(i16::from_be_bytes(array(&mut self.rest)?)).unwrap_or(0),
+        let length = if self.api.is_flexible() {
+            self.compact_length()?
+        } else {
+            usize::try_from(self.i16()?).unwrap_or(0)
         };
         take(&mut self.rest, length)
     }
 
-    /// Bytes of any number; null is empty.
     pub fn blob(&mut self) -> Option<&'a [u8]> {
         let length = self.items()?;
         take(&mut self.rest, length)
     }
 
-    /// How many items a list has; null is empty.
     pub fn items(&mut self) -> Option<usize> {
-        match self.api.is_flexible() {
-            true => self.short(),
-            false => Some(usize::try_from(self.i32()?).unwrap_or(0)),
+        if self.api.is_flexible() {
+            return self.compact_length();
         }
+        Some(usize::try_from(self.i32()?).unwrap_or(0))
     }
 
-    /// A length plus one, so that 0 is null.
-    fn short(&mut self) -> Option<usize> {
+    /// The flexible encoding stores a length plus one, so that 0 can mean null.
+    fn compact_length(&mut self) -> Option<usize> {
         usize::try_from(varint(&mut self.rest)?.saturating_sub(1)).ok()
     }
 
-    /// Fields that a reader may not know, behind every structure of the flexible form.
+    /// In the flexible encoding, every structure ends with tagged fields.
     pub fn tags(&mut self) -> Option<()> {
         if !self.api.is_flexible() {
             return Some(());
         }
         for _ in 0..varint(&mut self.rest)? {
-            varint(&mut self.rest)?;
+            varint(&mut self.rest)?; // tag
             let length = usize::try_from(varint(&mut self.rest)?).ok()?;
             self.skip(length)?;
         }
         Some(())
     }
 
-    pub fn topic(&mut self, known: &Known) -> Option<String> {
-        match self.api.has_topic_ids() {
-            true => Some(known.topic(array(&mut self.rest)?)),
-            false => Some(text(self.text()?)),
+    /// Reads a topic's id or name, and returns the name.
+    pub fn topic(&mut self, index: &Known) -> Option<String> {
+        if self.api.has_topic_ids() {
+            return Some(index.topic_name(array(&mut self.rest)?));
         }
+        self.text().map(text)
     }
 }

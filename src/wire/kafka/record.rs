@@ -1,89 +1,81 @@
-//! Record batches, as they stand in requests, answers and logs since Kafka 0.11.
-//! The bytes of one or more batches come in; offset and event id of each record come out.
-//! It must never fail on the last batch, which a broker may cut off anywhere.
+//! Finds the offsets and event ids in Kafka record batches (format v2, since Kafka 0.11).
 
 use std::borrow::Cow;
 
-use super::super::EVENT_ID;
-use super::super::fields::{array, size, take, text, zigzag};
-use super::super::packed::{Method, unpack};
 use crate::names::id_scope::event_of;
+use crate::wire::EVENT_ID;
+use crate::wire::fields::{array, size, take, text, zigzag};
+use crate::wire::packed::{Method, unpack};
 
-/// Records with an event id, by offset; markers of transactions have none.
-pub fn records(mut bytes: &[u8]) -> Vec<(i64, String)> {
-    let mut found = Vec::new();
-    while let Some((base, batch)) = next(&mut bytes) {
-        // What was malformed in the middle keeps what stands before it.
-        let _ = read(base, batch, &mut found);
+/// The offset and id of each record that has an event id. Transaction markers have none.
+pub fn records(mut batches: &[u8]) -> Vec<(i64, String)> {
+    let mut events = Vec::new();
+    // A broker may truncate the last batch anywhere.
+    while let Some((base_offset, batch)) = take_batch(&mut batches) {
+        // If a batch is malformed, the records before the damage are kept.
+        let _ = read_batch(base_offset, batch, &mut events);
     }
-    found
+    events
 }
 
-/// Base offset and rest of the next batch.
-fn next<'a>(bytes: &mut &'a [u8]) -> Option<(i64, &'a [u8])> {
-    let base = i64::from_be_bytes(array(bytes)?);
-    let size = size(bytes)?;
-    Some((base, take(bytes, size)?))
+fn take_batch<'a>(bytes: &mut &'a [u8]) -> Option<(i64, &'a [u8])> {
+    let base_offset = i64::from_be_bytes(array(bytes)?);
+    let length = size(bytes)?;
+    Some((base_offset, take(bytes, length)?))
 }
 
-fn read(base: i64, mut batch: &[u8], found: &mut Vec<(i64, String)>) -> Option<()> {
-    const COMPRESSION: u16 = 0x07;
-    const CONTROL: u16 = 0x20;
-    // Leader epoch.
-    take(&mut batch, 4)?;
+fn read_batch(base_offset: i64, mut batch: &[u8], events: &mut Vec<(i64, String)>) -> Option<()> {
+    const COMPRESSION_MASK: u16 = 0x07;
+    const CONTROL_FLAG: u16 = 0x20;
+    take(&mut batch, 4)?; // leader epoch
     let [magic] = array(&mut batch)?;
-    // Checksum.
-    take(&mut batch, 4)?;
+    take(&mut batch, 4)?; // checksum
     let attributes = u16::from_be_bytes(array(&mut batch)?);
-    if magic != 2 || attributes & CONTROL != 0 {
+    if magic != 2 || attributes & CONTROL_FLAG != 0 {
         return None;
     }
-    // Last offset, two timestamps, producer id, epoch and sequence.
+    // Last offset delta, two timestamps, producer id, epoch and sequence.
     take(&mut batch, 4 + 8 + 8 + 8 + 2 + 4)?;
     let count = size(&mut batch)?;
-    let method = match attributes & COMPRESSION {
-        0 => None,
-        1 => Some(Method::Gzip),
-        2 => Some(Method::Snappy),
-        3 => Some(Method::Lz4Frame),
-        4 => Some(Method::Zstd),
+    let uncompressed: Cow<'_, [u8]> = match attributes & COMPRESSION_MASK {
+        0 => batch.into(),
+        1 => unpack(Method::Gzip, batch)?.into(),
+        2 => unpack(Method::Snappy, batch)?.into(),
+        3 => unpack(Method::Lz4Frame, batch)?.into(),
+        4 => unpack(Method::Zstd, batch)?.into(),
         _ => return None,
     };
-    let plain = match method {
-        Some(method) => Cow::from(unpack(method, batch)?),
-        None => Cow::from(batch),
-    };
-    let mut batch = &plain[..];
+    let mut rest = &uncompressed[..];
     for _ in 0..count {
-        let length = usize::try_from(zigzag(&mut batch)?).ok()?;
-        let (offset, event) = record(take(&mut batch, length)?)?;
+        let length = usize::try_from(zigzag(&mut rest)?).ok()?;
+        let (offset_delta, event) = read_record(take(&mut rest, length)?)?;
         if let Some(event) = event {
-            found.push((base.checked_add(offset)?, event));
+            events.push((base_offset.checked_add(offset_delta)?, event));
         }
     }
     Some(())
 }
 
-/// Offset within the batch, and the event id if a header has it.
-fn record(mut record: &[u8]) -> Option<(i64, Option<String>)> {
-    // Attributes and the time since the first record.
-    take(&mut record, 1)?;
-    zigzag(&mut record)?;
-    let offset = zigzag(&mut record)?;
-    let (key, payload) = (piece(&mut record)?, piece(&mut record)?);
-    let mut event = None;
+/// A record's offset within its batch, and its event id.
+fn read_record(mut record: &[u8]) -> Option<(i64, Option<String>)> {
+    take(&mut record, 1)?; // attributes
+    zigzag(&mut record)?; // timestamp delta
+    let offset_delta = zigzag(&mut record)?;
+    let key = take_bytes(&mut record)?;
+    let payload = take_bytes(&mut record)?;
+    let mut id_header = None;
     for _ in 0..zigzag(&mut record)? {
-        let name = piece(&mut record)?;
-        let value = piece(&mut record)?;
+        let name = take_bytes(&mut record)?;
+        let value = take_bytes(&mut record)?;
         if name == EVENT_ID.as_bytes() {
-            event = Some(text(value));
+            id_header = Some(text(value));
         }
     }
-    Some((offset, event_of(event.as_ref(), key, payload)))
+    Some((offset_delta, event_of(id_header.as_ref(), key, payload)))
 }
 
-/// Bytes behind their length; null is empty.
-fn piece<'a>(record: &mut &'a [u8]) -> Option<&'a [u8]> {
+/// Length-prefixed bytes. Null reads as empty.
+fn take_bytes<'a>(record: &mut &'a [u8]) -> Option<&'a [u8]> {
     let length = usize::try_from(zigzag(record)?).unwrap_or(0);
     take(record, length)
 }

@@ -22,31 +22,33 @@ static ENCODINGS: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The ids of the events that these bytes mention, in order of appearance.
-pub(super) fn find(bytes: &[u8]) -> impl Iterator<Item = String> {
-    ENCODINGS.captures_iter(bytes).filter_map(|found| decode(bytes, &found))
+pub(super) fn find_events(bytes: &[u8]) -> impl Iterator<Item = String> {
+    ENCODINGS.captures_iter(bytes).filter_map(|captures| decode(bytes, &captures))
 }
 
-fn decode(bytes: &[u8], found: &Captures<'_>) -> Option<String> {
-    let group = |name| found.name(name).map(|group| group.as_bytes());
-    let ordinal = |digits: &[u8]| str::from_utf8(digits).ok()?.parse().ok().map(event_id);
+fn decode(bytes: &[u8], captures: &Captures<'_>) -> Option<String> {
+    let group = |name| captures.name(name).map(|group| group.as_bytes());
+    let from_ordinal = |digits: &[u8]| str::from_utf8(digits).ok()?.parse().ok().map(event_id);
+    let start = captures.get_match().start();
     // The tail of a longer number or of another UUID is not an id. A byte after a zero byte is the
     // end of a length prefix, whatever character it looks like.
-    let continues = |is: fn(&u8) -> bool| match &bytes[..found.get_match().start()] {
+    let follows = |is_in_class: fn(&u8) -> bool| match &bytes[..start] {
         [] | [.., 0, _] => false,
-        [.., last] => is(last),
+        [.., previous] => is_in_class(previous),
     };
     if let Some(digits) = group("uuid") {
-        ordinal(digits)
+        from_ordinal(digits)
     } else if let Some(digits) = group("text") {
-        ordinal(digits).filter(|_| !continues(u8::is_ascii_alphanumeric))
+        from_ordinal(digits).filter(|_| !follows(u8::is_ascii_alphanumeric))
     } else if let Some(hex) = group("bytea") {
-        ordinal(&hex.iter().skip(1).step_by(2).copied().collect::<Vec<_>>())
+        from_ordinal(&hex.iter().skip(1).step_by(2).copied().collect::<Vec<_>>())
     } else if let Some(digits) = group("integer") {
-        let is_part = continues(u8::is_ascii_digit) || is_in_hash(bytes, found.get_match().start());
-        event_meant(digits).filter(|_| !is_part)
+        let is_fragment = follows(u8::is_ascii_digit) || is_in_hash(bytes, start);
+        event_meant(digits).filter(|_| !is_fragment)
     } else if let Some(&[first, a, b, c, d]) = group("numeric") {
         // Base-10000 digits.
-        let (high, low) = (u16::from_be_bytes([a, b]), u16::from_be_bytes([c, d]));
+        let high = u16::from_be_bytes([a, b]);
+        let low = u16::from_be_bytes([c, d]);
         event_meant(format!("{first}{high:04}{low:04}").as_bytes())
     } else if let Some(float) = group("float") {
         event_meant(f64::from_be_bytes(float.try_into().ok()?).to_string().as_bytes())
@@ -56,10 +58,10 @@ fn decode(bytes: &[u8], found: &Captures<'_>) -> Option<String> {
 }
 
 /// Among thousands of hexadecimal hashes, some contain the digits of an integer id by chance.
-fn is_in_hash(bytes: &[u8], at: usize) -> bool {
+fn is_in_hash(bytes: &[u8], start: usize) -> bool {
     const HASH_DIGITS: usize = 32;
-    let before = bytes[..at].iter().rev().take_while(|byte| byte.is_ascii_hexdigit());
-    let after = bytes[at..].iter().take_while(|byte| byte.is_ascii_hexdigit());
+    let before = bytes[..start].iter().rev().take_while(|byte| byte.is_ascii_hexdigit());
+    let after = bytes[start..].iter().take_while(|byte| byte.is_ascii_hexdigit());
     before.chain(after).nth(HASH_DIGITS - 1).is_some()
 }
 
@@ -95,21 +97,22 @@ mod tests {
             b"e-0007-u12abcde".to_vec(),
             value(&[0, 3, 0, 2, 0, 0, 0, 0, 0, 17, 0x1b, 0x58, 0, 7]),
         ] {
-            assert_eq!(find(&bytes).collect::<Vec<_>>(), ["e-0007"], "{}", bytes.escape_ascii());
+            let events: Vec<_> = find_events(&bytes).collect();
+            assert_eq!(events, ["e-0007"], "{}", bytes.escape_ascii());
         }
     }
 
     #[test]
-    fn a_batch_has_long_ids_and_hashes() {
+    fn long_ids_are_found_and_hashes_are_skipped() {
         let values = ["e-9999", "e-10000", "9f86d081884c2131000007a2feaa0c55", "e-1000000"];
         let array = values.map(|text| value(text.as_bytes())).concat();
-        assert_eq!(find(&array).collect::<Vec<_>>(), ["e-9999", "e-10000", "e-1000000"]);
+        assert_eq!(find_events(&array).collect::<Vec<_>>(), ["e-9999", "e-10000", "e-1000000"]);
     }
 
     #[test]
     fn parts_of_other_values_are_not_ids() {
         for text in ["1234abce-0007-4000", "invoice-0007", "91770000007", "1770000007123", "e-7"] {
-            assert_eq!(find(text.as_bytes()).next(), None, "{text}");
+            assert_eq!(find_events(text.as_bytes()).next(), None, "{text}");
         }
     }
 }

@@ -1,18 +1,18 @@
-//! PostgreSQL's protocol, version 3: a letter and a length, but for the first messages of a client.
-//! Frames of one connection come in; names of both sides' messages come out, transactions by name.
+//! Parses version 3 of PostgreSQL's protocol. A message starts with a type byte and a length,
+//! except during start-up, when the client's messages have no type byte.
 
 mod ids;
 mod session;
 mod sql;
 
-use self::session::Session;
+use self::session::{Session, TRANSACTION_KINDS};
 use super::fields::{array, size};
 use super::known::Known;
-use super::{Content, Dissector, Frame, Length, OTHER, Way, is_tls};
+use super::{Dissector, Frame, FrameLength, OTHER, ParsedFrame, Way, is_tls_handshake};
 use crate::names::STATEMENT;
 
-/// Messages of clients by their letters, as the protocol's documentation names them.
-const QUESTIONS: &[(u8, &str)] = &[
+/// Type bytes, and their names in the protocol's documentation.
+const CLIENT_MESSAGES: &[(u8, &str)] = &[
     (b'B', "Bind"),
     (b'C', "Close"),
     (b'D', "Describe"),
@@ -29,8 +29,7 @@ const QUESTIONS: &[(u8, &str)] = &[
     (b'p', "PasswordMessage"),
 ];
 
-/// Messages of servers.
-const ANSWERS: &[(u8, &str)] = &[
+const SERVER_MESSAGES: &[(u8, &str)] = &[
     (b'1', "ParseComplete"),
     (b'2', "BindComplete"),
     (b'3', "CloseComplete"),
@@ -54,14 +53,13 @@ const ANSWERS: &[(u8, &str)] = &[
     (b'v', "NegotiateProtocolVersion"),
 ];
 
-/// Messages without a letter, and what answers two of them.
-const FIRST: [&str; 5] =
+/// Messages without a type byte.
+const STARTUP_KINDS: [&str; 5] =
     ["CancelRequest", "SSLRequest", "GSSENCRequest", "StartupMessage", "EncryptionResponse"];
 
-/// Names that a suite may ask for.
-pub(super) fn kinds() -> impl Iterator<Item = String> {
-    let letters = QUESTIONS.iter().chain(ANSWERS).map(|(_, name)| *name);
-    letters.chain(session::KINDS).chain(FIRST).chain([STATEMENT]).map(str::to_owned)
+pub(super) fn frame_kinds() -> impl Iterator<Item = String> {
+    let typed = CLIENT_MESSAGES.iter().chain(SERVER_MESSAGES).map(|(_, name)| *name);
+    typed.chain(TRANSACTION_KINDS).chain(STARTUP_KINDS).chain([STATEMENT]).map(str::to_owned)
 }
 
 /// Whether a frame carries SQL that may change the schema.
@@ -77,73 +75,65 @@ pub(crate) fn changes_schema(frame: &Frame) -> bool {
     sql.is_some_and(sql::changes_schema)
 }
 
-/// What one connection has said so far.
 #[derive(Debug, Default)]
-pub(super) struct Postgres {
-    /// The client has introduced itself: from then on its messages have letters.
-    started: bool,
-    /// The client wants encryption; one letter answers.
-    asked: bool,
-    encrypted: bool,
+pub(super) struct PostgresDissector {
+    /// The client has sent its `StartupMessage`.
+    has_started: bool,
+    /// The client has requested encryption, and the server's response will be a single byte.
+    is_negotiating: bool,
+    is_encrypted: bool,
     session: Session,
 }
 
-impl Dissector for Postgres {
-    fn length(&self, way: Way, bytes: &[u8]) -> Length {
-        if self.encrypted || is_tls(bytes) {
-            return Length::Encrypted;
+impl Dissector for PostgresDissector {
+    fn frame_length(&self, direction: Way, bytes: &[u8]) -> FrameLength {
+        if self.is_encrypted || is_tls_handshake(bytes) {
+            return FrameLength::Encrypted;
         }
-        let letter = match way {
-            Way::ToServer if !self.started => 0,
-            Way::ToWorker if self.asked && matches!(bytes.first(), Some(b'S' | b'N' | b'G')) => {
-                return Length::Whole(1);
+        let type_length = match (direction, bytes.first()) {
+            (Way::ToServer, _) if !self.has_started => 0,
+            (Way::ToWorker, Some(b'S' | b'N' | b'G')) if self.is_negotiating => {
+                return FrameLength::Bytes(1);
             }
             _ => 1,
         };
-        // The length counts itself; less than that is no frame of this protocol.
-        let size = bytes.get(letter..).and_then(|mut rest| size(&mut rest));
-        size.map_or(Length::Unknown, |size| Length::Whole(letter + size.max(4)))
+        match bytes.get(type_length..).and_then(|mut rest| size(&mut rest)) {
+            // The length includes its own four bytes, so a smaller value is invalid.
+            Some(length) => FrameLength::Bytes(type_length + length.max(4)),
+            None => FrameLength::NeedsMoreBytes,
+        }
     }
 
-    fn read(&mut self, way: Way, frame: &[u8], _known: &mut Known) -> Content {
-        let content = match way {
-            Way::ToServer if !self.started => self.first(frame),
-            Way::ToServer => self.question(frame),
-            Way::ToWorker => self.answer(frame),
-        };
-        content.unwrap_or_else(|| Content::of(OTHER))
+    fn parse(&mut self, direction: Way, frame: &[u8], _index: &mut Known) -> Option<ParsedFrame> {
+        match direction {
+            Way::ToServer if !self.has_started => self.parse_startup(frame),
+            Way::ToServer => self.session.request(*frame.first()?, frame.get(5..)?),
+            Way::ToWorker if self.is_negotiating && frame.len() == 1 => {
+                self.is_negotiating = false;
+                self.is_encrypted = frame != b"N";
+                Some(ParsedFrame::of_kind("EncryptionResponse"))
+            }
+            Way::ToWorker => Some(self.session.response(*frame.first()?, frame.get(5..)?)),
+        }
     }
 }
 
-impl Postgres {
-    /// Messages before there is a session: a code stands in the place of a version.
-    fn first(&mut self, frame: &[u8]) -> Option<Content> {
+impl PostgresDissector {
+    /// Special requests have a code where `StartupMessage` has the protocol version.
+    fn parse_startup(&mut self, frame: &[u8]) -> Option<ParsedFrame> {
         let code = u32::from_be_bytes(array(&mut frame.get(4..)?)?);
-        let name = match code {
+        let kind = match code {
             80_877_102 => "CancelRequest",
             80_877_103 => "SSLRequest",
             80_877_104 => "GSSENCRequest",
             _ => "StartupMessage",
         };
-        self.asked = matches!(name, "SSLRequest" | "GSSENCRequest");
-        self.started = name == "StartupMessage";
-        Some(Content::of(name))
-    }
-
-    fn question(&mut self, frame: &[u8]) -> Option<Content> {
-        self.session.request(*frame.first()?, frame.get(5..)?)
-    }
-
-    fn answer(&mut self, frame: &[u8]) -> Option<Content> {
-        if self.asked && frame.len() == 1 {
-            self.asked = false;
-            self.encrypted = frame != b"N";
-            return Some(Content::of("EncryptionResponse"));
-        }
-        Some(self.session.response(*frame.first()?, frame.get(5..)?))
+        self.is_negotiating = matches!(kind, "SSLRequest" | "GSSENCRequest");
+        self.has_started = kind == "StartupMessage";
+        Some(ParsedFrame::of_kind(kind))
     }
 }
 
-fn name(names: &[(u8, &'static str)], letter: u8) -> &'static str {
-    names.iter().find(|(known, _)| *known == letter).map_or(OTHER, |(_, name)| name)
+fn message_name(names: &[(u8, &'static str)], type_byte: u8) -> &'static str {
+    names.iter().find(|(byte, _)| *byte == type_byte).map_or(OTHER, |(_, name)| name)
 }

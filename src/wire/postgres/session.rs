@@ -1,19 +1,21 @@
-//! Follows the transactions of one connection: which request commits, and for which events.
+//! Tracks the transactions of one connection, to find which request commits and for which events.
 //! Clients pipeline requests, so each response is matched to its own request.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::mem::take;
 
-use super::sql::{Verb, verbs};
-use super::{ANSWERS, QUESTIONS, ids, name};
-use crate::wire::Content;
+use super::sql::{StatementKind, classify};
+use super::{CLIENT_MESSAGES, SERVER_MESSAGES, ids, message_name};
+use crate::wire::ParsedFrame;
 use crate::wire::fields::until_zero;
 
-/// Bounds on the events of a transaction, and on statements, portals and unanswered requests.
+/// Bounds the events of a transaction.
 const EVENTS_MAX: usize = 1 << 12;
+/// Bounds the numbers of prepared statements, portals and pending requests.
 const OPEN_MAX: usize = 1 << 10;
 
-/// Frames that begin or end a transaction. `A+B` answers to both names.
-pub(super) const KINDS: [&str; 11] = [
+/// Frames that begin or end a transaction. `A+B` matches both names.
+pub(super) const TRANSACTION_KINDS: [&str; 11] = [
     "Begin",
     "Commit",
     "Rollback",
@@ -29,8 +31,8 @@ pub(super) const KINDS: [&str; 11] = [
 
 #[derive(Debug, Default)]
 pub(super) struct Session {
-    statements: BTreeMap<Vec<u8>, Prepared>,
-    portals: BTreeMap<Vec<u8>, Vec<Verb>>,
+    prepared: BTreeMap<Vec<u8>, Prepared>,
+    portals: BTreeMap<Vec<u8>, Vec<StatementKind>>,
     /// Events that the open transaction has mentioned.
     events: Vec<String>,
     /// An index of `events`, which the first mention of a transaction resets.
@@ -38,174 +40,180 @@ pub(super) struct Session {
     /// Between `BEGIN` and `COMMIT`.
     in_block: bool,
     has_written: bool,
-    /// The letter of the request that started a COPY which has not ended.
-    copying: Option<u8>,
-    unanswered: VecDeque<Request>,
+    /// The type byte of the request that started the COPY in progress.
+    copy_started_by: Option<u8>,
+    pending: VecDeque<PendingRequest>,
 }
 
 #[derive(Debug, Clone, Default)]
 struct Prepared {
-    verbs: Vec<Verb>,
+    statements: Vec<StatementKind>,
     events: Vec<String>,
 }
 
 #[derive(Debug)]
-struct Request {
-    /// An `Execute` is answered by `CommandComplete`, the others by `ReadyForQuery`.
+struct PendingRequest {
+    /// An `Execute` ends with `CommandComplete`, the others with `ReadyForQuery`.
     is_execute: bool,
-    commits_implicitly: bool,
+    autocommits: bool,
     events: Vec<String>,
 }
 
 impl Session {
-    pub(super) fn request(&mut self, letter: u8, mut body: &[u8]) -> Option<Content> {
-        let plain = name(QUESTIONS, letter);
-        Some(match letter {
+    pub(super) fn request(&mut self, type_byte: u8, mut body: &[u8]) -> Option<ParsedFrame> {
+        let kind = message_name(CLIENT_MESSAGES, type_byte);
+        Some(match type_byte {
             b'Q' => self.query(until_zero(&mut body)?),
             b'P' => {
-                let (name, sql) = (until_zero(&mut body)?, until_zero(&mut body)?);
-                let events = ids::find(sql).take(EVENTS_MAX).collect();
-                remember(&mut self.statements, name, Prepared { verbs: verbs(sql), events });
-                Content::of(plain)
+                let name = until_zero(&mut body)?;
+                let sql = until_zero(&mut body)?;
+                let events = ids::find_events(sql).take(EVENTS_MAX).collect();
+                let prepared = Prepared { statements: classify(sql), events };
+                insert_bounded(&mut self.prepared, name, prepared);
+                ParsedFrame::of_kind(kind)
             }
             b'B' => {
-                let (portal, statement) = (until_zero(&mut body)?, until_zero(&mut body)?);
-                let prepared = self.statements.get(statement).cloned().unwrap_or_default();
-                remember(&mut self.portals, portal, prepared.verbs);
-                self.mention(prepared.events.into_iter().chain(ids::find(body)));
-                about(plain, &self.events)
+                let portal = until_zero(&mut body)?;
+                let name = until_zero(&mut body)?;
+                let prepared = self.prepared.get(name).cloned().unwrap_or_default();
+                insert_bounded(&mut self.portals, portal, prepared.statements);
+                self.add_events(prepared.events.into_iter().chain(ids::find_events(body)));
+                with_events(kind, &self.events)
             }
             b'E' => self.execute(until_zero(&mut body)?),
             b'd' => {
-                self.mention(ids::find(body));
-                about(plain, &self.events)
+                self.add_events(ids::find_events(body));
+                with_events(kind, &self.events)
             }
-            b'c' | b'f' => self.end_copy(letter),
+            b'c' | b'f' => self.end_copy(type_byte),
             // The server ignores a Sync during COPY.
-            b'S' if self.copying.is_none() => match self.sync() {
-                (true, events) => about("Sync+Commit", &events),
-                (false, _) => Content::of(plain),
+            b'S' if self.copy_started_by.is_none() => match self.sync() {
+                (true, events) => with_events("Sync+Commit", &events),
+                (false, _) => ParsedFrame::of_kind(kind),
             },
-            _ => Content::of(plain),
+            _ => ParsedFrame::of_kind(kind),
         })
     }
 
-    pub(super) fn response(&mut self, letter: u8, body: &[u8]) -> Content {
-        let plain = name(ANSWERS, letter);
-        match letter {
+    pub(super) fn response(&mut self, type_byte: u8, body: &[u8]) -> ParsedFrame {
+        let kind = message_name(SERVER_MESSAGES, type_byte);
+        match type_byte {
             b'C' | b'I' | b's' => {
-                let kind = match verbs(body)[..] {
-                    [Verb::Begin] => "BeginComplete",
-                    [Verb::Commit] => "CommitComplete",
-                    [Verb::Rollback] => "RollbackComplete",
-                    _ => plain,
+                let kind = match classify(body)[..] {
+                    [StatementKind::Begin] => "BeginComplete",
+                    [StatementKind::Commit] => "CommitComplete",
+                    [StatementKind::Rollback] => "RollbackComplete",
+                    _ => kind,
                 };
-                let content = about(kind, self.unanswered.front().map_or(&[], |r| &r.events));
-                self.unanswered.pop_front_if(|request| request.is_execute);
-                return content;
+                let request = self.pending.front();
+                let parsed = with_events(kind, request.map_or(&[], |request| &request.events));
+                self.pending.pop_front_if(|request| request.is_execute);
+                return parsed;
             }
             b'E' => {
-                self.copying = None;
-                match self.unanswered.iter_mut().find(|request| !request.is_execute) {
-                    Some(request) => request.commits_implicitly = false,
+                self.copy_started_by = None;
+                match self.pending.iter_mut().find(|request| !request.is_execute) {
+                    Some(request) => request.autocommits = false,
                     None => self.has_written = false,
                 }
             }
             b'Z' => {
                 // After an error the server skips every Execute up to the Sync.
-                while self.unanswered.pop_front_if(|request| request.is_execute).is_some() {}
-                let request = self.unanswered.pop_front();
-                if self.unanswered.is_empty() {
-                    if self.in_block && body == b"I" {
+                while self.pending.pop_front_if(|request| request.is_execute).is_some() {}
+                let request = self.pending.pop_front();
+                if self.pending.is_empty() {
+                    let is_idle = body == b"I";
+                    if self.in_block && is_idle {
                         self.events.clear();
                         self.has_written = false;
                     }
-                    self.in_block = body != b"I";
+                    self.in_block = !is_idle;
                 }
-                if let Some(request) = request.filter(|request| request.commits_implicitly) {
-                    return about("ReadyForQuery+CommitComplete", &request.events);
+                if let Some(request) = request.filter(|request| request.autocommits) {
+                    return with_events("ReadyForQuery+CommitComplete", &request.events);
                 }
             }
             _ => {}
         }
-        Content::of(plain)
+        ParsedFrame::of_kind(kind)
     }
 
-    fn query(&mut self, sql: &[u8]) -> Content {
-        self.mention(ids::find(sql));
-        let verbs = verbs(sql);
-        self.apply(b'Q', &verbs);
-        if self.copying.is_some() {
-            return about("Query", &self.events);
+    fn query(&mut self, sql: &[u8]) -> ParsedFrame {
+        self.add_events(ids::find_events(sql));
+        let statements = classify(sql);
+        self.apply(b'Q', &statements);
+        if self.copy_started_by.is_some() {
+            return with_events("Query", &self.events);
         }
-        let (commits_implicitly, events) = self.sync();
-        let kind = match control(&verbs) {
+        let (autocommits, events) = self.sync();
+        let kind = match transaction_control(&statements) {
             Some(kind) => kind,
-            None if commits_implicitly || verbs.contains(&Verb::Commit) => "Query+Commit",
-            None if verbs.contains(&Verb::Begin) => "Query+Begin",
+            None if autocommits || statements.contains(&StatementKind::Commit) => "Query+Commit",
+            None if statements.contains(&StatementKind::Begin) => "Query+Begin",
             None => "Query",
         };
         if matches!(kind, "Commit" | "Rollback") {
             self.events.clear();
         }
-        about(kind, &events)
+        with_events(kind, &events)
     }
 
-    fn execute(&mut self, portal: &[u8]) -> Content {
-        let verbs = self.portals.get(portal).cloned().unwrap_or_default();
-        self.apply(b'E', &verbs);
+    fn execute(&mut self, portal: &[u8]) -> ParsedFrame {
+        let statements = self.portals.get(portal).cloned().unwrap_or_default();
+        self.apply(b'E', &statements);
         let events = self.events.clone();
-        let content = about(control(&verbs).unwrap_or("Execute"), &events);
-        self.expect(Request { is_execute: true, commits_implicitly: false, events });
-        if matches!(verbs.first(), Some(Verb::Commit | Verb::Rollback)) {
+        let parsed = with_events(transaction_control(&statements).unwrap_or("Execute"), &events);
+        self.enqueue(PendingRequest { is_execute: true, autocommits: false, events });
+        if matches!(statements.first(), Some(StatementKind::Commit | StatementKind::Rollback)) {
             self.events.clear();
         }
-        content
+        parsed
     }
 
-    fn end_copy(&mut self, letter: u8) -> Content {
-        let plain = name(QUESTIONS, letter);
-        self.has_written = letter == b'c';
-        if self.copying.take() == Some(b'Q') {
-            let (commits, events) = self.sync();
-            return about(if commits { "CopyDone+Commit" } else { plain }, &events);
+    fn end_copy(&mut self, type_byte: u8) -> ParsedFrame {
+        let kind = message_name(CLIENT_MESSAGES, type_byte);
+        self.has_written = type_byte == b'c';
+        if self.copy_started_by.take() == Some(b'Q') {
+            let (autocommits, events) = self.sync();
+            return with_events(if autocommits { "CopyDone+Commit" } else { kind }, &events);
         }
-        if let Some(request) = self.unanswered.back_mut() {
+        if let Some(request) = self.pending.back_mut() {
             request.events.clone_from(&self.events);
         }
-        about(plain, &self.events)
+        with_events(kind, &self.events)
     }
 
-    fn apply(&mut self, letter: u8, verbs: &[Verb]) {
-        for verb in verbs {
-            match verb {
-                Verb::Begin => self.in_block = true,
-                Verb::Commit | Verb::Rollback => (self.in_block, self.has_written) = (false, false),
-                Verb::Write => self.has_written = true,
-                Verb::CopyIn => self.copying = Some(letter),
-                Verb::Other => {}
+    fn apply(&mut self, type_byte: u8, statements: &[StatementKind]) {
+        for statement in statements {
+            match statement {
+                StatementKind::Begin => self.in_block = true,
+                StatementKind::Commit | StatementKind::Rollback => {
+                    self.in_block = false;
+                    self.has_written = false;
+                }
+                StatementKind::Write => self.has_written = true,
+                StatementKind::CopyIn => self.copy_started_by = Some(type_byte),
+                StatementKind::Other => {}
             }
         }
     }
 
     /// Ends a query cycle. Returns whether that commits a write, and the transaction's events.
     fn sync(&mut self) -> (bool, Vec<String>) {
-        let (commits_implicitly, events) = match self.in_block {
-            true => (false, self.events.clone()),
-            false => (std::mem::take(&mut self.has_written), std::mem::take(&mut self.events)),
-        };
-        self.expect(Request { is_execute: false, commits_implicitly, events: events.clone() });
-        (commits_implicitly, events)
+        let autocommits = !self.in_block && take(&mut self.has_written);
+        let events = if self.in_block { self.events.clone() } else { take(&mut self.events) };
+        self.enqueue(PendingRequest { is_execute: false, autocommits, events: events.clone() });
+        (autocommits, events)
     }
 
-    fn expect(&mut self, request: Request) {
-        if self.unanswered.len() == OPEN_MAX {
-            self.unanswered.pop_front();
+    fn enqueue(&mut self, request: PendingRequest) {
+        if self.pending.len() == OPEN_MAX {
+            self.pending.pop_front();
         }
-        self.unanswered.push_back(request);
+        self.pending.push_back(request);
     }
 
-    fn mention(&mut self, events: impl Iterator<Item = String>) {
+    fn add_events(&mut self, events: impl Iterator<Item = String>) {
         if self.events.is_empty() {
             self.mentioned.clear();
         }
@@ -217,25 +225,26 @@ impl Session {
     }
 }
 
-/// The name of a request that only begins or ends a transaction.
-fn control(verbs: &[Verb]) -> Option<&'static str> {
-    match verbs {
-        [Verb::Begin] => Some("Begin"),
-        [Verb::Commit] | [Verb::Commit, Verb::Begin] => Some("Commit"),
-        [Verb::Rollback, ..] if !verbs.contains(&Verb::Write) => Some("Rollback"),
+/// The frame kind of a request that only begins or ends a transaction.
+fn transaction_control(statements: &[StatementKind]) -> Option<&'static str> {
+    use StatementKind::{Begin, Commit, Rollback, Write};
+    match statements {
+        [Begin] => Some("Begin"),
+        [Commit] | [Commit, Begin] => Some("Commit"),
+        [Rollback, ..] if !statements.contains(&Write) => Some("Rollback"),
         _ => None,
     }
 }
 
-fn about(kind: &str, events: &[String]) -> Content {
-    Content { events: events.to_vec(), ..Content::of(kind) }
+fn with_events(kind: &str, events: &[String]) -> ParsedFrame {
+    ParsedFrame { events: events.to_vec(), ..ParsedFrame::of_kind(kind) }
 }
 
-fn remember<T>(named: &mut BTreeMap<Vec<u8>, T>, name: &[u8], value: T) {
-    if named.len() == OPEN_MAX && !named.contains_key(name) {
-        named.pop_last();
+fn insert_bounded<T>(by_name: &mut BTreeMap<Vec<u8>, T>, name: &[u8], value: T) {
+    if by_name.len() == OPEN_MAX && !by_name.contains_key(name) {
+        by_name.pop_last();
     }
-    named.insert(name.to_vec(), value);
+    by_name.insert(name.to_vec(), value);
 }
 
 #[cfg(test)]
@@ -247,12 +256,12 @@ mod tests {
         let mut session = Session::default();
         let frames = messages.iter().filter_map(|message| {
             let bytes = message.replace('|', "\0").into_bytes();
-            let content = match bytes[0] {
+            let parsed = match bytes[0] {
                 b'>' => session.request(bytes[1], &bytes[2..])?,
                 _ => session.response(bytes[1], &bytes[2..]),
             };
-            let events = content.events.concat().replace("e-000", "");
-            (!events.is_empty()).then(|| format!("{} {events}", content.kind))
+            let events = parsed.events.concat().replace("e-000", "");
+            (!events.is_empty()).then(|| format!("{} {events}", parsed.kind))
         });
         frames.collect::<Vec<_>>().join(", ")
     }
@@ -288,7 +297,8 @@ mod tests {
 
     #[test]
     fn pipelined_transactions_keep_their_own_events() {
-        let (first, second) = (">Qcall p('e-0001')|", ">Qbegin; call p('e-0002')|");
+        let first = ">Qcall p('e-0001')|";
+        let second = ">Qbegin; call p('e-0002')|";
         assert_eq!(
             play(&[first, second, "<ZI", "<ZT", ">Qcommit|"]),
             "Query+Commit 1, Query+Begin 2, ReadyForQuery+CommitComplete 1, Commit 2"

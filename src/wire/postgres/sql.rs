@@ -1,8 +1,10 @@
 //! Splits SQL text into statements and classifies what each does to its transaction.
 
+use StatementKind::{Begin, Commit, CopyIn, Other, Rollback, Write};
+
 /// What a statement does, as far as its keywords show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verb {
+pub(super) enum StatementKind {
     Begin,
     Commit,
     Rollback,
@@ -13,25 +15,25 @@ pub(super) enum Verb {
     Other,
 }
 
-/// The verbs of all statements in a query or command tag.
-pub(super) fn verbs(sql: &[u8]) -> Vec<Verb> {
+/// Classifies each statement in a query or command tag.
+pub(super) fn classify(sql: &[u8]) -> Vec<StatementKind> {
     let sql = sql.to_ascii_uppercase();
-    let tokens = tokens(&sql);
-    let mut verbs = Vec::new();
+    let tokens = tokenize(&sql);
+    let mut kinds = Vec::new();
     for statement in tokens.split(|token| *token == b";").filter(|tokens| !tokens.is_empty()) {
-        let verb = verb(statement);
-        verbs.push(verb);
-        if matches!((verb, statement), (Verb::Commit | Verb::Rollback, [.., b"AND", b"CHAIN"])) {
-            verbs.push(Verb::Begin);
+        let kind = classify_statement(statement);
+        kinds.push(kind);
+        if matches!((kind, statement), (Commit | Rollback, [.., b"AND", b"CHAIN"])) {
+            kinds.push(Begin);
         }
     }
-    verbs
+    kinds
 }
 
 /// Whether any statement may take a table lock that waits for other transactions' writes.
 pub(super) fn changes_schema(sql: &[u8]) -> bool {
     let sql = sql.to_ascii_uppercase();
-    tokens(&sql).split(|token| *token == b";").any(|statement| {
+    tokenize(&sql).split(|token| *token == b";").any(|statement| {
         matches!(
             statement,
             [b"CREATE" | b"ALTER" | b"DROP" | b"LOCK" | b"TRUNCATE" | b"DO" | b"CALL", ..]
@@ -39,42 +41,36 @@ pub(super) fn changes_schema(sql: &[u8]) -> bool {
     })
 }
 
-fn verb(tokens: &[&[u8]]) -> Verb {
+fn classify_statement(tokens: &[&[u8]]) -> StatementKind {
     let has = |word: &str| tokens.contains(&word.as_bytes());
     match tokens {
-        [b"BEGIN", ..] | [b"START", b"TRANSACTION", ..] => Verb::Begin,
-        [b"COMMIT" | b"END", ..] => Verb::Commit,
-        [b"ROLLBACK" | b"ABORT", ..] if !has("TO") => Verb::Rollback,
-        [b"COPY", ..] if has("STDIN") => Verb::CopyIn,
-        [b"INSERT" | b"UPDATE" | b"DELETE" | b"MERGE" | b"CALL" | b"DO" | b"EXECUTE", ..] => {
-            Verb::Write
-        }
-        [b"WITH", ..] if ["INSERT", "UPDATE", "DELETE", "MERGE"].into_iter().any(has) => {
-            Verb::Write
-        }
+        [b"BEGIN", ..] | [b"START", b"TRANSACTION", ..] => Begin,
+        [b"COMMIT" | b"END", ..] => Commit,
+        [b"ROLLBACK" | b"ABORT", ..] if !has("TO") => Rollback,
+        [b"COPY", ..] if has("STDIN") => CopyIn,
+        [b"INSERT" | b"UPDATE" | b"DELETE" | b"MERGE" | b"CALL" | b"DO" | b"EXECUTE", ..] => Write,
+        [b"WITH", ..] if ["INSERT", "UPDATE", "DELETE", "MERGE"].into_iter().any(has) => Write,
         // A stored function is called as `SELECT f(…)` or `SELECT * FROM f(…)`.
-        [b"SELECT", _, b"(", ..] if !has("FROM") => Verb::Write,
-        [b"SELECT", ..] if tokens.windows(3).any(|three| matches!(three, [b"FROM", _, b"("])) => {
-            Verb::Write
-        }
-        _ => Verb::Other,
+        [b"SELECT", _, b"(", ..] if !has("FROM") => Write,
+        [b"SELECT", ..] if tokens.windows(3).any(|run| matches!(run, [b"FROM", _, b"("])) => Write,
+        _ => Other,
     }
 }
 
 /// Words, quoted strings, `;` and `(`, without comments.
-fn tokens(mut sql: &[u8]) -> Vec<&[u8]> {
+fn tokenize(mut sql: &[u8]) -> Vec<&[u8]> {
     let in_word =
         |byte: &&u8| byte.is_ascii_alphanumeric() || b"_.$".contains(byte) || **byte > 127;
     let mut tokens = Vec::new();
     while let Some(first) = sql.first() {
         let (length, is_token) = match sql {
-            [b'-', b'-', ..] => (end_of(sql, 2, b"\n"), false),
+            [b'-', b'-', ..] => (index_after(sql, 2, b"\n"), false),
             [b'/', b'*', ..] => (comment_length(sql), false),
             [b'E', b'\'', ..] => (escape_string_length(sql), true),
-            [b'\'' | b'"', ..] => (end_of(sql, 1, &[*first]), true),
+            [b'\'' | b'"', ..] => (index_after(sql, 1, &[*first]), true),
             [b'$', next, ..] if !next.is_ascii_digit() => {
-                let tag = &sql[..end_of(sql, 1, b"$")];
-                (end_of(sql, tag.len(), tag), true)
+                let tag = &sql[..index_after(sql, 1, b"$")];
+                (index_after(sql, tag.len(), tag), true)
             }
             _ if in_word(&first) => (sql.iter().take_while(in_word).count(), true),
             _ => (1, b";(".contains(first)),
@@ -87,31 +83,32 @@ fn tokens(mut sql: &[u8]) -> Vec<&[u8]> {
 }
 
 /// The index after the next `delimiter`, or the end of the text.
-fn end_of(sql: &[u8], from: usize, delimiter: &[u8]) -> usize {
-    let found = sql[from..].windows(delimiter.len()).position(|window| window == delimiter);
-    found.map_or(sql.len(), |at| from + at + delimiter.len())
+fn index_after(sql: &[u8], from: usize, delimiter: &[u8]) -> usize {
+    let distance = sql[from..].windows(delimiter.len()).position(|window| window == delimiter);
+    distance.map_or(sql.len(), |distance| from + distance + delimiter.len())
 }
 
 /// Block comments nest in PostgreSQL.
 fn comment_length(sql: &[u8]) -> usize {
-    let (mut at, mut depth) = (2, 1);
-    while depth > 0 && at < sql.len() {
-        (at, depth) = match sql[at..] {
-            [b'/', b'*', ..] => (at + 2, depth + 1),
-            [b'*', b'/', ..] => (at + 2, depth - 1),
-            _ => (at + 1, depth),
+    let mut length = 2;
+    let mut depth = 1;
+    while depth > 0 && length < sql.len() {
+        (length, depth) = match sql[length..] {
+            [b'/', b'*', ..] => (length + 2, depth + 1),
+            [b'*', b'/', ..] => (length + 2, depth - 1),
+            _ => (length + 1, depth),
         };
     }
-    at
+    length
 }
 
 fn escape_string_length(sql: &[u8]) -> usize {
-    let mut at = 2;
+    let mut length = 2;
     loop {
-        at += match sql[at..] {
-            [] => return at,
+        length += match sql[length..] {
+            [] => return length,
             [b'\\', _, ..] | [b'\'', b'\'', ..] => 2,
-            [b'\'', ..] => return at + 1,
+            [b'\'', ..] => return length + 1,
             _ => 1,
         };
     }
@@ -119,10 +116,9 @@ fn escape_string_length(sql: &[u8]) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::Verb::{Begin, Commit, CopyIn, Other, Rollback, Write};
     use super::*;
 
-    const CASES: &[(&str, &[Verb])] = &[
+    const CASES: &[(&str, &[StatementKind])] = &[
         ("/* a /* nested; */ b */ commit", &[Commit]),
         ("-- it's a comment\nEND;", &[Commit]),
         ("begin; insert into t values ('a;commit'); commit;", &[Begin, Write, Commit]),
@@ -140,7 +136,7 @@ mod tests {
     #[test]
     fn statements_are_classified() {
         for (sql, expected) in CASES {
-            assert_eq!(verbs(sql.as_bytes()), *expected, "{sql}");
+            assert_eq!(classify(sql.as_bytes()), *expected, "{sql}");
         }
     }
 
@@ -154,7 +150,7 @@ mod tests {
     fn truncated_text_has_no_extra_statements() {
         for (sql, expected) in CASES {
             for end in 0..sql.len() {
-                assert!(verbs(&sql.as_bytes()[..end]).len() <= expected.len(), "{sql} at {end}");
+                assert!(classify(&sql.as_bytes()[..end]).len() <= expected.len(), "{sql} at {end}");
             }
         }
     }

@@ -1,15 +1,14 @@
-//! The inside of a Pulsar batch: a size, a SingleMessageMetadata, a payload, and so on.
-//! The uncompressed payload of an entry comes in; its messages come out, or nothing.
-//! It must never read past a length, nor accept a batch that its messages do not fill.
+//! Splits the uncompressed payload of a Pulsar batch into messages. Each message is a length, a
+//! `SingleMessageMetadata` and a payload.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::super::fields::{size, take, text};
 use super::protobuf::{fields, key_value, number, pieces};
 use crate::names::Properties;
+use crate::wire::fields::{size, take, text};
 
-/// One message of a batch, or of an entry of its own.
+/// One message of a batch, or the only message of an unbatched entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InBatch<'a> {
     pub properties: Properties,
@@ -18,37 +17,34 @@ pub struct InBatch<'a> {
     pub payload: &'a [u8],
 }
 
-/// Fields of `SingleMessageMetadata` in PulsarApi.proto.
+// Fields of `SingleMessageMetadata` in PulsarApi.proto.
 const PROPERTY: u64 = 1;
 const PARTITION_KEY: u64 = 2;
 const PAYLOAD_SIZE: u64 = 3;
 const EVENT_TIME: u64 = 5;
 const KEY_IS_BASE64: u64 = 6;
 
-/// Takes `count` messages out of a batch; `None` if it is anything else than exactly these.
+/// Returns `None` unless `bytes` holds exactly `count` messages.
 pub fn batch(bytes: &[u8], count: usize) -> Option<Vec<InBatch<'_>>> {
     let mut rest = bytes;
     let mut messages = Vec::new();
     for _ in 0..count {
-        let size = size(&mut rest)?;
-        let metadata = take(&mut rest, size)?;
-        let (mut message, payload_size) = single(metadata)?;
-        message.payload = take(&mut rest, payload_size)?;
-        messages.push(message);
+        messages.push(take_message(&mut rest)?);
     }
     rest.is_empty().then_some(messages)
 }
 
-fn single(bytes: &[u8]) -> Option<(InBatch<'static>, usize)> {
-    let fields = fields(bytes)?;
-    let properties = pieces(&fields, PROPERTY).map(key_value).collect::<Option<_>>()?;
-    let is_base64 = number(&fields, KEY_IS_BASE64) == Some(1);
-    let key = pieces(&fields, PARTITION_KEY).last().map(|key| plain_key(text(key), is_base64));
-    let payload_size = usize::try_from(number(&fields, PAYLOAD_SIZE)?).ok()?;
-    // Its default, 0, stands for none.
-    let event_time = number(&fields, EVENT_TIME).filter(|time| *time > 0);
+fn take_message<'a>(bytes: &mut &'a [u8]) -> Option<InBatch<'a>> {
+    let metadata_length = size(bytes)?;
+    let metadata = fields(take(bytes, metadata_length)?)?;
+    let properties = pieces(&metadata, PROPERTY).map(key_value).collect::<Option<_>>()?;
+    let is_base64 = number(&metadata, KEY_IS_BASE64) == Some(1);
+    let key = pieces(&metadata, PARTITION_KEY).last().map(|key| plain_key(text(key), is_base64));
+    // The default, 0, means that there is no event time.
+    let event_time = number(&metadata, EVENT_TIME).filter(|time| *time > 0);
     let event_time_ms = event_time.and_then(|time| i64::try_from(time).ok());
-    Some((InBatch { properties, key, event_time_ms, payload: &[] }, payload_size))
+    let payload_length = usize::try_from(number(&metadata, PAYLOAD_SIZE)?).ok()?;
+    Some(InBatch { properties, key, event_time_ms, payload: take(bytes, payload_length)? })
 }
 
 /// Clients send a key of bytes as base64. It stays encoded unless the bytes are text, so that
@@ -88,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn another_count_or_length_is_refused() {
+    fn a_wrong_count_or_length_is_rejected() {
         let bytes = recorded();
         assert!(batch(&bytes, 0).is_none());
         assert!(batch(&bytes, 2).is_none());
@@ -96,12 +92,12 @@ mod tests {
         assert!(batch(&[&bytes[..], b"x"].concat(), 1).is_none());
         assert!(batch(&[0, 0, 0, 0], 1).is_none(), "without a payload size");
         assert!(batch(&[0xff; 64], 1).is_none());
-        assert!(batch(&[0, 0, 0, 2, 0x18, 0xff], 1).is_none(), "an endless number");
+        assert!(batch(&[0, 0, 0, 2, 0x18, 0xff], 1).is_none(), "an unterminated varint");
     }
 
     proptest! {
         #[test]
-        fn no_bytes_make_it_fall(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn arbitrary_bytes_cause_no_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             let _ = batch(&bytes, 3);
             let mut framed = u32::try_from(bytes.len()).unwrap().to_be_bytes().to_vec();
             framed.extend(bytes);

@@ -1,6 +1,5 @@
-//! Names of Pulsar's commands, and where each has the id by which its answer is known.
-//! A number of `BaseCommand.Type` (PulsarApi.proto) comes in; name and field number come out.
-//! It must never give two commands one name.
+//! The names of Pulsar's command types (`BaseCommand.Type` in PulsarApi.proto), and the field that
+//! pairs each request with its response.
 
 pub const SUBSCRIBE: u64 = 4;
 pub const PRODUCER: u64 = 5;
@@ -17,12 +16,12 @@ pub const LOOKUP: u64 = 23;
 pub const LOOKUP_RESPONSE: u64 = 24;
 pub const ACK_RESPONSE: u64 = 38;
 
-/// Behind the last type that has a name.
+/// One more than the highest type that has a name.
 pub const END: u64 = 82;
 
-/// The name of a command, and the field with its sequence id or request id (0: it has none).
-pub fn name(kind: u64) -> Option<(&'static str, u64)> {
-    Some(match kind {
+/// A command's unique name, and the number of its sequence id or request id field (0 if none).
+pub fn name(command_type: u64) -> Option<(&'static str, u64)> {
+    Some(match command_type {
         2 => ("Connect", 0),
         3 => ("Connected", 0),
         SUBSCRIBE => ("Subscribe", 5),
@@ -81,13 +80,13 @@ pub fn name(kind: u64) -> Option<(&'static str, u64)> {
         66 => ("WatchTopicUpdate", 0),
         67 => ("WatchTopicListClose", 1),
         68 => ("TopicMigrated", 0),
-        _ => return added_in_pulsar_5(kind),
+        _ => return added_in_pulsar_5(command_type),
     })
 }
 
 /// Watches have a session id, which does not pair a request with one response.
-fn added_in_pulsar_5(kind: u64) -> Option<(&'static str, u64)> {
-    Some(match kind {
+fn added_in_pulsar_5(command_type: u64) -> Option<(&'static str, u64)> {
+    Some(match command_type {
         70 => ("ScalableTopicLookup", 0),
         71 => ("ScalableTopicUpdate", 0),
         72 => ("ScalableTopicClose", 0),

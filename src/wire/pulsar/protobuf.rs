@@ -1,35 +1,33 @@
-//! The wire format of protocol buffers, as far as a few fields of a message need it.
-//! The bytes of a message come in and its fields come out, with their numbers; or the other way.
-//! It must never take a field for another one, nor go on behind something malformed.
+//! A minimal Protocol Buffers reader and writer, which needs no schema.
 
-use super::super::fields::{take, text, varint};
+use crate::wire::fields::{take, text, varint};
 
-/// A field's value. Numbers of fixed width are skipped: nothing that is looked at has one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Value<'a> {
     Number(u64),
     Bytes(&'a [u8]),
+    /// A fixed-width number. Its value is dropped, because no field of interest has this type.
     Fixed,
 }
 
-/// All fields of a message in the order of the wire; `None` if it is malformed anywhere.
+/// A message's field numbers and values, in wire order. Returns `None` if any field is malformed.
 pub fn fields(mut bytes: &[u8]) -> Option<Vec<(u64, Value<'_>)>> {
-    let mut fields = Vec::new();
+    let mut decoded = Vec::new();
     while !bytes.is_empty() {
-        fields.push(field(&mut bytes)?);
+        decoded.push(take_field(&mut bytes)?);
     }
-    Some(fields)
+    Some(decoded)
 }
 
-/// One field; groups (wire types 3 and 4) do not occur.
-fn field<'a>(bytes: &mut &'a [u8]) -> Option<(u64, Value<'a>)> {
+/// Pulsar does not use groups (wire types 3 and 4).
+fn take_field<'a>(bytes: &mut &'a [u8]) -> Option<(u64, Value<'a>)> {
     let tag = varint(bytes)?;
     let value = match tag & 7 {
         0 => Value::Number(varint(bytes)?),
         1 => take(bytes, 8).map(|_| Value::Fixed)?,
         2 => {
-            let size = usize::try_from(varint(bytes)?).ok()?;
-            Value::Bytes(take(bytes, size)?)
+            let length = usize::try_from(varint(bytes)?).ok()?;
+            Value::Bytes(take(bytes, length)?)
         }
         5 => take(bytes, 4).map(|_| Value::Fixed)?,
         _ => return None,
@@ -37,47 +35,47 @@ fn field<'a>(bytes: &mut &'a [u8]) -> Option<(u64, Value<'a>)> {
     Some((tag >> 3, value))
 }
 
-/// The last number with this field number, which is the one that counts.
+/// The value of a varint field. If the field is repeated, the last value wins.
 pub fn number(fields: &[(u64, Value<'_>)], wanted: u64) -> Option<u64> {
-    fields.iter().rev().find_map(|(number, value)| match value {
-        Value::Number(value) if *number == wanted => Some(*value),
+    fields.iter().rev().find_map(|(field, value)| match value {
+        Value::Number(value) if *field == wanted => Some(*value),
         _ => None,
     })
 }
 
-/// All pieces of bytes with this field number: texts and messages.
+/// Every value of a length-delimited field: strings, bytes or nested messages.
 pub fn pieces<'a>(fields: &[(u64, Value<'a>)], wanted: u64) -> impl Iterator<Item = &'a [u8]> {
-    fields.iter().filter_map(move |(number, value)| match value {
-        Value::Bytes(bytes) if *number == wanted => Some(*bytes),
+    fields.iter().filter_map(move |(field, value)| match value {
+        Value::Bytes(bytes) if *field == wanted => Some(*bytes),
         _ => None,
     })
 }
 
-/// A `KeyValue`.
+/// Decodes Pulsar's `KeyValue` message.
 pub fn key_value(bytes: &[u8]) -> Option<(String, String)> {
-    let fields = fields(bytes)?;
-    let piece = |number| pieces(&fields, number).last().map(text);
-    Some((piece(1)?, piece(2)?))
+    let pair = fields(bytes)?;
+    let string = |field| pieces(&pair, field).last().map(text);
+    Some((string(1)?, string(2)?))
 }
 
-/// A message with these fields. None of them has a fixed width.
+/// Encodes a message. Fixed-width fields are left out.
 pub fn message(fields: &[(u64, Value<'_>)]) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    let mut encoded = Vec::new();
     for (field, value) in fields {
         match value {
             Value::Number(number) => {
-                write_varint(&mut bytes, field << 3);
-                write_varint(&mut bytes, *number);
+                write_varint(&mut encoded, field << 3);
+                write_varint(&mut encoded, *number);
             }
-            Value::Bytes(piece) => {
-                write_varint(&mut bytes, field << 3 | 2);
-                write_varint(&mut bytes, piece.len() as u64);
-                bytes.extend_from_slice(piece);
+            Value::Bytes(bytes) => {
+                write_varint(&mut encoded, field << 3 | 2);
+                write_varint(&mut encoded, bytes.len() as u64);
+                encoded.extend_from_slice(bytes);
             }
             Value::Fixed => {}
         }
     }
-    bytes
+    encoded
 }
 
 fn write_varint(bytes: &mut Vec<u8>, mut number: u64) {
