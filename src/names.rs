@@ -1,6 +1,5 @@
-//! The words every other module shares: brokers, points, event sets, positions, outcomes.
-//! It takes text and gives closed enums, so that YAML, histories and reports spell them alike.
-//! It must never import another module of this crate, nor know a clock, a file or a network.
+//! Types that every module shares, such as brokers, failpoints, positions and outcomes, so that
+//! suites, histories and reports spell them alike. This lowest layer does no I/O.
 
 pub(crate) mod encoding;
 pub mod event_id;
@@ -16,7 +15,7 @@ use std::str::FromStr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Properties of a message by name (Pulsar properties, Kafka headers), as text.
+/// A message's Kafka headers or Pulsar properties.
 pub type Properties = BTreeMap<String, String>;
 
 /// A message broker that `ackproof` can start and observe.
@@ -60,6 +59,7 @@ impl From<BrokerKind> for ServerKind {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "Point")]
 pub enum Point {
     /// The client has delivered the message to the handler, and processing has not started.
     Received,
@@ -86,16 +86,16 @@ pub enum Point {
 }
 
 impl Point {
-    /// Whether the effect of an event is not committed yet when a consumer is here.
+    /// Whether the event's effect is still uncommitted at this failpoint.
     pub fn is_before_commit(self) -> bool {
         matches!(self, Self::Received | Self::BeforeEffect | Self::InTransaction)
     }
 
-    /// The point that the worker itself has to be armed with.
+    /// The failpoint at which the worker itself pauses.
     pub fn armed_as(self) -> Self {
         match self {
             Self::AckVisible => Self::AckReturned,
-            other => other,
+            _ => self,
         }
     }
 }
@@ -121,12 +121,12 @@ pub enum Role {
 }
 
 impl Role {
-    /// Whether it is given the workload, and has come to an end when that is done.
+    /// Whether the worker is given the workload, and finishes when that is done.
     pub fn has_workload(self) -> bool {
         matches!(self, Self::Producer | Self::Application)
     }
 
-    /// Whether it is on the side that publishes: one client can play that side for all others.
+    /// Whether the role is on the publishing side, which can use a different client from the rest.
     pub fn publishes(self) -> bool {
         matches!(self, Self::Producer | Self::Application | Self::Relay)
     }
@@ -149,7 +149,7 @@ pub enum RowStatus {
 }
 
 impl RowStatus {
-    /// Whether a relay will still publish it.
+    /// Whether a relay will still publish the row.
     pub fn waits(self) -> bool {
         matches!(self, Self::Pending | Self::Failed)
     }
@@ -224,6 +224,7 @@ pub enum EventSet {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "Grade")]
 pub enum Grade {
     /// Self-reported by a worker, with no independent evidence.
     Claimed,
@@ -320,19 +321,19 @@ pub enum Level {
     Informational,
 }
 
-/// Regular expression of a name in suites, for schemas; `suite::vocabulary::is_id` is the rule.
+/// The pattern of an id in the JSON Schemas. `suite::vocabulary::is_id` does the validation.
 pub const ID_PATTERN: &str = "^[a-z][a-z0-9_-]{0,59}$";
 
-/// The wire name of a closed enum (its serde name), for messages and reports.
+/// The serialised name of an enum variant, for messages and reports.
 pub fn wire_name<T: Serialize>(value: &T) -> String {
     match serde_json::to_value(value) {
         Ok(serde_json::Value::String(name)) => name,
-        Ok(other) => other.to_string(),
+        Ok(json) => json.to_string(),
         Err(_) => String::from("?"),
     }
 }
 
-macro_rules! display_by_wire_name {
+macro_rules! display_as_serialized {
     ($($kind:ty),+) => {$(
         impl fmt::Display for $kind {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -341,7 +342,7 @@ macro_rules! display_by_wire_name {
         }
     )+};
 }
-display_by_wire_name!(
+display_as_serialized!(
     BrokerKind,
     ServerKind,
     Point,
@@ -357,15 +358,16 @@ display_by_wire_name!(
     RowStatus
 );
 
-/// One place in one topic's log: `topic/partition@offset` or `topic/ledger:entry[:batch]`.
+/// A message's position: `topic/partition@offset` or `topic/ledger:entry[:batch]`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
     /// Physical topic name, without a scheme or partition suffix.
     pub topic: String,
+    /// The position within the topic.
     pub place: Place,
 }
 
-/// The broker's own coordinates inside a topic.
+/// A Kafka partition and offset, or a Pulsar message id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Place {
     Offset { partition: i32, offset: i64 },
@@ -388,7 +390,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// A text that is no position; the worker that sent it breaks the protocol.
+/// A malformed position. A worker that sends one violates the protocol.
 #[derive(Debug, thiserror::Error)]
 #[error("invalid position '{0}': expected topic/partition@offset or topic/ledger:entry[:batch]")]
 pub struct BadPosition(String);
@@ -397,14 +399,14 @@ impl FromStr for Position {
     type Err = BadPosition;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let bad = || BadPosition(text.chars().take(120).collect());
-        let (topic, place) = text.rsplit_once('/').ok_or_else(bad)?;
-        let place = parse_place(place).ok_or_else(bad)?;
+        let invalid = || BadPosition(text.chars().take(120).collect());
+        let (topic, coordinates) = text.rsplit_once('/').ok_or_else(invalid)?;
+        let place = parse_coordinates(coordinates).ok_or_else(invalid)?;
         Ok(Self { topic: topic.to_owned(), place })
     }
 }
 
-fn parse_place(text: &str) -> Option<Place> {
+fn parse_coordinates(text: &str) -> Option<Place> {
     if let Some((partition, offset)) = text.split_once('@') {
         return Some(Place::Offset {
             partition: partition.parse().ok()?,
@@ -431,11 +433,11 @@ impl<'de> Deserialize<'de> for Position {
     }
 }
 
-/// Whatever message gives a statement to the database: `Query` or `Bind`, as the client has it.
+/// An alias for the frames that send a statement or its data to PostgreSQL.
 pub const STATEMENT: &str = "Statement";
 
-/// Whether a frame of this kind is meant by a name.
-/// A kind such as `Query+Commit` answers to each of its parts.
+/// Whether a frame kind matches a name or an alias. A compound kind such as `Query+Commit` also
+/// matches each of its parts.
 pub fn goes_by(kind: &str, name: &str) -> bool {
     let aliases: &[&str] = match name {
         STATEMENT => &["Query", "Bind", "CopyData"],
@@ -466,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_position_is_refused() {
+    fn malformed_positions_are_rejected() {
         for text in ["", "orders", "orders/x@1", "orders/1", "orders/1:2:3:4"] {
             assert!(text.parse::<Position>().is_err(), "{text}");
         }

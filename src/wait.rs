@@ -1,65 +1,62 @@
-//! The one way to wait: a named condition, a deadline, and what was last seen when it ran out.
-//! A probe comes in and is asked again and again; its value or a `WaitError` comes out.
-//! It must never be used to let time pass: whoever waits names what must become true.
+//! Polls for a condition until a deadline. A timeout names the condition and the last observation.
 
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How many times as long as its limit something may take that goes forward all the time.
+/// Progress can extend a deadline to this multiple of its original limit.
 pub const SLOWEST: u32 = 3;
 
-/// Whole milliseconds, as histories and reports have them.
+/// Whole milliseconds, the unit of histories and reports.
 pub fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// When something is given up. It moves away while things go forward: a busy machine is slow, but
-/// what has stopped for half the limit will not come.
+/// A deadline that progress extends, because a busy machine is slow. Work that makes no progress
+/// for half the limit counts as stuck.
 #[derive(Debug, Clone)]
 pub struct Deadline {
     at: Arc<Mutex<Instant>>,
-    patience: Duration,
-    last: Instant,
+    /// The time that is granted after each sign of progress.
+    extension: Duration,
+    hard_limit: Instant,
 }
 
 impl Deadline {
-    /// Given up after `limit`, or up to [`SLOWEST`] times as late.
+    /// Expires after `limit`, unless it is extended.
     pub fn within(limit: Duration) -> Self {
         let now = Instant::now();
         let at = Arc::new(Mutex::new(now + limit));
-        Self { at, patience: limit / 2, last: now + limit * SLOWEST }
+        Self { at, extension: limit / 2, hard_limit: now + limit * SLOWEST }
     }
 
-    /// Something has come nearer to its end.
     pub fn went_forward(&self) {
         let mut at = self.at.lock().unwrap_or_else(PoisonError::into_inner);
-        *at = (Instant::now() + self.patience).clamp(*at, self.last);
+        *at = (Instant::now() + self.extension).clamp(*at, self.hard_limit);
     }
 
-    /// The moment, as things stand.
+    /// The current expiry time.
     pub fn at(&self) -> Instant {
         *self.at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether it can move no further: what is given up now was not still.
+    /// Whether it cannot be extended further. A timeout then means slow work, not stuck work.
     pub fn is_last(&self) -> bool {
-        self.at() == self.last
+        self.at() == self.hard_limit
     }
 }
 
 impl From<Instant> for Deadline {
     fn from(at: Instant) -> Self {
-        Self { at: Arc::new(Mutex::new(at)), patience: Duration::ZERO, last: at }
+        Self { at: Arc::new(Mutex::new(at)), extension: Duration::ZERO, hard_limit: at }
     }
 }
 
-/// What a probe saw.
+/// The result of checking a condition once.
 #[derive(Debug)]
 pub enum Seen<T> {
-    /// The condition holds.
     Done(T),
-    /// It does not hold yet; what was seen instead, for the error.
+    /// Describes the current state, for the timeout error.
     NotYet(String),
 }
 
@@ -70,59 +67,57 @@ impl Seen<()> {
     }
 }
 
-/// A condition that did not become true in time.
+/// A condition did not become true in time.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("waited {} ms for {what}; last seen: {last_seen}", waited.as_millis())]
 pub struct WaitError {
+    /// Describes the condition.
     pub what: String,
     pub waited: Duration,
     pub last_seen: String,
 }
 
-/// Asks `probe` every `every` until it says `Done`, at most until `deadline`; it is always asked at
-/// least once, and once more at the deadline. A probe that hangs is cut off at the deadline.
-///
-/// # Errors
-/// When the deadline passes; the error says what was last seen.
+/// Calls `poll` at each interval until it returns `Done` or the deadline passes. It is called at
+/// least once, and once more at the deadline. A call that hangs is cancelled at the deadline.
 pub async fn until<T, F, Fut>(
-    what: &str,
+    condition: &str,
     deadline: impl Into<Deadline>,
-    every: Duration,
-    mut probe: F,
+    interval: Duration,
+    mut poll: F,
 ) -> Result<T, WaitError>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Seen<T>>,
 {
-    let (deadline, started) = (deadline.into(), Instant::now());
+    let deadline: Deadline = deadline.into();
+    let started = Instant::now();
     let mut last_seen = String::from("nothing (the first poll did not return)");
     let error = |last_seen: String| WaitError {
-        what: what.to_owned(),
+        what: condition.to_owned(),
         waited: started.elapsed(),
         last_seen,
     };
     loop {
-        // A look may begin just before the deadline; it gets a moment to return.
-        let patience = deadline.at().saturating_duration_since(Instant::now()) + every;
-        match tokio::time::timeout(patience, probe()).await {
+        // A poll may start just before the deadline, so it gets one more interval to return.
+        let timeout = deadline.at().saturating_duration_since(Instant::now()) + interval;
+        match tokio::time::timeout(timeout, poll()).await {
             Ok(Seen::Done(value)) => return Ok(value),
-            Ok(Seen::NotYet(seen)) => last_seen = seen,
+            Ok(Seen::NotYet(state)) => last_seen = state,
             Err(_) => return Err(error(format!("{last_seen} (a later poll did not return)"))),
         }
         if Instant::now() >= deadline.at() {
             return Err(error(last_seen));
         }
-        tokio::time::sleep(every).await;
+        tokio::time::sleep(interval).await;
     }
 }
 
-/// Lets time pass, for a fault that is a length of time (a link that is late, or down for a while),
-/// or before another try of what has just failed. Nothing becomes true by it.
-pub async fn late(until: Instant) {
-    tokio::time::sleep_until(until.into()).await;
+/// Sleeps for a fault that has a duration, or before a retry. To wait for a condition, use `until`.
+pub async fn late(end: Instant) {
+    tokio::time::sleep_until(end.into()).await;
 }
 
-/// One period of a clock that measures the runner itself (the health track); it waits for nothing.
+/// Blocks the thread. Used only to measure the runner's own scheduling delay.
 pub fn tick(period: Duration) {
     std::thread::sleep(period);
 }
@@ -132,19 +127,19 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_value_comes_out_once_the_condition_holds() {
-        let mut looks = 0;
-        let value = until("three looks", soon(), Duration::from_millis(1), || {
-            looks += 1;
-            let seen = if looks < 3 { Seen::NotYet(format!("{looks}")) } else { Seen::Done(looks) };
-            async move { seen }
+    async fn the_value_is_returned_once_the_condition_is_true() {
+        let mut polls = 0_u32;
+        let value = until("three polls", soon(), Duration::from_millis(1), || {
+            polls += 1;
+            let state = if polls < 3 { Seen::NotYet(polls.to_string()) } else { Seen::Done(polls) };
+            async move { state }
         })
         .await;
         assert_eq!(value.expect("reached"), 3);
     }
 
     #[tokio::test]
-    async fn the_error_says_what_was_last_seen() {
+    async fn a_timeout_reports_the_last_observation() {
         let error = until("rain", Instant::now(), Duration::from_millis(1), || async {
             Seen::<()>::NotYet(String::from("sun"))
         })
@@ -154,7 +149,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_probe_that_hangs_is_cut_off() {
+    async fn a_poll_that_hangs_is_cancelled() {
         let error = until("an answer", Instant::now(), Duration::from_millis(1), || {
             std::future::pending::<Seen<()>>()
         })
@@ -164,18 +159,18 @@ mod tests {
     }
 
     #[test]
-    fn a_deadline_moves_away_while_things_go_forward_and_not_without_end() {
+    fn progress_extends_a_deadline_up_to_its_hard_limit() {
         let deadline = Deadline::within(Duration::from_secs(60));
         let first = deadline.at();
         deadline.went_forward();
         assert_eq!(deadline.at(), first, "half a limit from now is earlier");
-        let late = Deadline::within(Duration::ZERO);
-        let late = Deadline { patience: Duration::from_secs(30), last: first, ..late };
-        late.went_forward();
-        assert!(late.at() > Instant::now() && !late.is_last());
-        let late = Deadline { patience: Duration::from_secs(90), ..late };
-        late.went_forward();
-        assert!(late.is_last() && late.at() == first);
+        let due = Deadline::within(Duration::ZERO);
+        let due = Deadline { extension: Duration::from_secs(30), hard_limit: first, ..due };
+        due.went_forward();
+        assert!(due.at() > Instant::now() && !due.is_last());
+        let due = Deadline { extension: Duration::from_secs(90), ..due };
+        due.went_forward();
+        assert!(due.is_last() && due.at() == first);
     }
 
     fn soon() -> Instant {

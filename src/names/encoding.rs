@@ -5,16 +5,16 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 /// Decodes UTF-8, UTF-16 or Windows-1252 and removes the byte order mark. Line endings are kept.
 /// The error gives the problem and the fix; the caller adds the file name.
 pub(crate) fn decode(bytes: &[u8]) -> Result<String, String> {
-    let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or_else(|| (detect(bytes), 0));
-    let (text, malformed) = encoding.decode_without_bom_handling(&bytes[mark..]);
-    let (found, problem) = if malformed {
+    let (encoding, bom_length) = Encoding::for_bom(bytes).unwrap_or_else(|| (detect(bytes), 0));
+    let (text, malformed) = encoding.decode_without_bom_handling(&bytes[bom_length..]);
+    let (bad_char, problem) = if malformed {
         (char::REPLACEMENT_CHARACTER, format!("invalid {}", encoding.name()))
     } else if text.contains('\0') {
         ('\0', "NUL character (binary data or UTF-32)".to_owned())
     } else {
         return Ok(text.trim_start_matches('\u{feff}').to_owned());
     };
-    let line = 1 + text.chars().take_while(|&c| c != found).filter(|&c| c == '\n').count();
+    let line = 1 + text.chars().take_while(|&c| c != bad_char).filter(|&c| c == '\n').count();
     Err(format!("{problem} on line {line}: save the file as UTF-8 text"))
 }
 

@@ -1,14 +1,13 @@
-//! Ids of events, and two other forms that applications have for ids: an integer and a UUID.
-//! The number of an event comes in and its id comes out, or a value of a database and its event.
-//! It must never take an ordinary value for an id: both forms begin as nothing else does.
+//! Converts between an event's ordinal and the three forms of its id: text, integer and UUID.
+//! Integers and UUIDs have unusual prefixes, so that an ordinary value is not mistaken for an id.
 
-/// What is added to an event's number: it fits PostgreSQL's `integer`. The trigger of the audit
-/// trail (`fixtures/schema/service_audit.sql`) knows this beginning, and the next one.
-const INTEGERS: u32 = 1_770_000_000;
-/// Behind it are twelve digits.
-const UUIDS: &str = "e7e17000-0000-4000-8000-";
+/// Keeps ids within PostgreSQL's `integer`. The audit trigger in
+/// `fixtures/schema/service_audit.sql` also depends on this value and on `UUID_PREFIX`.
+const INTEGER_BASE: u32 = 1_770_000_000;
+/// Followed by the ordinal, as twelve digits.
+const UUID_PREFIX: &str = "e7e17000-0000-4000-8000-";
 
-/// The id of the n-th event, from 1.
+/// Ordinals start at 1.
 pub fn event_id(ordinal: u32) -> String {
     format!("e-{ordinal:04}")
 }
@@ -16,46 +15,45 @@ pub fn event_id(ordinal: u32) -> String {
 /// The inverse of [`event_id`], for the ordinals that a workload can have.
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) fn ordinal_of(id: &str) -> Option<u32> {
-    let digits = id.strip_prefix("e-").filter(|own| own.bytes().all(|b| b.is_ascii_digit()))?;
+    let digits = id.strip_prefix("e-").filter(|rest| rest.bytes().all(|b| b.is_ascii_digit()))?;
     match (digits.len(), digits.starts_with('0')) {
         (4, _) | (5..=7, false) => digits.parse().ok().filter(|ordinal| *ordinal > 0),
         _ => None,
     }
 }
 
-/// The same for who wants an integer.
 pub fn event_integer(ordinal: u32) -> String {
-    (INTEGERS + ordinal).to_string()
+    (INTEGER_BASE + ordinal).to_string()
 }
 
-/// The same for who wants a UUID.
 pub fn event_uuid(ordinal: u32) -> String {
-    format!("{UUIDS}{ordinal:012}")
+    format!("{UUID_PREFIX}{ordinal:012}")
 }
 
-/// The id of the event that a value means, as a text or in the binary form that PostgreSQL's
-/// clients send; none if it is neither an integer nor a UUID of an event.
+/// Converts an event's integer or UUID, in PostgreSQL's text or binary format, to its text id.
 pub fn event_meant(value: &[u8]) -> Option<String> {
     let ordinal = match *value {
-        [a, b, c, d] | [0, 0, 0, 0, a, b, c, d] => of_integer(u32::from_be_bytes([a, b, c, d])),
+        [a, b, c, d] | [0, 0, 0, 0, a, b, c, d] => {
+            integer_ordinal(u32::from_be_bytes([a, b, c, d]))
+        }
         _ if value.len() == 16 => {
             let digits: String = value.iter().map(|byte| format!("{byte:02x}")).collect();
-            digits.strip_prefix(&UUIDS[..8])?[12..].parse().ok()
+            digits.strip_prefix(&UUID_PREFIX[..8])?[12..].parse().ok()
         }
         _ => {
             let text = std::str::from_utf8(value).ok()?;
-            match text.strip_prefix(UUIDS) {
+            match text.strip_prefix(UUID_PREFIX) {
                 Some(digits) if digits.len() == 12 => digits.parse().ok(),
-                _ => of_integer(text.parse().ok()?),
+                _ => integer_ordinal(text.parse().ok()?),
             }
         }
     };
     ordinal.filter(|ordinal| *ordinal > 0).map(event_id)
 }
 
-fn of_integer(value: u32) -> Option<u32> {
-    let plain = value.checked_sub(INTEGERS).filter(|ordinal| *ordinal < 10_000_000);
-    plain.or_else(|| super::id_scope::of_integer(value))
+fn integer_ordinal(value: u32) -> Option<u32> {
+    let unscoped = value.checked_sub(INTEGER_BASE).filter(|ordinal| *ordinal < 10_000_000);
+    unscoped.or_else(|| super::id_scope::scoped_integer_ordinal(value))
 }
 
 #[cfg(test)]
@@ -63,9 +61,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_form_means_its_event() {
+    fn every_form_decodes_to_its_event_id() {
         for ordinal in [1, 7, 12_345, 9_999_999] {
-            let (integer, uuid) = (event_integer(ordinal), event_uuid(ordinal));
+            let integer = event_integer(ordinal);
+            let uuid = event_uuid(ordinal);
             let id = Some(event_id(ordinal));
             assert_eq!(event_meant(integer.as_bytes()), id);
             assert_eq!(event_meant(uuid.as_bytes()), id);
@@ -90,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn ordinary_values_mean_none() {
+    fn ordinary_values_are_not_ids() {
         let integers = ["7", "1770000000", "1780000000", "4294967295"];
         for value in integers.into_iter().chain(["", "e-0007", "16 bytes of text"]) {
             assert_eq!(event_meant(value.as_bytes()), None, "{value}");

@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use regex::bytes::Regex;
+use regex::bytes::{Captures, Regex};
 
 use super::event_id::{event_id, event_integer};
 
@@ -41,24 +41,25 @@ impl IdScope {
     /// Replaces this scope's ids with plain event ids, and returns the events that were found.
     pub(crate) fn normalize(self, text: &str) -> (String, Vec<String>) {
         let mut events = Vec::new();
-        let plain = SCOPED.replace_all(text.as_bytes(), |found: &regex::bytes::Captures<'_>| {
-            let written = String::from_utf8_lossy(&found[0]).to_lowercase().replace('-', "");
-            let is_own = |n: &u32| self.ids(*n).iter().any(|id| id.replace('-', "") == written);
-            let event = ordinal(found).filter(is_own).map(event_id);
+        let normalized = SCOPED.replace_all(text.as_bytes(), |captures: &Captures<'_>| {
+            let matched = String::from_utf8_lossy(&captures[0]).to_lowercase().replace('-', "");
+            let is_in_scope =
+                |ordinal: &u32| self.ids(*ordinal).iter().any(|id| id.replace('-', "") == matched);
+            let event = matched_ordinal(captures).filter(is_in_scope).map(event_id);
             events.extend(event.clone());
-            event.map_or_else(|| found[0].to_vec(), String::into_bytes)
+            event.map_or_else(|| captures[0].to_vec(), String::into_bytes)
         });
-        (String::from_utf8_lossy(&plain).into_owned(), events)
+        (String::from_utf8_lossy(&normalized).into_owned(), events)
     }
 }
 
-fn ordinal(found: &regex::bytes::Captures<'_>) -> Option<u32> {
-    let number = |name| str::from_utf8(found.name(name)?.as_bytes()).ok()?.parse().ok();
-    let named = number("text").or_else(|| number("uuid")).filter(|n| *n < 10_000_000);
-    named.or_else(|| of_integer(number("integer")?))
+fn matched_ordinal(captures: &Captures<'_>) -> Option<u32> {
+    let number = |name| str::from_utf8(captures.name(name)?.as_bytes()).ok()?.parse().ok();
+    let ordinal = number("text").or_else(|| number("uuid")).filter(|n| *n < 10_000_000);
+    ordinal.or_else(|| scoped_integer_ordinal(number("integer")?))
 }
 
-pub(super) fn of_integer(value: u32) -> Option<u32> {
+pub(super) fn scoped_integer_ordinal(value: u32) -> Option<u32> {
     let offset = value.checked_sub(FIRST_INTEGER)?;
     (offset < INTEGER_SCOPES * INTEGERS_PER_SCOPE).then_some(offset % INTEGERS_PER_SCOPE)
 }
@@ -66,7 +67,8 @@ pub(super) fn of_integer(value: u32) -> Option<u32> {
 /// The event of a message: by its id header, or else by a scoped id in its value or key. A service
 /// need not copy the header to the messages that it publishes.
 pub(crate) fn event_of(header: Option<&String>, key: &[u8], value: &[u8]) -> Option<String> {
-    let find = |bytes| SCOPED.captures_iter(bytes).find_map(|found| ordinal(&found)).map(event_id);
+    let find =
+        |bytes| SCOPED.captures_iter(bytes).find_map(|id| matched_ordinal(&id)).map(event_id);
     match header {
         Some(header) if header.starts_with("e-") && !header.contains("-u") => Some(header.clone()),
         Some(header) => find(header.as_bytes()).or_else(|| find(value)).or(Some(header.clone())),
@@ -80,10 +82,11 @@ mod tests {
 
     #[test]
     fn ids_differ_between_units_and_normalize_alike() {
-        let (scope, next) = (IdScope(0xabc_def1), IdScope(0xabc_def2));
-        for (id, other) in scope.ids(7).into_iter().zip(next.ids(7)) {
-            let (text, events) = scope.normalize(&format!("order:{id} {other}"));
-            assert_eq!((text, events), (format!("order:e-0007 {other}"), vec![event_id(7)]));
+        let scope = IdScope(0xabc_def1);
+        let next = IdScope(0xabc_def2);
+        for (id, foreign_id) in scope.ids(7).into_iter().zip(next.ids(7)) {
+            let (text, events) = scope.normalize(&format!("order:{id} {foreign_id}"));
+            assert_eq!((text, events), (format!("order:e-0007 {foreign_id}"), vec![event_id(7)]));
             assert_eq!(event_of(None, b"", id.as_bytes()), Some(event_id(7)));
             assert_eq!(event_of(Some(&id), b"", b""), Some(event_id(7)));
         }

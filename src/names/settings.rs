@@ -1,5 +1,4 @@
-//! The names under which advice refers to settings: flags for a generated suite, and otherwise
-//! suite keys.
+//! How messages name a setting: by its flag under `try` and `chaos`, or else by its suite key.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SettingNames {
