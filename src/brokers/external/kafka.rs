@@ -46,6 +46,13 @@ pub(crate) async fn call<R: Request>(
     request: R,
     version: i16,
 ) -> Result<R::Response> {
+    let frame = encode(&request, version)?;
+    let response = transport::exchange(stream, &frame).await?;
+    decode::<R::Response>(response, version).map(|(_, body)| body)
+}
+
+/// Encodes a request with its header, but without the length prefix.
+pub(crate) fn encode<R: Request>(request: &R, version: i16) -> Result<BytesMut> {
     let header = RequestHeader::default()
         .with_request_api_key(R::KEY)
         .with_request_api_version(version)
@@ -53,11 +60,10 @@ pub(crate) async fn call<R: Request>(
     let mut frame = BytesMut::new();
     header.encode(&mut frame, R::header_version(version)).map_err(Error::other)?;
     request.encode(&mut frame, version).map_err(Error::other)?;
-    let response = transport::exchange(stream, &frame).await?;
-    decode::<R::Response>(response, version).map(|(_, body)| body)
+    Ok(frame)
 }
 
-pub(super) fn decode<M: Decodable + HeaderVersion>(
+pub(crate) fn decode<M: Decodable + HeaderVersion>(
     mut frame: Bytes,
     version: i16,
 ) -> Result<(ResponseHeader, M)> {

@@ -115,7 +115,7 @@ pub(super) async fn exchange(stream: &mut Stream, request: &[u8]) -> Result<Byte
 }
 
 /// Returns a frame without its length.
-pub(super) async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> Result<Bytes> {
+pub(crate) async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> Result<Bytes> {
     let length = from.read_u32().await?;
     if length > MAX_FRAME {
         return Err(Error::other(format!("invalid frame length {length}")));
@@ -125,7 +125,7 @@ pub(super) async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> Result<By
     Ok(frame.into())
 }
 
-pub(super) async fn write_frame(to: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -> Result<()> {
+pub(crate) async fn write_frame(to: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -> Result<()> {
     let length = u32::try_from(frame.len()).map_err(Error::other)?.to_be_bytes();
     let whole = [length.as_slice(), frame].concat();
     to.write_all(&whole).await?;

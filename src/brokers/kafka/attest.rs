@@ -4,7 +4,9 @@
 
 use std::time::Duration;
 
-use super::wire;
+use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+
+use super::wire::call;
 use crate::brokers::Attestation;
 use crate::names::Grade;
 
@@ -69,35 +71,25 @@ fn jar_of(line: &str) -> Option<Jar<'_>> {
     })
 }
 
-/// Asks for the API versions and sums them up: `api keys: 66, highest 92`.
-pub(super) async fn api_versions(address: &str, limit: Duration) -> Result<String, String> {
-    let answer = wire::ask(address, &REQUEST, limit).await?;
-    let keys = parse_answer(&answer).ok_or("invalid ApiVersions response")?;
-    let highest = keys.iter().max().copied().unwrap_or_default();
-    Ok(format!("api keys: {}, highest {highest}", keys.len()))
+/// Sends ApiVersions and summarises the response, for example `api keys: 66, highest 92`.
+pub(super) async fn api_versions(address: &str, timeout: Duration) -> Result<String, String> {
+    let response = call(address, ApiVersionsRequest::default(), 0, timeout).await?;
+    summarize(&response)
 }
 
-/// ApiVersions (key 18) version 0, correlation id 7, client id `ackproof`.
-const REQUEST: [u8; 22] =
-    [0, 0, 0, 18, 0, 18, 0, 0, 0, 0, 0, 7, 0, 8, b'a', b'c', b'k', b'p', b'r', b'o', b'o', b'f'];
-
-/// The API keys of an ApiVersions v0 answer, without its size field.
-fn parse_answer(bytes: &[u8]) -> Option<Vec<i16>> {
-    let short = |at: usize| Some(i16::from_be_bytes(bytes.get(at..at + 2)?.try_into().ok()?));
-    let word = |at: usize| Some(i32::from_be_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
-    if word(0)? != 7 || short(4)? != 0 {
-        return None;
+fn summarize(response: &ApiVersionsResponse) -> Result<String, String> {
+    if response.error_code != 0 {
+        return Err(String::from("invalid ApiVersions response"));
     }
-    let count = usize::try_from(word(6)?).ok()?;
-    if bytes.len() != 10 + count.checked_mul(6)? {
-        return None;
-    }
-    (0..count).map(|i| short(10 + 6 * i)).collect()
+    let highest = response.api_keys.iter().map(|api| api.api_key).max().unwrap_or_default();
+    Ok(format!("api keys: {}, highest {highest}", response.api_keys.len()))
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+    use kafka_protocol::messages::api_versions_response::ApiVersion;
+
     use super::*;
 
     fn line(name: &str) -> String {
@@ -132,24 +124,13 @@ mod tests {
 
     #[test]
     fn api_versions_are_counted() {
-        let mut bytes = vec![0, 0, 0, 7, 0, 0, 0, 0, 0, 2];
-        bytes.extend([0, 1, 0, 0, 0, 9, 0, 68, 0, 0, 0, 1]);
-        assert_eq!(parse_answer(&bytes), Some(vec![1, 68]));
+        let apis = [68, 1].map(|key| ApiVersion::default().with_api_key(key));
+        let response = ApiVersionsResponse::default().with_api_keys(apis.to_vec());
+        assert_eq!(summarize(&response).unwrap(), "api keys: 2, highest 68");
     }
 
     #[test]
-    fn another_answer_is_refused() {
-        let good = [0, 0, 0, 7, 0, 0, 0, 0, 0, 0];
-        assert_eq!(parse_answer(&good), Some(vec![]));
-        let mut huge = good;
-        huge[6] = 0x7f;
-        let mut failed = good;
-        failed[5] = 35;
-        let mut other = good;
-        other[3] = 8;
-        for bytes in [&huge[..], &failed, &other, &good[..9], &[]] {
-            assert_eq!(parse_answer(bytes), None, "{bytes:?}");
-        }
-        assert_eq!(usize::from(REQUEST[3]), REQUEST.len() - 4);
+    fn a_response_with_an_error_code_is_rejected() {
+        assert!(summarize(&ApiVersionsResponse::default().with_error_code(35)).is_err());
     }
 }

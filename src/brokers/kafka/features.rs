@@ -4,8 +4,13 @@
 
 use std::time::Instant;
 
+use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
+use kafka_protocol::messages::{
+    ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest, UpdateFeaturesResponse,
+};
+
 use super::client::REQUEST_LIMIT;
-use super::wire::{self, Answer, Request};
+use super::wire::call;
 use super::{KafkaObserver, LOOK_EVERY, trouble};
 use crate::brokers::{Answer as Said, BrokerError};
 use crate::wait::{self, Seen};
@@ -13,12 +18,9 @@ use crate::wait::{self, Seen};
 /// The one feature that decides which versions can read what the cluster keeps about itself.
 const METADATA: &str = "metadata.version";
 /// Version 3 is the first with feature levels, and the highest that Kafka 3.7 and 3.8 accept.
-const API_VERSIONS: (i16, i16) = (18, 3);
-const UPDATE_FEATURES: (i16, i16) = (57, 1);
-const UPGRADE: u8 = 1;
-/// Tags of an `ApiVersions` answer.
-const SUPPORTED: usize = 0;
-const FINALIZED: usize = 2;
+const API_VERSIONS_VERSION: i16 = 3;
+/// The `upgrade_type` that allows no downgrade.
+const UPGRADE: i8 = 1;
 
 /// Levels of the metadata: the highest that this version knows, and the one that is switched on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,10 +34,10 @@ impl KafkaObserver {
     pub(super) async fn raise(&self) -> Result<Said, BrokerError> {
         let what = "raise the feature level";
         let before = self.levels().await?;
-        let answer = wire::ask(&self.bootstrap, &update(before.highest), REQUEST_LIMIT).await;
-        let answer = answer.map_err(|e| trouble(what, &e))?;
-        let refused = refusal(&answer).ok_or_else(|| trouble(what, "malformed response"))?;
-        if let Some(why) = refused {
+        let request = upgrade_request(before.highest);
+        let response = call(&self.bootstrap, request, 1, REQUEST_LIMIT).await;
+        let response = response.map_err(|error| trouble(what, &error))?;
+        if let Some(why) = rejection(&response) {
             return Ok(Said { text: why, holds: false });
         }
         let raised = wait::until(what, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
@@ -55,116 +57,106 @@ impl KafkaObserver {
 
     async fn levels(&self) -> Result<Levels, BrokerError> {
         let what = "read the feature level";
-        let answer = wire::ask(&self.bootstrap, &api_versions(), REQUEST_LIMIT).await;
-        let answer = answer.map_err(|e| trouble(what, &e))?;
-        levels(&answer).ok_or_else(|| trouble(what, "the response has no metadata.version level"))
+        let request = ApiVersionsRequest::default()
+            .with_client_software_name("ackproof".into())
+            .with_client_software_version("1".into());
+        let response = call(&self.bootstrap, request, API_VERSIONS_VERSION, REQUEST_LIMIT).await;
+        let response = response.map_err(|error| trouble(what, &error))?;
+        metadata_levels(&response)
+            .ok_or_else(|| trouble(what, "the response has no metadata.version level"))
     }
 }
 
-fn api_versions() -> Vec<u8> {
-    let (api, version) = API_VERSIONS;
-    let mut request = Request::new(api, version);
-    request.text("ackproof").text("1").no_tags();
-    request.bytes()
+fn upgrade_request(level: i16) -> UpdateFeaturesRequest {
+    let update = FeatureUpdateKey::default()
+        .with_feature(METADATA.into())
+        .with_max_version_level(level)
+        .with_upgrade_type(UPGRADE);
+    let timeout_ms = i32::try_from(REQUEST_LIMIT.as_millis()).unwrap_or(i32::MAX);
+    UpdateFeaturesRequest::default().with_timeout_ms(timeout_ms).with_feature_updates(vec![update])
 }
 
-fn update(level: i16) -> Vec<u8> {
-    let (api, version) = UPDATE_FEATURES;
-    let mut request = Request::new(api, version);
-    let limit_ms = i32::try_from(REQUEST_LIMIT.as_millis()).unwrap_or(i32::MAX);
-    request.raw(&limit_ms.to_be_bytes()).list(1);
-    request.text(METADATA).raw(&level.to_be_bytes()).raw(&[UPGRADE]).no_tags();
-    // It is meant, not only to be validated.
-    request.raw(&[0]).no_tags();
-    request.bytes()
-}
-
-/// Why the level is not raised, if it is not.
-fn refusal(answer: &[u8]) -> Option<Option<String>> {
-    let mut answer = Answer::new(answer)?;
-    let _throttle: [u8; 4] = answer.raw()?;
-    let mut error = i16::from_be_bytes(answer.raw()?);
-    let mut words = answer.text()?;
-    // The request can succeed as a whole while its only update is rejected.
-    if error == 0 && answer.list()? > 0 {
-        let _feature = answer.text()?;
-        error = i16::from_be_bytes(answer.raw()?);
-        words = answer.text()?;
-    }
-    Some((error != 0).then(|| format!("error {error}: {words}")))
-}
-
-fn levels(answer: &[u8]) -> Option<Levels> {
-    // This answer alone has no tags in its header: who asks may not know the version yet.
-    let mut answer = Answer::without_tags(answer)?;
-    let _error: [u8; 2] = answer.raw()?;
-    for _ in 0..answer.list()? {
-        let _api: [u8; 6] = answer.raw()?;
-        answer.tags()?;
-    }
-    let _throttle: [u8; 4] = answer.raw()?;
-    let tagged = answer.tagged()?;
-    let level = |tag: usize| {
-        let (_, field) = tagged.iter().find(|(own, _)| *own == tag)?;
-        let mut field = Answer::part(field);
-        for _ in 0..field.list()? {
-            let name = field.text()?;
-            let pair = (i16::from_be_bytes(field.raw()?), i16::from_be_bytes(field.raw()?));
-            field.tags()?;
-            if name == METADATA {
-                return Some(pair);
-            }
-        }
-        None
+/// The broker's error, if it rejected the update.
+fn rejection(response: &UpdateFeaturesResponse) -> Option<String> {
+    let (code, message) = match response.results.first() {
+        // The request can succeed as a whole while its only update is rejected.
+        Some(result) if response.error_code == 0 => (result.error_code, &result.error_message),
+        _ => (response.error_code, &response.error_message),
     };
-    let ((_, highest), (now, _)) = (level(SUPPORTED)?, level(FINALIZED)?);
-    Some(Levels { highest, now })
+    let message = message.as_deref().unwrap_or_default();
+    (code != 0).then(|| format!("error {code}: {message}"))
+}
+
+fn metadata_levels(response: &ApiVersionsResponse) -> Option<Levels> {
+    let supported =
+        response.supported_features.iter().find(|feature| feature.name.as_str() == METADATA)?;
+    let finalized =
+        response.finalized_features.iter().find(|feature| feature.name.as_str() == METADATA)?;
+    Some(Levels { highest: supported.max_version, now: finalized.max_version_level })
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+    use kafka_protocol::messages::api_versions_response::{
+        FinalizedFeatureKey, SupportedFeatureKey,
+    };
+    use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
+    use tokio::io::AsyncReadExt;
+    use tokio::net::TcpListener;
+
     use super::*;
 
-    /// An answer with one API and the level of one feature, supported and switched on.
-    fn answer(name: &str, supported: [u8; 4], finalized: [u8; 4]) -> Vec<u8> {
-        let feature = |levels: [u8; 4]| {
-            let length = u8::try_from(name.len()).unwrap() + 1;
-            [&[2, length], name.as_bytes(), &levels, &[0]].concat()
+    /// One feature, which supports levels 7 to 29 and is finalized at 27.
+    fn response_with_feature(name: &'static str) -> ApiVersionsResponse {
+        let supported = SupportedFeatureKey::default()
+            .with_name(name.into())
+            .with_min_version(7)
+            .with_max_version(29);
+        let finalized =
+            FinalizedFeatureKey::default().with_name(name.into()).with_max_version_level(27);
+        ApiVersionsResponse::default()
+            .with_supported_features(vec![supported])
+            .with_finalized_features(vec![finalized])
+    }
+
+    #[test]
+    fn only_the_levels_of_metadata_version_are_read() {
+        let levels = metadata_levels(&response_with_feature(METADATA));
+        assert_eq!(levels, Some(Levels { highest: 29, now: 27 }));
+        assert_eq!(metadata_levels(&response_with_feature("group.version")), None);
+    }
+
+    #[tokio::test]
+    async fn levels_are_requested_in_a_version_that_kafka_3_7_accepts() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let observer = KafkaObserver::new(&listener.local_addr().unwrap().to_string(), 1).unwrap();
+        let broker = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut header = [0_u8; 8];
+            stream.read_exact(&mut header).await.unwrap();
+            header
         };
-        let (supported, finalized) = (feature(supported), feature(finalized));
-        let size = u8::try_from(supported.len()).unwrap();
-        let head = [0, 0, 0, 7, 0, 0, 2, 0, 18, 0, 0, 0, 4, 0, 0, 0, 0, 0];
-        [&head[..], &[2, 0, size], &supported, &[2, size], &finalized].concat()
+        let (header, _) = tokio::join!(broker, observer.levels());
+        assert_eq!(header[4..], [0, 18, 0, 3], "ApiVersions v3");
     }
 
     #[test]
-    fn the_level_is_read_from_the_tags() {
-        let bytes = answer(METADATA, [0, 7, 0, 29], [0, 27, 0, 27]);
-        assert_eq!(levels(&bytes), Some(Levels { highest: 29, now: 27 }));
-        assert_eq!(levels(&answer("group.version", [0, 0, 0, 1], [0, 1, 0, 1])), None);
-        assert!((0..bytes.len()).all(|end| levels(&bytes[..end]).is_none()));
+    fn a_per_feature_error_is_a_rejection() {
+        let response = |code: i16| {
+            let result = UpdatableFeatureResult::default()
+                .with_error_code(code)
+                .with_error_message(Some("no".into()));
+            UpdateFeaturesResponse::default().with_results(vec![result])
+        };
+        assert_eq!(rejection(&response(0)), None);
+        assert_eq!(rejection(&response(95)).unwrap(), "error 95: no");
     }
 
     #[test]
-    fn levels_are_requested_in_a_version_that_kafka_3_7_accepts() {
-        assert_eq!(api_versions()[4..8], [0, 18, 0, 3]);
-    }
-
-    #[test]
-    fn a_per_feature_error_is_a_refusal() {
-        let head = [0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 0, 2, 17];
-        let answer =
-            |error: u8| [&head[..], METADATA.as_bytes(), &[0, error, 3], b"no", &[0, 0]].concat();
-        assert_eq!(refusal(&answer(0)), Some(None));
-        assert_eq!(refusal(&answer(95)), Some(Some(String::from("error 95: no"))));
-    }
-
-    #[test]
-    fn a_refusal_has_its_words() {
-        let answer =
-            |error: u8| [&[0, 0, 0, 7, 0, 0, 0, 0, 0, 0, error, 3][..], b"no", &[1, 0]].concat();
-        assert_eq!(refusal(&answer(0)), Some(None));
-        assert_eq!(refusal(&answer(95)), Some(Some(String::from("error 95: no"))));
+    fn a_top_level_error_is_a_rejection() {
+        let response = UpdateFeaturesResponse::default().with_error_message(Some("no".into()));
+        assert_eq!(rejection(&response), None);
+        assert_eq!(rejection(&response.with_error_code(95)).unwrap(), "error 95: no");
     }
 }

@@ -7,10 +7,17 @@ use std::time::Instant;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+use kafka_protocol::messages::read_share_group_state_request::{PartitionData, ReadStateData};
+use kafka_protocol::messages::{
+    FindCoordinatorRequest, MetadataRequest, ReadShareGroupStateRequest,
+    ReadShareGroupStateResponse, TopicName,
+};
 use rdkafka::admin::{AlterConfig, ResourceSpecifier};
 
 use super::client::REQUEST_LIMIT;
-use super::wire::{self, Answer, Request};
+use super::wire::call;
 use super::{KafkaObserver, LOOK_EVERY, options, trouble};
 use crate::brokers::BrokerError;
 use crate::evidence::cursor::Done;
@@ -22,23 +29,16 @@ use crate::wait::{self, Seen};
 const DEFAULTS: [(&str, &str); 2] =
     [("share.auto.offset.reset", "earliest"), ("share.heartbeat.interval.ms", "200")];
 
-/// Metadata, which tells a topic's id.
-const METADATA: (i16, i16) = (3, 12);
-/// `FindCoordinator`, and its word for the coordinator of a share group's partition.
-const FIND_COORDINATOR: (i16, i16) = (10, 6);
-const SHARE: u8 = 2;
-/// `ReadShareGroupState`, which the leader of a partition asks too. `DescribeShareGroupOffsets` is
-/// the call for administrators, and knows where a partition begins, but not the records after that.
-const READ_STATE: (i16, i16) = (84, 0);
-/// No leader asks: the answer is the same, and nothing is written.
+/// The `key_type` of a share coordinator in FindCoordinator.
+const SHARE_KEY_TYPE: i8 = 2;
+/// The coordinator would take any other leader epoch for a new leader. With this one it returns
+/// the same state and writes nothing.
 const NO_EPOCH: i32 = -1;
-/// What the coordinator answers about a partition that no member was given yet.
+/// The coordinator's error for a partition that has not been assigned to a member yet.
 const INVALID_REQUEST: i16 = 42;
-/// Delivery states of records that are not handed out again.
+// Delivery states of records that are not redelivered.
 const ACKNOWLEDGED: i8 = 2;
 const ARCHIVED: i8 = 4;
-
-type TopicId = [u8; 16];
 
 impl KafkaObserver {
     /// Makes the settings of a destination's group, which count from its first member on.
@@ -72,37 +72,84 @@ impl KafkaObserver {
         group: &str,
         partitions: i32,
     ) -> Result<Vec<Done>, BrokerError> {
-        let id = self.ask(metadata(topic), topic_id).await?;
-        self.ask(state(group, id, partitions), states).await
+        let metadata = self.topic_metadata(topic).await.map_err(describe_error)?;
+        self.read_share_state(group, &metadata, partitions).await.map_err(describe_error)
     }
 
     /// Waits until the states of a share group can be kept. The first question for a coordinator
     /// makes the topic that they are in, and until it is there no member is given a record.
     pub(super) async fn coordinated(&self, topic: &str, group: &str) -> Result<(), BrokerError> {
-        let id = self.ask(metadata(topic), topic_id).await?;
+        let metadata = self.topic_metadata(topic).await.map_err(describe_error)?;
         let what = format!("{group} to have a coordinator");
         wait::until(&what, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
-            let found = self.ask(find_coordinator(group, id), coordinator).await;
-            match found.and(self.ask(state(group, id, 1), states).await) {
+            let coordinator = self.find_share_coordinator(group, &metadata).await;
+            let state = self.read_share_state(group, &metadata, 1).await;
+            match coordinator.and(state) {
                 Ok(_) => Seen::Done(()),
-                Err(error) => Seen::NotYet(error.to_string()),
+                Err(detail) => Seen::NotYet(describe_error(detail).to_string()),
             }
         })
         .await
-        .map_err(|e| trouble("set up a share group", &e))
+        .map_err(|error| trouble("set up a share group", &error))
     }
 
-    async fn ask<T>(
-        &self,
-        request: Request,
-        read: impl Fn(&[u8]) -> Option<Result<T, String>>,
-    ) -> Result<T, BrokerError> {
-        let what = "describe a share group";
-        let answer = wire::ask(&self.bootstrap, &request.bytes(), REQUEST_LIMIT).await;
-        let answer = answer.map_err(|e| trouble(what, &e))?;
-        let read = read(&answer).ok_or_else(|| trouble(what, "malformed response"))?;
-        read.map_err(|e| trouble(what, &e))
+    /// Share group requests identify a topic by the id in its metadata.
+    async fn topic_metadata(&self, topic: &str) -> Result<MetadataResponseTopic, String> {
+        let name = TopicName(topic.to_owned().into());
+        let request = MetadataRequest::default()
+            .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
+            .with_allow_auto_topic_creation(false);
+        let response = call(&self.bootstrap, request, 12, REQUEST_LIMIT).await?;
+        let [metadata] = response.topics.as_slice() else {
+            return Err(String::from("malformed response"));
+        };
+        match metadata.error_code {
+            0 => Ok(metadata.clone()),
+            code => Err(format!("{topic}: error {code}")),
+        }
     }
+
+    /// Fails unless the group has a coordinator for partition 0.
+    async fn find_share_coordinator(
+        &self,
+        group: &str,
+        topic: &MetadataResponseTopic,
+    ) -> Result<(), String> {
+        let key = format!("{group}:{}:0", URL_SAFE_NO_PAD.encode(topic.topic_id.as_bytes()));
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(SHARE_KEY_TYPE)
+            .with_coordinator_keys(vec![key.into()]);
+        let response = call(&self.bootstrap, request, 6, REQUEST_LIMIT).await?;
+        let coordinator = response.coordinators.first().ok_or("malformed response")?;
+        match coordinator.error_code {
+            0 => Ok(()),
+            code => Err(format!("no coordinator: error {code}")),
+        }
+    }
+
+    /// Sends ReadShareGroupState, as a partition leader does. The admin request,
+    /// DescribeShareGroupOffsets, returns the start offset but not the state of later records.
+    async fn read_share_state(
+        &self,
+        group: &str,
+        topic: &MetadataResponseTopic,
+        partitions: i32,
+    ) -> Result<Vec<Done>, String> {
+        let partition_data = (0..partitions)
+            .map(|index| PartitionData::default().with_partition(index).with_leader_epoch(NO_EPOCH))
+            .collect();
+        let topic_data =
+            ReadStateData::default().with_topic_id(topic.topic_id).with_partitions(partition_data);
+        let request = ReadShareGroupStateRequest::default()
+            .with_group_id(group.to_owned().into())
+            .with_topics(vec![topic_data]);
+        let response = call(&self.bootstrap, request, 0, REQUEST_LIMIT).await?;
+        completed_records(&response)
+    }
+}
+
+fn describe_error(detail: String) -> BrokerError {
+    trouble("describe a share group", &detail)
 }
 
 /// Records between the watermarks that a share group is not done with.
@@ -119,137 +166,69 @@ pub(super) fn backlog(marks: &BTreeMap<i32, (i64, i64)>, done: &[Done]) -> u64 {
     left.map(|records| u64::try_from(records).unwrap_or(0)).sum()
 }
 
-fn metadata(topic: &str) -> Request {
-    let (api, version) = METADATA;
-    let mut request = Request::new(api, version);
-    request.list(1).raw(&TopicId::default()).text(topic).no_tags();
-    // Neither create the topic nor say who may do what with it.
-    request.raw(&[0, 0]).no_tags();
-    request
-}
-
-/// The id of the one topic in a metadata answer, or what is wrong with it.
-fn topic_id(answer: &[u8]) -> Option<Result<TopicId, String>> {
-    let mut answer = Answer::new(answer)?;
-    let _throttle: [u8; 4] = answer.raw()?;
-    for _ in 0..answer.list()? {
-        let _node: [u8; 4] = answer.raw()?;
-        answer.text()?;
-        let _port: [u8; 4] = answer.raw()?;
-        answer.text()?;
-        answer.tags()?;
-    }
-    let _cluster = answer.text()?;
-    let _controller: [u8; 4] = answer.raw()?;
-    if answer.list()? != 1 {
-        return None;
-    }
-    let error = i16::from_be_bytes(answer.raw()?);
-    let name = answer.text()?;
-    let id = answer.raw()?;
-    Some(if error == 0 { Ok(id) } else { Err(format!("{name}: error {error}")) })
-}
-
-fn find_coordinator(group: &str, topic: TopicId) -> Request {
-    let (api, version) = FIND_COORDINATOR;
-    let mut request = Request::new(api, version);
-    let key = format!("{group}:{}:0", URL_SAFE_NO_PAD.encode(topic));
-    request.raw(&[SHARE]).list(1).text(&key).no_tags();
-    request
-}
-
-/// Nothing, or why there is no coordinator yet.
-fn coordinator(answer: &[u8]) -> Option<Result<(), String>> {
-    let mut answer = Answer::new(answer)?;
-    let _throttle: [u8; 4] = answer.raw()?;
-    answer.list()?;
-    let _key = answer.text()?;
-    let _node: [u8; 4] = answer.raw()?;
-    let _host = answer.text()?;
-    let _port: [u8; 4] = answer.raw()?;
-    let error = i16::from_be_bytes(answer.raw()?);
-    Some(if error == 0 { Ok(()) } else { Err(format!("no coordinator: error {error}")) })
-}
-
-fn state(group: &str, topic: TopicId, partitions: i32) -> Request {
-    let (api, version) = READ_STATE;
-    let mut request = Request::new(api, version);
-    request.text(group).list(1).raw(&topic).list(usize::try_from(partitions).unwrap_or(0));
-    for partition in 0..partitions {
-        request.raw(&partition.to_be_bytes()).raw(&NO_EPOCH.to_be_bytes()).no_tags();
-    }
-    request.no_tags().no_tags();
-    request
-}
-
-/// What each partition is done with, or the first error that is none of a group's beginning.
-fn states(answer: &[u8]) -> Option<Result<Vec<Done>, String>> {
-    let mut answer = Answer::new(answer)?;
-    let mut all = Vec::new();
-    for _ in 0..answer.list()? {
-        let _topic: TopicId = answer.raw()?;
-        for _ in 0..answer.list()? {
-            let partition = i32::from_be_bytes(answer.raw()?);
-            let error = i16::from_be_bytes(answer.raw()?);
-            let words = answer.text()?;
-            let _epoch: [u8; 4] = answer.raw()?;
-            let below = i64::from_be_bytes(answer.raw()?);
-            let mut ranges = Vec::new();
-            for _ in 0..answer.list()? {
-                let range = (i64::from_be_bytes(answer.raw()?), i64::from_be_bytes(answer.raw()?));
-                let state = i8::from_be_bytes(answer.raw()?);
-                let _deliveries: [u8; 2] = answer.raw()?;
-                answer.tags()?;
-                if matches!(state, ACKNOWLEDGED | ARCHIVED) {
-                    ranges.push(range);
-                }
-            }
-            answer.tags()?;
-            match error {
-                0 => all.push(Done { partition, below, ranges }),
-                INVALID_REQUEST => {}
-                _ => return Some(Err(format!("partition {partition}: error {error}, {words}"))),
+/// The acknowledged and archived records of each partition that has been assigned to a member.
+fn completed_records(response: &ReadShareGroupStateResponse) -> Result<Vec<Done>, String> {
+    let mut completed = Vec::new();
+    for state in response.results.iter().flat_map(|topic| &topic.partitions) {
+        let partition = state.partition;
+        match state.error_code {
+            0 => {}
+            INVALID_REQUEST => continue,
+            code => {
+                let message = state.error_message.as_deref().unwrap_or_default();
+                return Err(format!("partition {partition}: error {code}, {message}"));
             }
         }
-        answer.tags()?;
+        let ranges = state
+            .state_batches
+            .iter()
+            .filter(|batch| matches!(batch.delivery_state, ACKNOWLEDGED | ARCHIVED))
+            .map(|batch| (batch.first_offset, batch.last_offset))
+            .collect();
+        completed.push(Done { partition, below: state.start_offset, ranges });
     }
-    Some(Ok(all))
+    Ok(completed)
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+    use kafka_protocol::messages::read_share_group_state_response::{
+        PartitionResult, ReadStateResult, StateBatch,
+    };
+
     use super::*;
 
-    /// An answer about one partition: begins at 3, 5 and 6 have the given state.
-    fn answer(error: i16, state: i8) -> Vec<u8> {
-        let mut bytes = vec![0, 0, 0, 7, 0, 2];
-        bytes.extend([9; 16]);
-        bytes.extend([2, 0, 0, 0, 1]);
-        bytes.extend(error.to_be_bytes());
-        bytes.extend([0, 0, 0, 0, 0]);
-        bytes.extend(3_i64.to_be_bytes());
-        bytes.push(2);
-        bytes.extend([5_i64.to_be_bytes(), 6_i64.to_be_bytes()].concat());
-        bytes.extend([state.to_be_bytes()[0], 0, 2, 0, 0, 0, 0]);
-        bytes
+    const AVAILABLE: i8 = 0;
+
+    /// Partition 1 starts at offset 3, and its offsets 5 and 6 have the given delivery state.
+    fn response(error_code: i16, delivery_state: i8) -> ReadShareGroupStateResponse {
+        let batch = StateBatch::default()
+            .with_first_offset(5)
+            .with_last_offset(6)
+            .with_delivery_state(delivery_state);
+        let partition = PartitionResult::default()
+            .with_partition(1)
+            .with_error_code(error_code)
+            .with_start_offset(3)
+            .with_state_batches(vec![batch]);
+        let topic = ReadStateResult::default().with_partitions(vec![partition]);
+        ReadShareGroupStateResponse::default().with_results(vec![topic])
     }
 
     #[test]
-    fn acknowledged_and_archived_records_are_done_with() {
-        let done = |ranges| vec![Done { partition: 1, below: 3, ranges }];
+    fn only_acknowledged_and_archived_records_are_completed() {
+        let completed = |ranges| vec![Done { partition: 1, below: 3, ranges }];
         for state in [ACKNOWLEDGED, ARCHIVED] {
-            assert_eq!(states(&answer(0, state)).unwrap().unwrap(), done(vec![(5, 6)]));
+            assert_eq!(completed_records(&response(0, state)).unwrap(), completed(vec![(5, 6)]));
         }
-        assert_eq!(states(&answer(0, 0)).unwrap().unwrap(), done(vec![]), "given back");
+        assert_eq!(completed_records(&response(0, AVAILABLE)).unwrap(), completed(vec![]));
     }
 
     #[test]
-    fn a_group_without_members_has_no_state_and_other_errors_are_told() {
-        assert_eq!(states(&answer(INVALID_REQUEST, 0)).unwrap().unwrap(), []);
-        assert!(states(&answer(16, 0)).unwrap().unwrap_err().contains("error 16"));
-        let whole = answer(0, 2);
-        assert!((0..whole.len() - 2).all(|end| states(&whole[..end]).is_none()));
+    fn an_unassigned_partition_is_skipped_and_other_errors_are_reported() {
+        assert!(completed_records(&response(INVALID_REQUEST, AVAILABLE)).unwrap().is_empty());
+        assert!(completed_records(&response(16, AVAILABLE)).unwrap_err().contains("error 16"));
     }
 
     #[test]
