@@ -1,15 +1,15 @@
-//! From a broker's kind to its adapter: the only place that knows which brokers there are.
-//! A kind, a pin and addresses come in; a container as data, or a connected observer, comes out.
-//! It must never hold anything that only one broker needs.
+//! Selects the Kafka or Pulsar implementation for a [`BrokerKind`]. Anything specific to one broker
+//! belongs in that broker's module.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Broker, BrokerError, bounded, kafka, pulsar};
+use super::bounded::{Bounded, LIMIT};
+use super::{Broker, BrokerError, kafka, pulsar};
 use crate::env::container::{Addresses, ServerSpec};
 use crate::names::{BrokerKind, ServerKind};
 
-/// The container of a broker at this pin; `settings` are by the server's own names.
+/// Describes the container of a broker version. `settings` use the broker's configuration keys.
 pub fn server_spec(
     kind: BrokerKind,
     pin: &str,
@@ -22,23 +22,26 @@ pub fn server_spec(
     }
 }
 
-/// The observer of a broker; it connects lazily, so the server may still be booting.
+/// Creates a broker's observer. It connects lazily, so the server may still be starting.
 pub fn connect(kind: BrokerKind, addresses: &Addresses) -> Result<Arc<dyn Broker>, BrokerError> {
-    let observer = format!("127.0.0.1:{}", addresses.observer);
-    Ok(match kind {
-        BrokerKind::Kafka => bounded(kafka::KafkaObserver::new(&observer, addresses.servers())?),
-        BrokerKind::Pulsar => {
-            let observer = pulsar::PulsarObserver::new(&format!("http://{observer}"))?;
-            bounded(observer.with_service_port(addresses.behind_link))
+    let address = format!("127.0.0.1:{}", addresses.observer);
+    match kind {
+        BrokerKind::Kafka => {
+            let observer = kafka::KafkaObserver::new(&address, addresses.servers())?;
+            Ok(with_timeouts(observer))
         }
-    })
+        BrokerKind::Pulsar => {
+            let observer = pulsar::PulsarObserver::new(&format!("http://{address}"))?;
+            Ok(with_timeouts(observer.with_service_port(addresses.behind_link)))
+        }
+    }
 }
 
-pub(super) fn bounded(broker: impl Broker + 'static) -> Arc<dyn Broker> {
-    Arc::new(bounded::Bounded::new(broker, bounded::LIMIT))
+pub(super) fn with_timeouts(broker: impl Broker + 'static) -> Arc<dyn Broker> {
+    Arc::new(Bounded::new(broker, LIMIT))
 }
 
-/// A server setting that cannot be passed on as it is.
+/// A server setting that is reserved, or that cannot be passed to the container unchanged.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error("invalid {server} setting '{name}': {why}")]
 pub struct BadSetting {

@@ -1,6 +1,4 @@
-//! One bound for every call of every adapter, however many requests a call is made of.
-//! A `Broker` comes in; the same one, whose calls end within the limit, comes out.
-//! It must never change an answer.
+//! Wraps a [`Broker`] so that each call has one overall timeout, however many requests it makes.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -17,63 +15,62 @@ use crate::spec::admin::AdminAction;
 use crate::spec::withhold::Piece;
 use crate::suite::model::Topology;
 
-/// The contract of [`Broker`].
+/// The timeout that [`Broker`] documents.
 pub(super) const LIMIT: Duration = Duration::from_secs(10);
 
-/// An administrative action, and each part of a log, may take this many times the limit.
-const LIMITS_OF_WORK: u32 = 6;
+/// Multiplies the timeout for an admin action and for each part of a log.
+const SLOW_CALL_FACTOR: u32 = 6;
 
-/// An adapter whose calls are bounded by `limit`.
 pub(super) struct Bounded<B> {
     inner: B,
-    limit: Duration,
+    timeout: Duration,
 }
 
 impl<B: Broker> Bounded<B> {
-    pub fn new(inner: B, limit: Duration) -> Self {
-        Self { inner, limit }
+    pub fn new(inner: B, timeout: Duration) -> Self {
+        Self { inner, timeout }
     }
 
-    async fn within<T>(
+    async fn timed<T>(
         &self,
-        what: &str,
+        operation: &str,
         call: impl Future<Output = Result<T, BrokerError>> + Send,
     ) -> Result<T, BrokerError> {
-        self.by(self.limit, what, call).await
+        self.with_timeout(self.timeout, operation, call).await
     }
 
-    async fn while_progressing(
+    async fn with_timeout<T>(
+        &self,
+        timeout: Duration,
+        operation: &str,
+        call: impl Future<Output = Result<T, BrokerError>> + Send,
+    ) -> Result<T, BrokerError> {
+        tokio::time::timeout(timeout, call).await.unwrap_or_else(|_| {
+            Err(self.error(operation, format!("timed out after {} ms", timeout.as_millis())))
+        })
+    }
+
+    /// Each notification of `progress` restarts the timeout.
+    async fn with_stall_timeout(
         &self,
         progress: &Notify,
         read: impl Future<Output = Result<(), BrokerError>> + Send,
     ) -> Result<(), BrokerError> {
-        let limit = self.limit * LIMITS_OF_WORK;
+        let timeout = self.timeout * SLOW_CALL_FACTOR;
         let stalled =
-            async { while tokio::time::timeout(limit, progress.notified()).await.is_ok() {} };
+            async { while tokio::time::timeout(timeout, progress.notified()).await.is_ok() {} };
         tokio::select! {
             biased;
             result = read => result,
-            () = stalled => Err(BrokerError {
-                broker: self.inner.kind(),
-                what: String::from("read the log"),
-                detail: format!("no progress for {} ms", limit.as_millis()),
-            }),
+            () = stalled => {
+                let detail = format!("no progress for {} ms", timeout.as_millis());
+                Err(self.error("read the log", detail))
+            }
         }
     }
 
-    async fn by<T>(
-        &self,
-        limit: Duration,
-        what: &str,
-        call: impl Future<Output = Result<T, BrokerError>> + Send,
-    ) -> Result<T, BrokerError> {
-        tokio::time::timeout(limit, call).await.unwrap_or_else(|_| {
-            Err(BrokerError {
-                broker: self.inner.kind(),
-                what: what.to_owned(),
-                detail: format!("timed out after {} ms", limit.as_millis()),
-            })
-        })
+    fn error(&self, operation: &str, detail: String) -> BrokerError {
+        BrokerError { broker: self.inner.kind(), what: operation.to_owned(), detail }
     }
 }
 
@@ -83,24 +80,24 @@ impl<B: Broker> Broker for Bounded<B> {
         self.inner.kind()
     }
 
-    fn names(&self, prefix: &str, topology: &Topology, puts_off: Option<&str>) -> UnitNames {
-        self.inner.names(prefix, topology, puts_off)
+    fn names(&self, prefix: &str, topology: &Topology, retrying: Option<&str>) -> UnitNames {
+        self.inner.names(prefix, topology, retrying)
     }
 
     async fn probe_ready(&self) -> Result<(), BrokerError> {
-        self.within("probe", self.inner.probe_ready()).await
+        self.timed("probe", self.inner.probe_ready()).await
     }
 
     async fn ask(&self) -> Result<String, BrokerError> {
-        self.within("ask", self.inner.ask()).await
+        self.timed("ask", self.inner.ask()).await
     }
 
     async fn attest(&self, artifact: Option<&str>) -> Result<Attestation, BrokerError> {
-        self.within("read the version", self.inner.attest(artifact)).await
+        self.timed("read the version", self.inner.attest(artifact)).await
     }
 
     async fn provision(&self, names: &UnitNames, topology: &Topology) -> Result<(), BrokerError> {
-        self.within("provision", self.inner.provision(names, topology)).await
+        self.timed("provision", self.inner.provision(names, topology)).await
     }
 
     async fn settings(
@@ -108,7 +105,7 @@ impl<B: Broker> Broker for Bounded<B> {
         names: &UnitNames,
         topology: &Topology,
     ) -> Result<BTreeMap<String, String>, BrokerError> {
-        self.within("read settings", self.inner.settings(names, topology)).await
+        self.timed("read settings", self.inner.settings(names, topology)).await
     }
 
     async fn create(
@@ -117,12 +114,12 @@ impl<B: Broker> Broker for Bounded<B> {
         topology: &Topology,
         piece: Piece,
     ) -> Result<Answer, BrokerError> {
-        self.within("create a topic or subscription", self.inner.create(names, topology, piece))
+        self.timed("create a topic or subscription", self.inner.create(names, topology, piece))
             .await
     }
 
     async fn absent(&self, names: &UnitNames, piece: Piece) -> Result<Answer, BrokerError> {
-        self.within("confirm absence", self.inner.absent(names, piece)).await
+        self.timed("confirm absence", self.inner.absent(names, piece)).await
     }
 
     async fn cursor(
@@ -131,7 +128,7 @@ impl<B: Broker> Broker for Bounded<B> {
         topic: TopicRole,
         group: &str,
     ) -> Result<Cursor, BrokerError> {
-        self.within("read a committed offset or cursor", self.inner.cursor(names, topic, group))
+        self.timed("read a committed offset or cursor", self.inner.cursor(names, topic, group))
             .await
     }
 
@@ -141,7 +138,7 @@ impl<B: Broker> Broker for Bounded<B> {
         topic: TopicRole,
         group: &str,
     ) -> Result<u64, BrokerError> {
-        self.within("count the backlog", self.inner.backlog(names, topic, group)).await
+        self.timed("count the backlog", self.inner.backlog(names, topic, group)).await
     }
 
     async fn counts(
@@ -149,7 +146,7 @@ impl<B: Broker> Broker for Bounded<B> {
         names: &UnitNames,
         topic: TopicRole,
     ) -> Result<TopicCounts, BrokerError> {
-        self.within("read counters", self.inner.counts(names, topic)).await
+        self.timed("read counters", self.inner.counts(names, topic)).await
     }
 
     async fn read_log(
@@ -167,11 +164,12 @@ impl<B: Broker> Broker for Bounded<B> {
         sink: &mut LogSink<'_>,
     ) -> Result<(), BrokerError> {
         let progress = Notify::new();
-        let mut watched = |part: Vec<LogEntry>| {
+        let mut notifying_sink = |part: Vec<LogEntry>| {
             sink(part);
             progress.notify_one();
         };
-        self.while_progressing(&progress, self.inner.stream_log(names, topic, &mut watched)).await
+        let read = self.inner.stream_log(names, topic, &mut notifying_sink);
+        self.with_stall_timeout(&progress, read).await
     }
 
     async fn administer(
@@ -180,12 +178,12 @@ impl<B: Broker> Broker for Bounded<B> {
         topic: TopicRole,
         action: AdminAction,
     ) -> Result<Answer, BrokerError> {
-        let limit = self.limit * LIMITS_OF_WORK;
-        self.by(limit, "administer", self.inner.administer(names, topic, action)).await
+        let timeout = self.timeout * SLOW_CALL_FACTOR;
+        self.with_timeout(timeout, "administer", self.inner.administer(names, topic, action)).await
     }
 
     async fn remove(&self, names: &UnitNames) -> Result<(), BrokerError> {
-        self.within("remove the unit's topics and groups", self.inner.remove(names)).await
+        self.timed("remove the unit's topics and groups", self.inner.remove(names)).await
     }
 }
 
@@ -199,9 +197,9 @@ mod tests {
     use super::*;
     use crate::brokers::pulsar::PulsarObserver;
 
-    /// A server that is frozen: the kernel accepts, nothing answers.
+    /// The kernel accepts the connection, but no process reads from it.
     #[test]
-    fn a_frozen_server_does_not_hold_a_call() {
+    fn a_call_to_a_frozen_server_times_out() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -219,31 +217,33 @@ mod tests {
     #[tokio::test]
     async fn only_a_read_without_progress_times_out() {
         let observer = PulsarObserver::new("http://127.0.0.1:0").unwrap();
-        let (broker, progress) = (Bounded::new(observer, Duration::from_millis(1)), Notify::new());
+        let broker = Bounded::new(observer, Duration::from_millis(1));
+        let progress = Notify::new();
         let end = Instant::now() + Duration::from_millis(30);
-        let long = async {
+        let long_read = async {
             while Instant::now() < end {
                 progress.notify_one();
                 tokio::task::yield_now().await;
             }
             Ok(())
         };
-        broker.while_progressing(&progress, long).await.unwrap();
-        let error = broker.while_progressing(&progress, std::future::pending()).await.unwrap_err();
+        broker.with_stall_timeout(&progress, long_read).await.unwrap();
+        let error = broker.with_stall_timeout(&progress, std::future::pending()).await.unwrap_err();
         assert_eq!(error.detail, "no progress for 6 ms");
     }
 
     #[test]
-    fn an_answer_in_time_is_passed_on() {
+    fn a_timely_response_is_returned_unchanged() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
         let server = std::thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
             let mut request = [0; 4096];
-            let read = stream.read(&mut request).unwrap();
-            let answer = b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nConnection: close\r\n\r\n4.2.4";
-            std::io::Write::write_all(&mut stream, answer).unwrap();
-            String::from_utf8_lossy(&request[..read]).into_owned()
+            let length = stream.read(&mut request).unwrap();
+            let response =
+                b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nConnection: close\r\n\r\n4.2.4";
+            std::io::Write::write_all(&mut stream, response).unwrap();
+            String::from_utf8_lossy(&request[..length]).into_owned()
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let attestation = runtime.block_on(async {

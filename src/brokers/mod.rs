@@ -1,6 +1,6 @@
-//! Brokers as the observer knows them: provision, observe, administer, attest.
-//! Logical topics and destinations of one unit come in; facts of the evidence vocabulary come out.
-//! An adapter must never publish, join a worker's group, commit, or keep a durable cursor anywhere.
+//! The [`Broker`] trait, through which the runner provisions, reads and administers Kafka and
+//! Pulsar. Its implementations are called observers: they do not publish to a unit's topics, join
+//! a worker's group, commit or leave a durable cursor, because that would disturb the test.
 
 #[cfg(feature = "servers")]
 mod adapters;
@@ -27,25 +27,24 @@ use crate::suite::model::Topology;
 #[cfg(feature = "servers")]
 pub use adapters::{BadSetting, connect, server_spec};
 
-/// Physical names of what one unit owns on a broker.
+/// The names of one unit's topics, groups and subscriptions on the broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnitNames {
     /// Kafka: `<prefix>-orders`; Pulsar: `public/<prefix>/orders`, no scheme, no partition suffix.
     pub source: String,
     /// Kafka: `<source>.DLT`; Pulsar: `<source>-<subscription>-DLQ`.
     pub dead_letter: String,
-    /// Pulsar: `<source>-<subscription>-RETRY`, made by the client; on Kafka nobody makes it.
+    /// Pulsar: `<source>-<subscription>-RETRY`, which the client creates. Never created on Kafka.
     pub retry: String,
-    /// Group or subscription by destination.
+    /// The consumer group or subscription of each destination.
     pub destinations: BTreeMap<String, String>,
-    /// Those of these groups that are share groups.
+    /// The groups in `destinations` that are Kafka share groups.
     pub share_groups: BTreeSet<String>,
     /// Group or subscription of the redriver on the dead letter topic.
     pub redriver: String,
 }
 
 impl UnitNames {
-    /// The physical topic of a role.
     pub fn topic(&self, role: TopicRole) -> &str {
         match role {
             TopicRole::Source => &self.source,
@@ -55,29 +54,33 @@ impl UnitNames {
     }
 }
 
-/// Who answered which version.
+/// The version of a running server, and the evidence for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attestation {
     pub version: String,
+    /// The source of the evidence.
     pub grade: Grade,
+    /// The name and hash of the file that the version was read from.
     pub artifact: Option<String>,
+    /// Supporting evidence from the running server, such as a summary of its API versions.
     pub plausibility: Option<String>,
 }
 
-/// An answer of a broker to something that was asked of it.
+/// The outcome of an admin action, or of a check that a topic or subscription is absent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
-    /// The broker's own words, shortened.
+    /// The broker's response, shortened.
     pub text: String,
-    /// Whether what was asked for (or what was to be proven) is so.
+    /// Whether the action succeeded, or the absence was confirmed.
     pub holds: bool,
 }
 
-/// What could not be found out; never a verdict.
+/// A failed request of the runner. It is not evidence against the subject.
 #[derive(Debug, thiserror::Error)]
 #[error("{broker}: cannot {what}: {detail}")]
 pub struct BrokerError {
     pub broker: BrokerKind,
+    /// The operation that failed, such as `create a topic`.
     pub what: String,
     pub detail: String,
 }
@@ -85,37 +88,36 @@ pub struct BrokerError {
 /// Receives consecutive parts of a log, which can be empty.
 pub type LogSink<'a> = dyn FnMut(Vec<LogEntry>) + Send + 'a;
 
-/// The observer's port to one running broker. Every call is bounded by a client timeout of 10 s at
-/// most (`administer`: 60 s; reading a log: 60 s without progress), may be repeated, and may be
-/// made from several tasks at once.
+/// The runner's access to one running broker. Calls may be repeated and may run concurrently. Each
+/// times out after at most 10 s (`administer`: 60 s; reading a log: 60 s without progress).
 #[async_trait]
 pub trait Broker: Send + Sync {
     fn kind(&self) -> BrokerKind;
 
-    /// Names for a unit; `prefix` is unique in the run and safe in every name. `puts_off` is the
-    /// destination whose consumers use their client's retry topic, if one does.
-    fn names(&self, prefix: &str, topology: &Topology, puts_off: Option<&str>) -> UnitNames;
+    /// Chooses a unit's names. `prefix` is unique in the run and valid in any name.
+    /// `retrying` is the destination whose consumers use their client's retry topic, if any.
+    fn names(&self, prefix: &str, topology: &Topology, retrying: Option<&str>) -> UnitNames;
 
-    /// One try of the readiness probe: create, produce and consume where units will, then remove.
+    /// Runs the readiness probe once: creates a temporary topic, uses it and deletes it.
     async fn probe_ready(&self) -> Result<(), BrokerError>;
 
-    /// One small question that changes nothing, and the broker's answer.
+    /// Pings the broker with a small read-only request, and returns a summary of the response.
     async fn ask(&self) -> Result<String, BrokerError>;
 
-    /// The version that answers; `artifact` is the output of the server's attest command.
+    /// Reads the running version. `artifact` is the output of the server's attest command.
     async fn attest(&self, artifact: Option<&str>) -> Result<Attestation, BrokerError>;
 
-    /// Creates topics and subscriptions as the topology says, and nothing that it withholds.
+    /// Creates the topology's topics and subscriptions, except those that it withholds.
     async fn provision(&self, names: &UnitNames, topology: &Topology) -> Result<(), BrokerError>;
 
-    /// What has become of the settings that the topology has made, each by a name of its own.
+    /// Reads back the current value of each setting that the topology made.
     async fn settings(
         &self,
         names: &UnitNames,
         topology: &Topology,
     ) -> Result<BTreeMap<String, String>, BrokerError>;
 
-    /// Creates a piece that was withheld.
+    /// Creates a topic or subscription that was withheld.
     async fn create(
         &self,
         names: &UnitNames,
@@ -123,10 +125,10 @@ pub trait Broker: Send + Sync {
         piece: Piece,
     ) -> Result<Answer, BrokerError>;
 
-    /// Proves that a piece is absent.
+    /// Checks that a withheld topic or subscription does not exist.
     async fn absent(&self, names: &UnitNames, piece: Piece) -> Result<Answer, BrokerError>;
 
-    /// Where a destination stands in a topic; `group` is the physical group or subscription.
+    /// The committed offsets or cursor of a group or subscription. `group` is its broker-side name.
     async fn cursor(
         &self,
         names: &UnitNames,
@@ -134,7 +136,7 @@ pub trait Broker: Send + Sync {
         group: &str,
     ) -> Result<Cursor, BrokerError>;
 
-    /// Messages that the group still has to acknowledge in the topic (exact, not an estimate).
+    /// The exact number of messages in the topic that the group has not acknowledged.
     async fn backlog(
         &self,
         names: &UnitNames,
@@ -142,7 +144,7 @@ pub trait Broker: Send + Sync {
         group: &str,
     ) -> Result<u64, BrokerError>;
 
-    /// Counters and subscriptions of a topic. `why` is filled in by the caller (as `During`).
+    /// Counters and subscriptions of a topic. `why` is `During`; the caller may replace it.
     async fn counts(&self, names: &UnitNames, topic: TopicRole)
     -> Result<TopicCounts, BrokerError>;
 
@@ -165,7 +167,7 @@ pub trait Broker: Send + Sync {
         Ok(())
     }
 
-    /// Does what an administrator would do and says what the broker answered.
+    /// Performs an admin action, such as adding a partition.
     async fn administer(
         &self,
         names: &UnitNames,

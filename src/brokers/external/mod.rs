@@ -16,7 +16,7 @@ use std::sync::Arc;
 use self::file::Cluster;
 use self::gateway::{Gateway, Route, Traffic};
 use self::transport::Address;
-use super::adapters::bounded;
+use super::adapters::with_timeouts;
 use super::kafka::KafkaObserver;
 use super::pulsar::PulsarObserver;
 use super::{Attestation, Broker};
@@ -66,12 +66,12 @@ impl Session {
         let file = &self.gateway.cluster.file;
         let (broker, reported) = match file.broker {
             // The Kafka protocol has no request for the release.
-            BrokerKind::Kafka => (bounded(KafkaObserver::checked(self).await?), None),
+            BrokerKind::Kafka => (with_timeouts(KafkaObserver::checked(self).await?), None),
             BrokerKind::Pulsar => {
                 let observer = PulsarObserver::external(self)?;
                 observer.check_permissions(&self.prefix).await?;
                 let reported = observer.reported_version().await.map_err(Error::other)?;
-                (bounded(observer), reported)
+                (with_timeouts(observer), reported)
             }
         };
         let version = file.version.clone();

@@ -1,6 +1,5 @@
-//! Which Kafka answers: no request names the software's version, so its jar does.
-//! The output of `sha256sum` in the running container and an ApiVersions answer come in, an
-//! attestation comes out. It must never take the pin for an answer.
+//! Determines the version of a Kafka broker from the jar names in its running container, because
+//! no request returns it. The pin is what is being checked, so it is not a fallback.
 
 use std::time::Duration;
 
@@ -10,29 +9,22 @@ use super::wire::call;
 use crate::brokers::Attestation;
 use crate::names::Grade;
 
-/// Prints hash and path of the server's jars, from inside the container.
+/// The command that prints the hash and name of each Kafka jar in the container.
 pub(super) fn command() -> Vec<String> {
     let script = "cd /opt/kafka/libs && sha256sum kafka_2.13-*.jar kafka-clients-*.jar";
     ["sh", "-c", script].map(str::to_owned).to_vec()
 }
 
-/// Version and hash from the output of [`command`]; `Err` says what is wrong with it.
+/// Reads the version and hash from the output of `jar_hash_command`.
 pub(super) fn from_jars(output: &str) -> Result<Attestation, String> {
-    let mut servers = Vec::new();
-    let mut clients = Vec::new();
-    for line in output.lines() {
-        let Some(jar) = jar_of(line) else { continue };
-        match jar {
-            Jar { server: true, .. } => servers.push(jar),
-            _ => clients.push(jar),
-        }
-    }
+    let (servers, clients): (Vec<Jar<'_>>, Vec<Jar<'_>>) =
+        output.lines().filter_map(parse_jar).partition(|jar| jar.is_server);
     let [server] = servers.as_slice() else {
-        let shown: String = output.chars().take(200).collect();
-        return Err(format!("expected one server jar, found {} in: {shown}", servers.len()));
+        let excerpt: String = output.chars().take(200).collect();
+        return Err(format!("expected one server jar, found {} in: {excerpt}", servers.len()));
     };
-    if let Some(other) = clients.iter().find(|jar| jar.version != server.version) {
-        return Err(format!("version mismatch between {} and {}", other.name, server.name));
+    if let Some(client) = clients.iter().find(|jar| jar.version != server.version) {
+        return Err(format!("version mismatch between {} and {}", client.name, server.name));
     }
     Ok(Attestation {
         version: server.version.to_owned(),
@@ -42,33 +34,29 @@ pub(super) fn from_jars(output: &str) -> Result<Attestation, String> {
     })
 }
 
-#[derive(Debug, PartialEq, Eq)]
 struct Jar<'a> {
-    server: bool,
+    is_server: bool,
     name: &'a str,
     version: &'a str,
     sha256: &'a str,
 }
 
-/// `<64 hex>  kafka_2.13-4.3.1.jar`, also with a path or `sha256sum`'s `*` before the name.
-fn jar_of(line: &str) -> Option<Jar<'_>> {
+/// Parses `<64 hex>  kafka_2.13-4.3.1.jar`. A path or `sha256sum`'s `*` may precede the name.
+fn parse_jar(line: &str) -> Option<Jar<'_>> {
     let (sha256, path) = line.trim().split_once(char::is_whitespace)?;
-    let hex = sha256.len() == 64 && sha256.bytes().all(|b| b.is_ascii_hexdigit());
+    let is_hash = sha256.len() == 64 && sha256.bytes().all(|byte| byte.is_ascii_hexdigit());
     let name = path.trim().trim_start_matches('*').rsplit('/').next()?;
     let stem = name.strip_suffix(".jar")?;
-    let (server, version) = match stem.strip_prefix("kafka_2.13-") {
+    let (is_server, version) = match stem.strip_prefix("kafka_2.13-") {
         Some(version) => (true, version),
         None => (false, stem.strip_prefix("kafka-clients-")?),
     };
-    let plain = version.bytes().all(|b| b.is_ascii_alphanumeric() || b".-".contains(&b));
-    // `kafka_2.13-4.3.1-test.jar` and `-sources` are not the server.
-    let named = ["-test", "-sources", "-javadoc", "-scaladoc"].iter().any(|x| version.ends_with(x));
-    (hex && plain && !named && version.starts_with(|c: char| c.is_ascii_digit())).then_some(Jar {
-        server,
-        name,
-        version,
-        sha256,
-    })
+    let is_version = version.starts_with(|c: char| c.is_ascii_digit())
+        && version.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+    // A jar such as `kafka_2.13-4.3.1-test.jar` is not the server.
+    let classifiers = ["-test", "-sources", "-javadoc", "-scaladoc"];
+    let has_classifier = classifiers.iter().any(|classifier| version.ends_with(classifier));
+    (is_hash && is_version && !has_classifier).then_some(Jar { is_server, name, version, sha256 })
 }
 
 /// Sends ApiVersions and summarises the response, for example `api keys: 66, highest 92`.
@@ -97,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn the_server_s_jar_names_the_version() {
+    fn the_version_is_read_from_the_server_jar() {
         let output = line("kafka_2.13-4.3.1.jar") + &line("kafka-clients-4.3.1.jar");
         let attestation = from_jars(&output).unwrap();
         assert_eq!(attestation.version, "4.3.1");
@@ -109,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_name_one_version_is_refused() {
+    fn output_without_exactly_one_valid_version_is_rejected() {
         let two = line("kafka_2.13-4.3.1.jar") + &line("kafka_2.13-4.4.0.jar");
         let mixed = line("kafka_2.13-4.3.1.jar") + &line("kafka-clients-4.2.0.jar");
         let hashless = "deadbeef  kafka_2.13-4.3.1.jar\n".to_owned();

@@ -1,6 +1,5 @@
-//! rdkafka as an observer uses it: look at topics, offsets and records, and leave no trace.
-//! Topic and group names come in; watermarks, committed offsets and log entries come out.
-//! It must never subscribe, commit, or read "stable" offsets, which an open transaction hides.
+//! Configures the observer's librdkafka clients, and reads topic metadata, offsets and records with
+//! them. The consumers never subscribe or commit.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,12 +17,14 @@ use crate::names::id_scope::event_of;
 use crate::names::{Place, Position, Properties, TopicRole};
 use crate::wire::EVENT_ID;
 
-/// Bound of one request to the broker.
 pub(super) const REQUEST_LIMIT: Duration = Duration::from_secs(8);
-/// Bound of an admin request, whose answer waits for the controller.
+/// Longer, because the response to an admin request waits for the controller.
 pub(super) const CALL_LIMIT: Duration = Duration::from_secs(9);
 
-/// Sends librdkafka's words to `tracing`, where they belong to the unit's log and not to a screen.
+/// For each partition, the first offset and the offset after the last, as in its watermarks.
+pub(super) type Marks = BTreeMap<i32, (i64, i64)>;
+
+/// Sends librdkafka's log to `tracing`, so that it reaches the unit's log and not the terminal.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Traced;
 
@@ -41,7 +42,6 @@ impl ConsumerContext for Traced {}
 
 pub(super) type Observing = BaseConsumer<Traced>;
 
-/// Settings of every client here.
 pub(super) fn config(bootstrap: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
     config
@@ -49,7 +49,7 @@ pub(super) fn config(bootstrap: &str) -> ClientConfig {
         .set("client.id", "ackproof-observer")
         .set("broker.address.family", "v4")
         .set("allow.auto.create.topics", "false")
-        // After a freeze or restart of the broker the next call should find it at once.
+        // Reconnect quickly after the broker was frozen or restarted.
         .set("reconnect.backoff.ms", "50")
         .set("reconnect.backoff.max.ms", "500")
         .set("topic.metadata.propagation.max.ms", "1000")
@@ -58,18 +58,16 @@ pub(super) fn config(bootstrap: &str) -> ClientConfig {
     config
 }
 
-/// A client that may look at `group`; it never joins it, because it never subscribes. Offsets and
-/// records behind an open transaction are shown to it as they are.
+/// Also reads the offsets and records that an open transaction hides from `read_committed`.
 pub(super) fn observing(bootstrap: &str, group: &str) -> Result<Observing, KafkaError> {
-    looking(bootstrap, group, "read_uncommitted")
+    create_consumer(bootstrap, group, "read_uncommitted")
 }
 
-/// The same for records of committed transactions alone.
 pub(super) fn committed_only(bootstrap: &str, group: &str) -> Result<Observing, KafkaError> {
-    looking(bootstrap, group, "read_committed")
+    create_consumer(bootstrap, group, "read_committed")
 }
 
-fn looking(bootstrap: &str, group: &str, isolation: &str) -> Result<Observing, KafkaError> {
+fn create_consumer(bootstrap: &str, group: &str, isolation: &str) -> Result<Observing, KafkaError> {
     config(bootstrap)
         .set("group.id", group)
         .set("enable.auto.commit", "false")
@@ -84,7 +82,6 @@ fn looking(bootstrap: &str, group: &str, isolation: &str) -> Result<Observing, K
         .create_with_context(Traced)
 }
 
-/// What a topic looks like now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Shape {
     Absent,
@@ -93,13 +90,13 @@ pub(super) enum Shape {
     Partitions(i32),
 }
 
-/// Asks the broker, not the client's cache.
-pub(super) fn shape(client: &Observing, topic: &str) -> Result<Shape, KafkaError> {
-    let metadata = client.fetch_metadata(Some(topic), REQUEST_LIMIT)?;
-    let Some(found) = metadata.topics().iter().find(|t| t.name() == topic) else {
+/// Fetches fresh metadata, bypassing the client's cache.
+pub(super) fn shape(consumer: &Observing, topic: &str) -> Result<Shape, KafkaError> {
+    let response = consumer.fetch_metadata(Some(topic), REQUEST_LIMIT)?;
+    let Some(metadata) = response.topics().iter().find(|metadata| metadata.name() == topic) else {
         return Ok(Shape::Absent);
     };
-    match found.error().map(RDKafkaErrorCode::from) {
+    match metadata.error().map(RDKafkaErrorCode::from) {
         None => {}
         Some(RDKafkaErrorCode::UnknownTopicOrPartition | RDKafkaErrorCode::UnknownTopic) => {
             return Ok(Shape::Absent);
@@ -107,45 +104,48 @@ pub(super) fn shape(client: &Observing, topic: &str) -> Result<Shape, KafkaError
         Some(RDKafkaErrorCode::LeaderNotAvailable) => return Ok(Shape::Electing),
         Some(code) => return Err(KafkaError::MetadataFetch(code)),
     }
-    let partitions = found.partitions();
-    if partitions.is_empty() || partitions.iter().any(|p| p.leader() < 0) {
+    let partitions = metadata.partitions();
+    if partitions.is_empty() || partitions.iter().any(|partition| partition.leader() < 0) {
         return Ok(Shape::Electing);
     }
     Ok(Shape::Partitions(i32::try_from(partitions.len()).unwrap_or(i32::MAX)))
 }
 
-/// Whether the broker that is to lead a topic does, and all of its copies are up to date.
-pub(super) fn is_whole(client: &Observing, topic: &str) -> Result<bool, KafkaError> {
-    let metadata = client.fetch_metadata(Some(topic), REQUEST_LIMIT)?;
+/// Whether every partition has its preferred leader and all replicas in sync.
+pub(super) fn is_whole(consumer: &Observing, topic: &str) -> Result<bool, KafkaError> {
+    let metadata = consumer.fetch_metadata(Some(topic), REQUEST_LIMIT)?;
     let mut partitions = metadata.topics().iter().flat_map(|topic| topic.partitions());
     Ok(partitions.all(|partition| {
-        let copies = partition.replicas();
-        copies.first() == Some(&partition.leader()) && copies.len() == partition.isr().len()
+        let replicas = partition.replicas();
+        replicas.first() == Some(&partition.leader()) && replicas.len() == partition.isr().len()
     }))
 }
 
-/// First offset still held and next offset to be written, of every partition.
 pub(super) fn watermarks(
-    client: &Observing,
+    consumer: &Observing,
     topic: &str,
     partitions: i32,
-) -> Result<BTreeMap<i32, (i64, i64)>, KafkaError> {
-    (0..partitions).map(|p| Ok((p, client.fetch_watermarks(topic, p, REQUEST_LIMIT)?))).collect()
+) -> Result<Marks, KafkaError> {
+    let mut ranges = Marks::new();
+    for partition in 0..partitions {
+        ranges.insert(partition, consumer.fetch_watermarks(topic, partition, REQUEST_LIMIT)?);
+    }
+    Ok(ranges)
 }
 
-/// Committed offsets of the client's own group, by partition; partitions without one are left out.
+/// The committed offsets of the consumer's `group.id`. Partitions without one are omitted.
 pub(super) fn committed(
-    client: &Observing,
+    consumer: &Observing,
     topic: &str,
     partitions: i32,
 ) -> Result<BTreeMap<i32, i64>, KafkaError> {
-    let mut asked = TopicPartitionList::new();
+    let mut request = TopicPartitionList::new();
     for partition in 0..partitions {
-        asked.add_partition(topic, partition);
+        request.add_partition(topic, partition);
     }
-    let answer = client.committed_offsets(asked, REQUEST_LIMIT)?;
+    let response = consumer.committed_offsets(request, REQUEST_LIMIT)?;
     let mut offsets = BTreeMap::new();
-    for element in answer.elements() {
+    for element in response.elements() {
         element.error()?;
         if let Offset::Offset(offset) = element.offset() {
             offsets.insert(element.partition(), offset);
@@ -154,19 +154,19 @@ pub(super) fn committed(
     Ok(offsets)
 }
 
-/// Records that a group still has to get: those from its offset (or the log's start) to the end.
-pub(super) fn backlog(marks: &BTreeMap<i32, (i64, i64)>, committed: &BTreeMap<i32, i64>) -> u64 {
-    marks
+/// Counts the offsets from each committed offset, or the start of the log, to the high watermark.
+pub(super) fn backlog(watermarks: &Marks, offsets: &BTreeMap<i32, i64>) -> u64 {
+    watermarks
         .iter()
         .map(|(partition, (low, high))| {
-            // Below the low watermark nothing can be handed out any more.
-            let from = committed.get(partition).map_or(*low, |next| *low.max(next));
-            u64::try_from(high - from).unwrap_or(0)
+            // Records below the low watermark can no longer be delivered.
+            let start = offsets.get(partition).map_or(*low, |offset| *low.max(offset));
+            u64::try_from(high - start).unwrap_or(0)
         })
         .sum()
 }
 
-/// Errors of connections, which librdkafka mends by itself.
+/// librdkafka normally reconnects by itself after these errors.
 pub(super) fn is_passing(error: &KafkaError) -> bool {
     matches!(
         error.rdkafka_error_code(),
@@ -180,15 +180,11 @@ pub(super) fn is_passing(error: &KafkaError) -> bool {
 
 pub(super) fn log_entry(role: TopicRole, topic: &str, message: &BorrowedMessage<'_>) -> LogEntry {
     let payload = message.payload().unwrap_or_default();
-    let properties = properties(
-        message
-            .headers()
-            .into_iter()
-            .flat_map(|headers| headers.iter().map(|h| (h.key.to_owned(), h.value))),
-    );
+    let headers = message.headers().into_iter().flat_map(|headers| headers.iter());
+    let properties = to_properties(headers.map(|header| (header.key.to_owned(), header.value)));
     LogEntry {
         topic: role,
-        // The trait leaves it to the caller to say why it reads.
+        // The caller may replace this.
         why: ReadWhy::During,
         position: Position {
             topic: topic.to_owned(),
@@ -204,8 +200,8 @@ pub(super) fn log_entry(role: TopicRole, topic: &str, message: &BorrowedMessage<
     }
 }
 
-/// Headers as text. A name may stand several times: the last one is what clients' maps keep.
-fn properties<'a>(headers: impl Iterator<Item = (String, Option<&'a [u8]>)>) -> Properties {
+/// Decodes headers as text. The last value of a repeated name wins, as in the clients' maps.
+fn to_properties<'a>(headers: impl Iterator<Item = (String, Option<&'a [u8]>)>) -> Properties {
     headers
         .map(|(name, value)| {
             (name, String::from_utf8_lossy(value.unwrap_or_default()).into_owned())
@@ -219,27 +215,28 @@ mod tests {
 
     #[test]
     fn the_backlog_counts_from_the_offset_or_the_start() {
-        let marks = BTreeMap::from([(0, (2, 10)), (1, (0, 5)), (2, (7, 7))]);
-        assert_eq!(backlog(&marks, &BTreeMap::new()), 8 + 5);
-        assert_eq!(backlog(&marks, &BTreeMap::from([(0, 9), (1, 5)])), 1);
+        let watermarks = BTreeMap::from([(0, (2, 10)), (1, (0, 5)), (2, (7, 7))]);
+        assert_eq!(backlog(&watermarks, &BTreeMap::new()), 8 + 5);
+        assert_eq!(backlog(&watermarks, &BTreeMap::from([(0, 9), (1, 5)])), 1);
     }
 
     #[test]
-    fn an_offset_outside_the_log_is_bounded_by_it() {
-        let marks = BTreeMap::from([(0, (6, 10))]);
-        assert_eq!(backlog(&marks, &BTreeMap::from([(0, 1)])), 4, "trimmed records are gone");
-        assert_eq!(backlog(&marks, &BTreeMap::from([(0, 99)])), 0, "after a truncation");
+    fn a_committed_offset_outside_the_log_is_clamped() {
+        let watermarks = BTreeMap::from([(0, (6, 10))]);
+        assert_eq!(backlog(&watermarks, &BTreeMap::from([(0, 1)])), 4, "after retention");
+        assert_eq!(backlog(&watermarks, &BTreeMap::from([(0, 99)])), 0, "after a truncation");
     }
 
     #[test]
-    fn headers_become_text_and_the_last_of_a_name_stays() {
+    fn headers_are_decoded_as_text_and_the_last_value_wins() {
         let headers: [(&str, Option<&[u8]>); 4] = [
             ("ce_id", Some(b"e-0001")),
             ("ce_id", Some(b"e-0002")),
             ("null", None),
             ("odd", Some(&[0xff, b'x'])),
         ];
-        let properties = properties(headers.map(|(k, v)| (k.to_owned(), v)).into_iter());
+        let properties =
+            to_properties(headers.map(|(name, value)| (name.to_owned(), value)).into_iter());
         assert_eq!(properties["ce_id"], "e-0002");
         assert_eq!(properties["null"], "");
         assert_eq!(properties["odd"], "\u{fffd}x");

@@ -14,14 +14,14 @@ use crate::brokers::BrokerError;
 
 pub(super) struct Clients {
     bootstrap: String,
-    open: Mutex<Open>,
+    open: Mutex<OpenClients>,
 }
 
 #[derive(Default)]
-struct Open {
+struct OpenClients {
     admin: Option<Arc<AdminClient<Traced>>>,
-    /// A client can only ask for the offsets of the group in its own configuration.
-    by_group: HashMap<String, Arc<Observing>>,
+    /// A consumer can only fetch the offsets of the group in its configuration.
+    consumers_by_group: HashMap<String, Arc<Observing>>,
 }
 
 impl Clients {
@@ -29,41 +29,40 @@ impl Clients {
         Self { bootstrap: bootstrap.to_owned(), open: Mutex::default() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Open> {
+    fn lock(&self) -> MutexGuard<'_, OpenClients> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn admin(&self) -> Result<Arc<AdminClient<Traced>>, BrokerError> {
         let mut open = self.lock();
-        let admin = match open.admin.take() {
-            Some(known) => known,
-            None => {
-                let made = client::config(&self.bootstrap).create_with_context(Traced);
-                Arc::new(made.map_err(|e| trouble("create a client", &e))?)
-            }
-        };
-        Ok(Arc::clone(open.admin.insert(admin)))
+        if let Some(admin) = &open.admin {
+            return Ok(Arc::clone(admin));
+        }
+        let admin: AdminClient<Traced> = client::config(&self.bootstrap)
+            .create_with_context(Traced)
+            .map_err(|error| trouble("create a client", &error))?;
+        Ok(Arc::clone(open.admin.insert(Arc::new(admin))))
     }
 
-    fn of_group(&self, group: &str) -> Result<Arc<Observing>, KafkaError> {
+    fn consumer(&self, group: &str) -> Result<Arc<Observing>, KafkaError> {
         let mut open = self.lock();
-        if let Some(known) = open.by_group.get(group) {
-            return Ok(Arc::clone(known));
+        if let Some(consumer) = open.consumers_by_group.get(group) {
+            return Ok(Arc::clone(consumer));
         }
-        let made = Arc::new(client::observing(&self.bootstrap, group)?);
-        open.by_group.insert(group.to_owned(), Arc::clone(&made));
-        Ok(made)
+        let consumer = Arc::new(client::observing(&self.bootstrap, group)?);
+        open.consumers_by_group.insert(group.to_owned(), Arc::clone(&consumer));
+        Ok(consumer)
     }
 
     /// Makes a blocking call, and repeats it while a coordinator or leader is being elected.
     pub(super) async fn call<T: Send + 'static>(
         &self,
         group: &str,
-        what: &str,
+        operation: &str,
         call: impl FnOnce(&Observing) -> Result<T, KafkaError> + Clone + Send + 'static,
     ) -> Result<T, BrokerError> {
         let attempt = move || self.call_once(group, call.clone());
-        retry(what, REQUEST_LIMIT, Failure::is_transient, attempt).await
+        retry(operation, REQUEST_LIMIT, Failure::is_transient, attempt).await
     }
 
     /// Makes one blocking call. After a connection error, later calls get new clients.
@@ -72,8 +71,8 @@ impl Clients {
         group: &str,
         call: impl FnOnce(&Observing) -> Result<T, KafkaError> + Send + 'static,
     ) -> Result<T, Failure> {
-        let client = self.of_group(group)?;
-        let joined = tokio::task::spawn_blocking(move || call(&client)).await;
+        let consumer = self.consumer(group)?;
+        let joined = tokio::task::spawn_blocking(move || call(&consumer)).await;
         let result = joined.map_err(Failure::other)?;
         if result.as_ref().is_err_and(client::is_passing) {
             self.reset();
@@ -88,7 +87,9 @@ impl Clients {
 
     pub(super) fn forget(&self, groups: &[&str]) {
         let mut open = self.lock();
-        close(Vec::from_iter(groups.iter().filter_map(|group| open.by_group.remove(*group))));
+        let consumers: Vec<_> =
+            groups.iter().filter_map(|group| open.consumers_by_group.remove(*group)).collect();
+        close(consumers);
     }
 }
 
@@ -109,7 +110,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_call_outlasts_a_coordinator_election() {
+    async fn a_call_is_retried_during_a_coordinator_election() {
         let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
         let clients = Clients::new(&silent.local_addr().expect("an address").to_string());
         let calls = Arc::new(AtomicU32::new(0));
@@ -124,12 +125,13 @@ mod tests {
     async fn only_a_connection_error_replaces_the_clients() {
         let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
         let clients = Clients::new(&silent.local_addr().expect("an address").to_string());
-        let both = || (clients.admin().expect("made"), clients.of_group("other").expect("made"));
+        let current =
+            || (clients.admin().expect("an admin"), clients.consumer("other").expect("a consumer"));
         for (code, is_kept) in [(TopicAuthorizationFailed, true), (BrokerTransportFailure, false)] {
-            let before = both();
+            let before = current();
             let fail = move |_: &Observing| Err::<(), _>(KafkaError::MetadataFetch(code));
             assert!(clients.call("group", "read", fail).await.is_err());
-            let after = both();
+            let after = current();
             let kept = [Arc::ptr_eq(&before.0, &after.0), Arc::ptr_eq(&before.1, &after.1)];
             assert_eq!(kept, [is_kept; 2], "{code}");
         }

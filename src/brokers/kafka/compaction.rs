@@ -1,6 +1,4 @@
-//! Compaction of a topic on Kafka: the broker's cleaner does it, in its own time.
-//! The role of a topic comes in; how many messages are left comes out, once no key has two of them.
-//! It must never count the last message: the segment that is still written is not compacted.
+//! Waits until Kafka's log cleaner has compacted a topic. Compaction cannot be requested.
 
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
@@ -11,35 +9,35 @@ use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
 use crate::wait::{self, Seen};
 
-/// The cleaner looks every 15 s unless it is told otherwise (`log.cleaner.backoff.ms`).
-const LIMIT: Duration = Duration::from_secs(40);
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// By default the cleaner runs every 15 s (`log.cleaner.backoff.ms`).
+const TIMEOUT: Duration = Duration::from_secs(40);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl KafkaObserver {
-    /// Waits until the cleaner has been there.
     pub(super) async fn until_compacted(
         &self,
         names: &UnitNames,
         topic: TopicRole,
     ) -> Result<Answer, BrokerError> {
-        let what = "confirm topic compaction";
-        let compacted = wait::until(what, Instant::now() + LIMIT, LOOK_EVERY, || async {
+        let operation = "confirm topic compaction";
+        let compacted = wait::until(operation, Instant::now() + TIMEOUT, POLL_INTERVAL, || async {
             match self.read_log(names, topic).await {
                 Ok(log) if is_compacted(&log) => Seen::Done(Ok(log.len())),
                 Ok(log) => Seen::NotYet(format!("{} messages, with duplicate keys", log.len())),
                 Err(error) => Seen::Done(Err(error)),
             }
         });
-        let left = compacted.await.map_err(|e| trouble(what, &e))??;
-        Ok(Answer { text: format!("messages after compaction: {left}"), holds: true })
+        let retained = compacted.await.map_err(|error| trouble(operation, &error))??;
+        Ok(Answer { text: format!("messages after compaction: {retained}"), holds: true })
     }
 }
 
-/// Whether all messages but the last have keys of their own.
+/// Whether the keys are unique. The last message is ignored, because the active segment is never
+/// compacted.
 fn is_compacted(log: &[LogEntry]) -> bool {
     let mut keys = HashSet::new();
-    let closed = &log[..log.len().saturating_sub(1)];
-    closed.iter().all(|entry| keys.insert(&entry.key))
+    let closed_segments = &log[..log.len().saturating_sub(1)];
+    closed_segments.iter().all(|entry| keys.insert(&entry.key))
 }
 
 #[cfg(test)]
@@ -68,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_may_have_another_message_only_at_the_end() {
+    fn only_the_last_message_may_repeat_a_key() {
         assert!(is_compacted(&log(&["a", "b", "a"])));
         assert!(!is_compacted(&log(&["a", "a", "b"])));
         assert!(is_compacted(&log(&[])));

@@ -24,7 +24,7 @@ use crate::brokers::external::transport::{Address, Stream};
 use crate::wait::{self, Seen};
 
 /// Longer than the default session of a killed member that cannot be removed from its group.
-const CLEAN_UP_LIMIT: Duration = Duration::from_secs(75);
+const CLEAN_UP_TIMEOUT: Duration = Duration::from_secs(75);
 const CLEAN_UP_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The brokers of an existing cluster.
@@ -63,15 +63,17 @@ impl Remote {
             let stream = Mutex::new(stream);
             wait::until("topic metadata on every broker", deadline, LOOK_EVERY, || async {
                 let mut stream = stream.lock().await;
-                match metadata(&mut stream, request.clone()).await {
-                    Ok(found) if found.topics.iter().any(|topic| topic.error_code == denied) => {
-                        let why = format!("no permission to describe {topic}; {TOPIC_PERMISSIONS}");
-                        Seen::Done(Err(Error::other(why)))
-                    }
-                    Ok(found) if found.topics.iter().any(|topic| topic.error_code != 0) => {
-                        Seen::NotYet(format!("a broker does not have {topic}"))
-                    }
-                    result => Seen::Done(result.map(drop)),
+                let topics = match metadata(&mut stream, request.clone()).await {
+                    Ok(response) => response.topics,
+                    Err(error) => return Seen::Done(Err(error)),
+                };
+                if topics.iter().any(|topic| topic.error_code == denied) {
+                    let detail = format!("no permission to describe {topic}; {TOPIC_PERMISSIONS}");
+                    Seen::Done(Err(Error::other(detail)))
+                } else if topics.iter().any(|topic| topic.error_code != 0) {
+                    Seen::NotYet(format!("a broker does not have {topic}"))
+                } else {
+                    Seen::Done(Ok(()))
                 }
             })
             .await
@@ -126,7 +128,7 @@ async fn check_group_permissions(stream: &mut Stream, group: &str) -> Result<()>
 /// Deletes the run's topics and groups until no broker lists any.
 pub(crate) async fn remove_all(session: &Session) -> Result<()> {
     let observer = KafkaObserver::through_gateway(session)?;
-    let deadline = Instant::now() + CLEAN_UP_LIMIT;
+    let deadline = Instant::now() + CLEAN_UP_TIMEOUT;
     wait::until("topics and groups to be deleted", deadline, CLEAN_UP_INTERVAL, || async {
         match remove_listed(session, &observer).await {
             Ok(listed) if !listed.is_empty() => Seen::NotYet(listed.join(", ")),
@@ -142,8 +144,8 @@ async fn remove_listed(session: &Session, observer: &KafkaObserver) -> Result<Ve
     let prefix = session.prefix.as_str();
     let mut listed = Vec::new();
     for mut stream in Remote::discover(session).await?.connect_all().await? {
-        let all = metadata(&mut stream, MetadataRequest::default().with_topics(None)).await?;
-        for topic in all.topics {
+        let response = metadata(&mut stream, MetadataRequest::default().with_topics(None)).await?;
+        for topic in response.topics {
             if let Some(TopicName(name)) = topic.name
                 && name.starts_with(prefix)
             {
@@ -152,11 +154,11 @@ async fn remove_listed(session: &Session, observer: &KafkaObserver) -> Result<Ve
             }
         }
         // Each broker lists the groups that it coordinates.
-        let all = call(&mut stream, ListGroupsRequest::default(), 1).await?;
-        if let Some(error) = ResponseError::try_from_code(all.error_code) {
+        let response = call(&mut stream, ListGroupsRequest::default(), 1).await?;
+        if let Some(error) = ResponseError::try_from_code(response.error_code) {
             listed.push(format!("cannot list groups: {error}"));
         }
-        for group in all.groups {
+        for group in response.groups {
             if group.group_id.0.starts_with(prefix) {
                 listed.push(group.group_id.0.to_string());
                 remove_group(&mut stream, group.group_id).await?;

@@ -59,13 +59,13 @@ impl Failure {
         self.is_transient() || self.code == Some(RDKafkaErrorCode::OperationTimedOut)
     }
 
-    pub(super) fn into_error(self, what: &str) -> BrokerError {
+    pub(super) fn into_error(self, operation: &str) -> BrokerError {
         let advice = match self.code {
             Some(RDKafkaErrorCode::TopicAuthorizationFailed) => TOPIC_PERMISSIONS,
             Some(RDKafkaErrorCode::GroupAuthorizationFailed) => GROUP_PERMISSIONS,
-            _ => return trouble(what, &self.detail),
+            _ => return trouble(operation, &self.detail),
         };
-        trouble(what, &format!("{}; {advice}", self.detail))
+        trouble(operation, &format!("{}; {advice}", self.detail))
     }
 }
 
@@ -73,7 +73,7 @@ impl From<KafkaError> for Failure {
     fn from(error: KafkaError) -> Self {
         let code = match &error {
             KafkaError::AdminOp(code) => Some(*code),
-            other => other.rdkafka_error_code(),
+            _ => error.rdkafka_error_code(),
         };
         Self { code, detail: error.to_string() }
     }
@@ -82,7 +82,7 @@ impl From<KafkaError> for Failure {
 /// Repeats a request while its failure is retriable, and starts none after `limit`. Unlike
 /// `wait::until`, it lets a request finish, so that the error is the broker's.
 pub(super) async fn retry<T, Attempt>(
-    what: &str,
+    operation: &str,
     limit: Duration,
     is_retriable: fn(&Failure) -> bool,
     mut attempt: impl FnMut() -> Attempt,
@@ -97,11 +97,11 @@ where
             Err(failure) => failure,
         };
         if !is_retriable(&failure) {
-            return Err(failure.into_error(what));
+            return Err(failure.into_error(operation));
         }
         if started.elapsed() >= limit {
             let detail = format!("{}, after retrying for {} s", failure.detail, limit.as_secs());
-            return Err(trouble(what, &detail));
+            return Err(trouble(operation, &detail));
         }
         wait::late(Instant::now() + RETRY_INTERVAL).await;
     }

@@ -1,6 +1,5 @@
-//! Feature levels: what a cluster has switched on for good, and how it is raised to what is new.
-//! A running broker comes in; the level of its metadata before and after comes out.
-//! It must never lower a level: a cluster that has been raised has no way back.
+//! Upgrades a cluster's `metadata.version` feature to the highest level that the broker supports.
+//! This is irreversible: the level is never lowered again.
 
 use std::time::Instant;
 
@@ -12,64 +11,62 @@ use kafka_protocol::messages::{
 use super::client::REQUEST_LIMIT;
 use super::wire::call;
 use super::{KafkaObserver, LOOK_EVERY, trouble};
-use crate::brokers::{Answer as Said, BrokerError};
+use crate::brokers::{Answer, BrokerError};
 use crate::wait::{self, Seen};
 
-/// The one feature that decides which versions can read what the cluster keeps about itself.
-const METADATA: &str = "metadata.version";
+/// The feature that determines which Kafka versions can read the cluster's metadata.
+const METADATA_VERSION: &str = "metadata.version";
 /// Version 3 is the first with feature levels, and the highest that Kafka 3.7 and 3.8 accept.
 const API_VERSIONS_VERSION: i16 = 3;
 /// The `upgrade_type` that allows no downgrade.
 const UPGRADE: i8 = 1;
 
-/// Levels of the metadata: the highest that this version knows, and the one that is switched on.
+/// The levels of `metadata.version`. Timeout errors print these field names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Levels {
+    /// The highest level that the broker supports.
     highest: i16,
+    /// The finalized level.
     now: i16,
 }
 
 impl KafkaObserver {
-    /// Switches on the highest level of the metadata that this version has.
-    pub(super) async fn raise(&self) -> Result<Said, BrokerError> {
-        let what = "raise the feature level";
-        let before = self.levels().await?;
-        let request = upgrade_request(before.highest);
-        let response = call(&self.bootstrap, request, 1, REQUEST_LIMIT).await;
-        let response = response.map_err(|error| trouble(what, &error))?;
-        if let Some(why) = rejection(&response) {
-            return Ok(Said { text: why, holds: false });
+    pub(super) async fn raise(&self) -> Result<Answer, BrokerError> {
+        let operation = "raise the feature level";
+        let Levels { highest, now: previous } = self.feature_levels().await?;
+        let response = call(&self.bootstrap, upgrade_request(highest), 1, REQUEST_LIMIT).await;
+        let response = response.map_err(|error| trouble(operation, &error))?;
+        if let Some(text) = rejection(&response) {
+            return Ok(Answer { text, holds: false });
         }
-        let raised = wait::until(what, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
-            match self.levels().await {
-                Ok(levels) if levels.now == before.highest => Seen::Done(()),
+        wait::until(operation, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
+            match self.feature_levels().await {
+                Ok(levels) if levels.now == highest => Seen::Done(()),
                 Ok(levels) => Seen::NotYet(format!("{levels:?}")),
                 Err(error) => Seen::NotYet(error.to_string()),
             }
-        });
-        raised.await.map_err(|e| trouble(what, &e))?;
-        let Levels { highest, now } = before;
-        Ok(Said {
-            text: format!("{METADATA} was {now} and is now {highest}"),
-            holds: now < highest,
         })
+        .await
+        .map_err(|error| trouble(operation, &error))?;
+        let text = format!("{METADATA_VERSION} was {previous} and is now {highest}");
+        Ok(Answer { text, holds: previous < highest })
     }
 
-    async fn levels(&self) -> Result<Levels, BrokerError> {
-        let what = "read the feature level";
+    async fn feature_levels(&self) -> Result<Levels, BrokerError> {
+        let operation = "read the feature level";
         let request = ApiVersionsRequest::default()
             .with_client_software_name("ackproof".into())
             .with_client_software_version("1".into());
         let response = call(&self.bootstrap, request, API_VERSIONS_VERSION, REQUEST_LIMIT).await;
-        let response = response.map_err(|error| trouble(what, &error))?;
+        let response = response.map_err(|error| trouble(operation, &error))?;
         metadata_levels(&response)
-            .ok_or_else(|| trouble(what, "the response has no metadata.version level"))
+            .ok_or_else(|| trouble(operation, "the response has no metadata.version level"))
     }
 }
 
 fn upgrade_request(level: i16) -> UpdateFeaturesRequest {
     let update = FeatureUpdateKey::default()
-        .with_feature(METADATA.into())
+        .with_feature(METADATA_VERSION.into())
         .with_max_version_level(level)
         .with_upgrade_type(UPGRADE);
     let timeout_ms = i32::try_from(REQUEST_LIMIT.as_millis()).unwrap_or(i32::MAX);
@@ -88,10 +85,14 @@ fn rejection(response: &UpdateFeaturesResponse) -> Option<String> {
 }
 
 fn metadata_levels(response: &ApiVersionsResponse) -> Option<Levels> {
-    let supported =
-        response.supported_features.iter().find(|feature| feature.name.as_str() == METADATA)?;
-    let finalized =
-        response.finalized_features.iter().find(|feature| feature.name.as_str() == METADATA)?;
+    let supported = response
+        .supported_features
+        .iter()
+        .find(|feature| feature.name.as_str() == METADATA_VERSION)?;
+    let finalized = response
+        .finalized_features
+        .iter()
+        .find(|feature| feature.name.as_str() == METADATA_VERSION)?;
     Some(Levels { highest: supported.max_version, now: finalized.max_version_level })
 }
 
@@ -122,7 +123,7 @@ mod tests {
 
     #[test]
     fn only_the_levels_of_metadata_version_are_read() {
-        let levels = metadata_levels(&response_with_feature(METADATA));
+        let levels = metadata_levels(&response_with_feature(METADATA_VERSION));
         assert_eq!(levels, Some(Levels { highest: 29, now: 27 }));
         assert_eq!(metadata_levels(&response_with_feature("group.version")), None);
     }
@@ -137,7 +138,7 @@ mod tests {
             stream.read_exact(&mut header).await.unwrap();
             header
         };
-        let (header, _) = tokio::join!(broker, observer.levels());
+        let (header, _) = tokio::join!(broker, observer.feature_levels());
         assert_eq!(header[4..], [0, 18, 0, 3], "ApiVersions v3");
     }
 

@@ -8,7 +8,7 @@ use kafka_protocol::messages::{MetadataRequest, TopicName};
 use super::wire::call;
 use crate::wait::{self, Seen};
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Leader {
@@ -24,11 +24,12 @@ pub(crate) async fn of(address: &str, topic: &str) -> Result<Leader, String> {
         .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
         .with_allow_auto_topic_creation(false);
     let response = call(address, request, 9, Duration::from_secs(2)).await?;
-    let partitions = || response.topics.iter().flat_map(|own| &own.partitions);
-    let first = partitions().find(|own| own.partition_index == 0);
+    let partitions = || response.topics.iter().flat_map(|metadata| &metadata.partitions);
+    let first = partitions().find(|partition| partition.partition_index == 0);
     Ok(Leader {
         node: first.ok_or_else(|| format!("no metadata for {topic}"))?.leader_id.0,
-        is_replicated: partitions().all(|own| own.isr_nodes.len() == own.replica_nodes.len()),
+        is_replicated: partitions()
+            .all(|partition| partition.isr_nodes.len() == partition.replica_nodes.len()),
     })
 }
 
@@ -37,16 +38,16 @@ pub(crate) async fn of(address: &str, topic: &str) -> Result<Leader, String> {
 pub(crate) async fn await_response(
     address: &str,
     topic: &str,
-    limit: Duration,
+    timeout: Duration,
 ) -> Result<(), String> {
-    let responded =
-        wait::until("a metadata response", Instant::now() + limit, LOOK_EVERY, || async {
-            match of(address, topic).await {
-                Ok(_) => Seen::Done(()),
-                Err(why) => Seen::NotYet(why),
-            }
-        });
-    responded.await.map_err(|error| error.to_string())
+    wait::until("a metadata response", Instant::now() + timeout, POLL_INTERVAL, || async {
+        match of(address, topic).await {
+            Ok(_) => Seen::Done(()),
+            Err(error) => Seen::NotYet(error),
+        }
+    })
+    .await
+    .map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

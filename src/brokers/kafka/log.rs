@@ -3,51 +3,51 @@
 use std::time::{Duration, Instant};
 
 use rdkafka::consumer::Consumer;
-use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::Message;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use tokio::sync::mpsc;
 
-use super::client::{self, Observing};
+use super::client::{self, Marks, Observing};
 use super::failure::Failure;
-use super::{KafkaObserver, Marks, blocking};
+use super::{KafkaObserver, blocking};
 use crate::brokers::{BrokerError, LogSink};
 use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
 
 /// The longest wait for one record.
-const STALL_LIMIT: Duration = Duration::from_secs(45);
-const POLL: Duration = Duration::from_millis(100);
-const CHUNK: usize = 1000;
-
-type Outcome<T> = Result<T, KafkaError>;
+const STALL_TIMEOUT: Duration = Duration::from_secs(45);
+const POLL_TIMEOUT: Duration = Duration::from_millis(100);
+/// The most records that the sink gets at once.
+const BATCH_SIZE: usize = 1000;
 
 impl KafkaObserver {
-    /// Reads the records between `marks`.
+    /// Passes the records in `ranges` to `sink`.
     pub(super) async fn read(
         &self,
         role: TopicRole,
         topic: &str,
-        marks: Marks,
+        ranges: Marks,
         sink: &mut LogSink<'_>,
     ) -> Result<(), BrokerError> {
-        let reader = |open: fn(&str, &str) -> Outcome<Observing>| Reader {
-            open,
+        let reader = |create_consumer: fn(&str, &str) -> KafkaResult<Observing>| Reader {
+            create_consumer,
             bootstrap: self.bootstrap.clone(),
             group: self.reader_group.clone(),
             topic: topic.to_owned(),
             role,
-            client: None,
+            consumer: None,
             partition: None,
         };
-        let (mut committed, mut all) = (reader(client::committed_only), reader(client::observing));
-        let (sender, mut records) = mpsc::channel(4 * CHUNK);
+        let mut committed = reader(client::committed_only);
+        let mut uncommitted = reader(client::observing);
+        let (sender, mut receiver) = mpsc::channel(4 * BATCH_SIZE);
         let reading = blocking("read the log", move || {
-            marks.into_iter().try_for_each(|(partition, (low, high))| {
+            ranges.into_iter().try_for_each(|(partition, range)| {
                 merge(
-                    (low, high),
-                    |from| committed.first_from(partition, from),
-                    |from| all.first_from(partition, from),
+                    range,
+                    |start| committed.next_record(partition, start),
+                    |start| uncommitted.next_record(partition, start),
                     |entry: LogEntry, aborted| {
                         let sent = sender.blocking_send(LogEntry { aborted, ..entry });
                         sent.map_err(|_| KafkaError::Canceled)
@@ -56,71 +56,72 @@ impl KafkaObserver {
             })
         });
         let forwarding = async {
-            let mut chunk = Vec::new();
-            while records.recv_many(&mut chunk, CHUNK).await > 0 {
-                sink(std::mem::take(&mut chunk));
+            let mut batch = Vec::new();
+            while receiver.recv_many(&mut batch, BATCH_SIZE).await > 0 {
+                sink(std::mem::take(&mut batch));
             }
         };
         tokio::join!(reading, forwarding).0
     }
 }
 
-/// Emits each record with whether it was aborted. `all` is read only where `committed` skips
-/// offsets, so a log without transactions or compaction is fetched once.
+/// Emits each record with whether it was aborted. `read_uncommitted` is called only where
+/// `read_committed` skips offsets, so a log without transactions or compaction is fetched once.
 fn merge<T>(
     (mut next, high): (i64, i64),
-    mut committed: impl FnMut(i64) -> Outcome<Option<(i64, T)>>,
-    mut all: impl FnMut(i64) -> Outcome<Option<(i64, T)>>,
-    mut emit: impl FnMut(T, bool) -> Outcome<()>,
-) -> Outcome<()> {
+    mut read_committed: impl FnMut(i64) -> KafkaResult<Option<(i64, T)>>,
+    mut read_uncommitted: impl FnMut(i64) -> KafkaResult<Option<(i64, T)>>,
+    mut emit: impl FnMut(T, bool) -> KafkaResult<()>,
+) -> KafkaResult<()> {
     while next < high {
-        let found = committed(next)?.filter(|(offset, _)| *offset < high);
-        let end = found.as_ref().map_or(high, |(offset, _)| *offset);
-        while next < end
-            && let Some((offset, record)) = all(next)?.filter(|(offset, _)| *offset < end)
+        let committed = read_committed(next)?.filter(|(offset, _)| *offset < high);
+        let gap_end = committed.as_ref().map_or(high, |(offset, _)| *offset);
+        while next < gap_end
+            && let Some((offset, record)) = read_uncommitted(next)?
+            && offset < gap_end
         {
             emit(record, true)?;
             next = offset + 1;
         }
-        if let Some((_, record)) = found {
+        if let Some((_, record)) = committed {
             emit(record, false)?;
         }
-        next = end + 1;
+        next = gap_end + 1;
     }
     Ok(())
 }
 
-/// A client that is created on first use, and reads forward through one partition at a time.
+/// Reads forward through one partition at a time. Its consumer is created on first use.
 struct Reader {
-    open: fn(&str, &str) -> Outcome<Observing>,
+    create_consumer: fn(&str, &str) -> KafkaResult<Observing>,
     bootstrap: String,
     group: String,
     topic: String,
     role: TopicRole,
-    client: Option<Observing>,
+    consumer: Option<Observing>,
     partition: Option<i32>,
 }
 
 impl Reader {
-    /// The next record at or after `from` with its offset, or `None` at the end of the partition.
-    fn first_from(&mut self, partition: i32, from: i64) -> Outcome<Option<(i64, LogEntry)>> {
-        let reader = match &mut self.client {
-            Some(reader) => reader,
-            none => none.insert((self.open)(&self.bootstrap, &self.group)?),
+    /// The next record at or after `start` with its offset, or `None` at the end of the partition.
+    fn next_record(&mut self, partition: i32, start: i64) -> KafkaResult<Option<(i64, LogEntry)>> {
+        let consumer = match &mut self.consumer {
+            Some(consumer) => consumer,
+            empty => empty.insert((self.create_consumer)(&self.bootstrap, &self.group)?),
         };
         if self.partition.replace(partition) != Some(partition) {
-            let mut start = TopicPartitionList::new();
-            start.add_partition_offset(&self.topic, partition, Offset::Offset(from))?;
-            reader.assign(&start)?;
+            let mut assignment = TopicPartitionList::new();
+            assignment.add_partition_offset(&self.topic, partition, Offset::Offset(start))?;
+            consumer.assign(&assignment)?;
         }
-        let mut progress = Instant::now();
-        while progress.elapsed() < STALL_LIMIT {
-            match reader.poll(POLL) {
-                Some(Ok(record)) if record.partition() == partition && record.offset() >= from => {
+        let mut last_progress = Instant::now();
+        while last_progress.elapsed() < STALL_TIMEOUT {
+            match consumer.poll(POLL_TIMEOUT) {
+                Some(Ok(record)) if record.partition() == partition && record.offset() >= start => {
                     let entry = client::log_entry(self.role, &self.topic, &record);
                     return Ok(Some((record.offset(), entry)));
                 }
-                Some(Ok(_)) => progress = Instant::now(),
+                Some(Ok(_)) => last_progress = Instant::now(),
                 Some(Err(KafkaError::PartitionEOF(ended))) if ended == partition => {
                     self.partition = None;
                     return Ok(None);
@@ -143,18 +144,19 @@ mod tests {
     fn merged(log: &str, high: i64) -> Vec<(i64, bool)> {
         let reader = |visible: &'static str| {
             let mut records = (0_i64..).zip(log.chars());
-            move |from: i64| -> Outcome<Option<(i64, i64)>> {
-                let found = records.find(|(at, kind)| *at >= from && visible.contains(*kind));
-                Ok(found.map(|(at, _)| (at, at)))
+            move |start: i64| -> KafkaResult<Option<(i64, i64)>> {
+                let record =
+                    records.find(|(offset, kind)| *offset >= start && visible.contains(*kind));
+                Ok(record.map(|(offset, _)| (offset, offset)))
             }
         };
-        let mut found = Vec::new();
+        let mut emitted = Vec::new();
         let emit = |offset: i64, aborted: bool| {
-            found.push((offset, aborted));
+            emitted.push((offset, aborted));
             Ok(())
         };
         merge((0, high), reader("c"), reader("ca"), emit).expect("no read error");
-        found
+        emitted
     }
 
     #[test]

@@ -15,7 +15,7 @@ use super::wire::call;
 pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, String> {
     let group = GroupId(group.to_owned().into());
     let address = coordinator(bootstrap, &group).await?;
-    let members = members(&address, &group).await?;
+    let members = list_members(&address, &group).await?;
     if members.is_empty() {
         return Ok(0);
     }
@@ -24,6 +24,7 @@ pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, String> {
     Ok(response.members.iter().map(|member| u32::from(member.error_code == 0)).sum())
 }
 
+/// Returns the coordinator's `host:port`.
 pub(super) async fn coordinator(bootstrap: &str, group: &GroupId) -> Result<String, String> {
     let request = FindCoordinatorRequest::default().with_key(group.0.clone());
     let response = call(bootstrap, request, 3, REQUEST_LIMIT).await?;
@@ -33,20 +34,22 @@ pub(super) async fn coordinator(bootstrap: &str, group: &GroupId) -> Result<Stri
     }
 }
 
-async fn members(address: &str, group: &GroupId) -> Result<Vec<MemberIdentity>, String> {
+async fn list_members(address: &str, group: &GroupId) -> Result<Vec<MemberIdentity>, String> {
     let request = DescribeGroupsRequest::default().with_groups(vec![group.clone()]);
     let groups = call(address, request, 5, REQUEST_LIMIT).await?.groups;
-    let members = groups.into_iter().flat_map(|own| own.members);
-    let classic: Vec<_> =
-        members.map(|own| identity(own.member_id, own.group_instance_id)).collect();
-    if !classic.is_empty() {
-        return Ok(classic);
+    let classic_members: Vec<_> = groups
+        .into_iter()
+        .flat_map(|description| description.members)
+        .map(|member| identity(member.member_id, member.group_instance_id))
+        .collect();
+    if !classic_members.is_empty() {
+        return Ok(classic_members);
     }
     // A group with `group.protocol=consumer` has its own request.
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![group.clone()]);
     let groups = call(address, request, 0, REQUEST_LIMIT).await?.groups;
-    let members = groups.into_iter().flat_map(|own| own.members);
-    Ok(members.map(|own| identity(own.member_id, own.instance_id)).collect())
+    let members = groups.into_iter().flat_map(|description| description.members);
+    Ok(members.map(|member| identity(member.member_id, member.instance_id)).collect())
 }
 
 fn identity(member_id: StrBytes, instance_id: Option<StrBytes>) -> MemberIdentity {

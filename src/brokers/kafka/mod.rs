@@ -1,6 +1,5 @@
-//! Kafka as the observer knows it: rdkafka that assigns without a group and never commits.
-//! Logical topics of a unit come in; offsets, watermarks and records as evidence come out.
-//! It must never join a group, commit, create a topic by asking for it, or publish to a unit's.
+//! Implements [`Broker`] for Kafka. It reads offsets, watermarks and records with librdkafka
+//! consumers that assign partitions directly, so they never join a group or commit.
 
 mod attest;
 mod client;
@@ -21,14 +20,14 @@ mod topics;
 mod wire;
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use rdkafka::admin::{AdminOptions, ResourceSpecifier};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
-use self::client::{CALL_LIMIT, Observing, REQUEST_LIMIT, Shape};
+use self::client::{CALL_LIMIT, Marks, Observing, REQUEST_LIMIT, Shape};
 use self::clients::Clients;
 use self::failure::{Failure, retry};
 pub use self::server::server_spec;
@@ -40,105 +39,108 @@ use crate::spec::admin::AdminAction;
 use crate::spec::withhold::Piece;
 use crate::suite::model::{SubscriptionType, Topology};
 
-/// Group id of clients that look at topics; nothing ever joins it or commits for it.
+/// The default `reader_group`.
 const OBSERVER_GROUP: &str = "ackproof-observer";
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+const CANNOT_CREATE_GROUP: &str =
+    "Kafka cannot create a consumer group before its first member joins";
 
-/// The observer of a Kafka cluster, by one of its brokers.
+/// Provisions, reads and administers a Kafka cluster through one bootstrap broker.
 pub struct KafkaObserver {
     bootstrap: String,
-    /// Numbers of all of them. Each has a copy of every partition, and the first one leads it.
-    brokers: Vec<i32>,
+    /// Every broker has a replica of every partition, and the first is the preferred leader.
+    broker_ids: Vec<i32>,
     /// Set for an existing cluster, which places the replicas itself.
     remote: Option<external::Remote>,
     /// The group id of readers. They never join the group.
     reader_group: String,
     clients: Clients,
-    /// By group: the stretch of a log that it was last found before, and the messages in it.
-    tails: Mutex<HashMap<String, (Marks, u64)>>,
+    /// Caches `count_tail`: each group's last uncommitted offset ranges, and the messages in them.
+    tail_counts: Mutex<HashMap<String, (Marks, u64)>>,
 }
 
-/// Of each partition the first offset that counts, and the one behind the last.
-type Marks = BTreeMap<i32, (i64, i64)>;
-
 impl KafkaObserver {
-    /// An observer of the broker at `bootstrap` (`host:port` of the observer's listener), which is
-    /// one of so many.
-    pub fn new(bootstrap: &str, brokers: usize) -> Result<Self, BrokerError> {
-        Ok(Self::with_group(bootstrap, brokers, OBSERVER_GROUP.to_owned()))
+    /// `bootstrap` is the `host:port` of the observer listener of one of the cluster's brokers.
+    pub fn new(bootstrap: &str, broker_count: usize) -> Result<Self, BrokerError> {
+        Ok(Self::with_group(bootstrap, broker_count, OBSERVER_GROUP.to_owned()))
     }
 
-    fn with_group(bootstrap: &str, brokers: usize, group: String) -> Self {
+    fn with_group(bootstrap: &str, broker_count: usize, reader_group: String) -> Self {
         Self {
             bootstrap: bootstrap.to_owned(),
-            brokers: (1..).take(brokers).collect(),
+            broker_ids: (1..).take(broker_count).collect(),
             clients: Clients::new(bootstrap),
             remote: None,
-            reader_group: group,
-            tails: Mutex::default(),
+            reader_group,
+            tail_counts: Mutex::default(),
         }
     }
 
-    /// Makes a blocking call about a topic.
+    /// Runs a blocking librdkafka call with the readers' consumer.
     async fn look<T: Send + 'static>(
         &self,
-        what: &str,
+        operation: &str,
         topic: &str,
         call: impl FnOnce(&Observing, &str) -> Result<T, KafkaError> + Clone + Send + 'static,
     ) -> Result<T, BrokerError> {
         let topic = topic.to_owned();
-        self.clients.call(&self.reader_group, what, move |client| call(client, &topic)).await
+        let query = move |consumer: &Observing| call(consumer, &topic);
+        self.clients.call(&self.reader_group, operation, query).await
     }
 
-    fn forget(&self, groups: &[&str]) {
+    fn lock_tail_counts(&self) -> MutexGuard<'_, HashMap<String, (Marks, u64)>> {
+        self.tail_counts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn forget_groups(&self, groups: &[&str]) {
         self.clients.forget(groups);
-        let mut tails = self.tails.lock().unwrap_or_else(PoisonError::into_inner);
-        tails.retain(|group, _| !groups.contains(&group.as_str()));
+        self.lock_tail_counts().retain(|group, _| !groups.contains(&group.as_str()));
     }
 
-    /// Messages in a stretch of a log: the end of a transaction takes an offset and is none.
-    async fn messages(&self, topic: &str, group: &str, tail: Marks) -> Result<u64, BrokerError> {
-        let known = self.tails.lock().unwrap_or_else(PoisonError::into_inner).get(group).cloned();
-        if let Some((_, messages)) = known.filter(|(known, _)| *known == tail) {
-            return Ok(messages);
+    /// Counts the messages in these offset ranges, without transaction markers and aborted records.
+    async fn count_tail(&self, topic: &str, group: &str, tail: Marks) -> Result<u64, BrokerError> {
+        let cached = self.lock_tail_counts().get(group).cloned();
+        if let Some((cached_tail, count)) = cached
+            && cached_tail == tail
+        {
+            return Ok(count);
         }
-        let mut messages = 0;
-        let mut count = |part: Vec<LogEntry>| {
-            messages += part.iter().filter(|entry| !entry.aborted).count() as u64;
+        let mut count = 0;
+        let mut counter = |part: Vec<LogEntry>| {
+            count += part.iter().filter(|entry| !entry.aborted).count() as u64;
         };
-        self.read(TopicRole::Source, topic, tail.clone(), &mut count).await?;
-        let mut tails = self.tails.lock().unwrap_or_else(PoisonError::into_inner);
-        tails.insert(group.to_owned(), (tail, messages));
-        Ok(messages)
+        self.read(TopicRole::Source, topic, tail.clone(), &mut counter).await?;
+        self.lock_tail_counts().insert(group.to_owned(), (tail, count));
+        Ok(count)
     }
 
-    /// Watermarks of every partition, or nothing if the topic is absent.
-    async fn watermarks(
-        &self,
-        topic: &str,
-    ) -> Result<Option<BTreeMap<i32, (i64, i64)>>, BrokerError> {
+    /// `None` if the topic does not exist.
+    async fn watermarks(&self, topic: &str) -> Result<Option<Marks>, BrokerError> {
         let Some(partitions) = self.partitions(topic).await? else { return Ok(None) };
-        self.look("read watermarks", topic, move |own, topic| {
-            client::watermarks(own, topic, partitions)
+        self.look("read watermarks", topic, move |consumer, topic| {
+            client::watermarks(consumer, topic, partitions)
         })
         .await
         .map(Some)
     }
 
+    /// Waits for any leader election to end. `None` if the topic does not exist.
     async fn partitions(&self, topic: &str) -> Result<Option<i32>, BrokerError> {
-        match self.until(topic, "leaders", |shape| *shape != Shape::Electing).await? {
+        match self.until(topic, "leaders", |state| *state != Shape::Electing).await? {
             Shape::Partitions(count) => Ok(Some(count)),
             Shape::Absent | Shape::Electing => Ok(None),
         }
     }
 
-    async fn committed(
+    async fn committed_offsets(
         &self,
         topic: &str,
         group: &str,
         partitions: i32,
     ) -> Result<BTreeMap<i32, i64>, BrokerError> {
-        let (what, topic) = ("read committed offsets", topic.to_owned());
-        self.clients.call(group, what, move |own| client::committed(own, &topic, partitions)).await
+        let topic = topic.to_owned();
+        let query = move |consumer: &Observing| client::committed(consumer, &topic, partitions);
+        self.clients.call(group, "read committed offsets", query).await
     }
 
     async fn request_group_deletion(&self, groups: &[&str]) -> Result<(), Failure> {
@@ -148,8 +150,8 @@ impl KafkaObserver {
             match result {
                 Ok(_)
                 | Err((_, RDKafkaErrorCode::GroupIdNotFound))
-                // A killed member's session still runs; offsets went with the topics, and the
-                // group ends with that session.
+                // A killed member's session has not expired yet. The offsets were deleted with
+                // the topics, so the group disappears when it does.
                 | Err((_, RDKafkaErrorCode::NonEmptyGroup)) => {}
                 Err((name, code)) => return Err(Failure::of_resource(&name, code)),
             }
@@ -157,18 +159,17 @@ impl KafkaObserver {
         Ok(())
     }
 
-    /// All settings of a topic.
-    async fn described(&self, topic: &str) -> Result<BTreeMap<String, String>, BrokerError> {
-        let what = "read the topic configuration";
-        let topic = ResourceSpecifier::Topic(topic);
-        let described = self.clients.admin()?.describe_configs([&topic], &options()).await;
-        match described.map_err(|e| trouble(what, &e))?.pop() {
-            Some(Ok(own)) => {
-                let entries = own.entries.into_iter();
+    async fn topic_config(&self, topic: &str) -> Result<BTreeMap<String, String>, BrokerError> {
+        let operation = "read the topic configuration";
+        let resource = ResourceSpecifier::Topic(topic);
+        let results = self.clients.admin()?.describe_configs([&resource], &options()).await;
+        match results.map_err(|error| trouble(operation, &error))?.pop() {
+            Some(Ok(config)) => {
+                let entries = config.entries.into_iter();
                 Ok(entries.map(|entry| (entry.name, entry.value.unwrap_or_default())).collect())
             }
-            Some(Err(code)) => Err(trouble(what, &code)),
-            None => Err(trouble(what, &"empty response")),
+            Some(Err(code)) => Err(trouble(operation, &code)),
+            None => Err(trouble(operation, "empty response")),
         }
     }
 }
@@ -179,7 +180,7 @@ impl Broker for KafkaObserver {
         BrokerKind::Kafka
     }
 
-    fn names(&self, prefix: &str, topology: &Topology, _puts_off: Option<&str>) -> UnitNames {
+    fn names(&self, prefix: &str, topology: &Topology, _retrying: Option<&str>) -> UnitNames {
         let source = format!("{prefix}-orders");
         UnitNames {
             dead_letter: format!("{source}.DLT"),
@@ -193,7 +194,7 @@ impl Broker for KafkaObserver {
             share_groups: topology
                 .destinations
                 .iter()
-                .filter(|(_, own)| own.subscription == SubscriptionType::ShareGroup)
+                .filter(|(_, destination)| destination.subscription == SubscriptionType::ShareGroup)
                 .map(|(name, _)| format!("{prefix}-{name}"))
                 .collect(),
             redriver: format!("{prefix}-redriver"),
@@ -206,34 +207,35 @@ impl Broker for KafkaObserver {
         let topic = probe::unique_topic();
         self.create_topic(&topic, 1, std::iter::empty()).await?;
         let outcome = self.probe(&topic).await;
-        // Whatever was found, the probe's own topic does not stay.
+        // The topic is deleted even if the probe failed.
         let deleted = self.delete_topics(&[&topic]).await;
         outcome.and(deleted)
     }
 
     async fn ask(&self) -> Result<String, BrokerError> {
-        let answer = attest::api_versions(&self.bootstrap, REQUEST_LIMIT).await;
-        answer.map_err(|e| trouble("read the API versions", &e))
+        let summary = attest::api_versions(&self.bootstrap, REQUEST_LIMIT).await;
+        summary.map_err(|error| trouble("read the API versions", &error))
     }
 
     async fn attest(&self, artifact: Option<&str>) -> Result<Attestation, BrokerError> {
-        let what = "read the version";
+        let operation = "read the version";
         let Some(output) = artifact else {
-            return Err(trouble(what, &"the list of server jars is missing"));
+            return Err(trouble(operation, "the list of server jars is missing"));
         };
-        let mut attestation = attest::from_jars(output).map_err(|e| trouble(what, &e))?;
+        let mut attestation =
+            attest::from_jars(output).map_err(|error| trouble(operation, &error))?;
         attestation.plausibility = Some(self.ask().await?);
         Ok(attestation)
     }
 
     async fn provision(&self, names: &UnitNames, topology: &Topology) -> Result<(), BrokerError> {
-        let own = || topology.settings_of(BrokerKind::Kafka);
-        self.create_topic(&names.source, topology.partitions, own()).await?;
+        let settings = || topology.settings_of(BrokerKind::Kafka);
+        self.create_topic(&names.source, topology.partitions, settings()).await?;
         if topology.creates_dead_letters() {
             let partitions = topology.dead_letter_partitions();
-            self.create_topic(&names.dead_letter, partitions, own()).await?;
+            self.create_topic(&names.dead_letter, partitions, settings()).await?;
         }
-        // Groups begin with their first member, and their settings are there before.
+        // Kafka creates a group when its first member joins, so only the settings are made here.
         for (name, group) in &names.destinations {
             if let Some(destination) = topology.destinations.get(name) {
                 self.set_up_group(group, destination).await?;
@@ -251,24 +253,22 @@ impl Broker for KafkaObserver {
         topology: &Topology,
     ) -> Result<BTreeMap<String, String>, BrokerError> {
         let mut values = BTreeMap::new();
-        // A topic that clients make themselves has settings of its own.
-        let letters = topology.creates_dead_letters().then_some(TopicRole::DeadLetter);
-        for role in [TopicRole::Source].into_iter().chain(letters) {
+        // The topology's settings do not apply to a dead letter topic that a client creates.
+        let dead_letter = topology.creates_dead_letters().then_some(TopicRole::DeadLetter);
+        for role in [TopicRole::Source].into_iter().chain(dead_letter) {
             let topic = names.topic(role);
-            let described = self.described(topic).await?;
+            let config = self.topic_config(topic).await?;
             for (name, _) in topology.settings_of(BrokerKind::Kafka) {
-                let value = described.get(name).cloned().ok_or_else(|| {
-                    trouble(
-                        "read the topic configuration",
-                        &format!("{topic} has no setting {name}"),
-                    )
-                })?;
-                values.insert(crate::evidence::setting_key(name, role), value);
+                let Some(value) = config.get(name) else {
+                    let detail = format!("{topic} has no setting {name}");
+                    return Err(trouble("read the topic configuration", &detail));
+                };
+                values.insert(crate::evidence::setting_key(name, role), value.clone());
             }
         }
         if topology.is_compacted() {
-            let left = self.read_log(names, TopicRole::Source).await?.len();
-            values.insert(String::from("messages of the compacted topic"), left.to_string());
+            let retained = self.read_log(names, TopicRole::Source).await?.len();
+            values.insert(String::from("messages of the compacted topic"), retained.to_string());
         }
         Ok(values)
     }
@@ -282,12 +282,12 @@ impl Broker for KafkaObserver {
         match piece {
             Piece::DeadLetterTopic => {
                 let partitions = topology.dead_letter_partitions();
-                let own = || topology.settings_of(BrokerKind::Kafka);
-                let text = self.create_topic(&names.dead_letter, partitions, own()).await?;
+                let settings = topology.settings_of(BrokerKind::Kafka);
+                let text = self.create_topic(&names.dead_letter, partitions, settings).await?;
                 Ok(Answer { text, holds: true })
             }
             Piece::DeadLetterSubscription | Piece::Subscription => {
-                Ok(Answer { text: NO_PIECE.to_owned(), holds: false })
+                Ok(Answer { text: CANNOT_CREATE_GROUP.to_owned(), holds: false })
             }
         }
     }
@@ -295,15 +295,18 @@ impl Broker for KafkaObserver {
     async fn absent(&self, names: &UnitNames, piece: Piece) -> Result<Answer, BrokerError> {
         match piece {
             Piece::DeadLetterTopic => {
-                let shape = self.shape(&names.dead_letter).await?;
-                let text = match shape {
-                    Shape::Absent => format!("{}: unknown topic or partition", names.dead_letter),
-                    Shape::Electing => format!("{}: exists, no leader", names.dead_letter),
-                    Shape::Partitions(n) => format!("{}: {n} partition(s)", names.dead_letter),
+                let topic = &names.dead_letter;
+                let state = self.shape(topic).await?;
+                let text = match state {
+                    Shape::Absent => format!("{topic}: unknown topic or partition"),
+                    Shape::Electing => format!("{topic}: exists, no leader"),
+                    Shape::Partitions(count) => format!("{topic}: {count} partition(s)"),
                 };
-                Ok(Answer { text, holds: shape == Shape::Absent })
+                Ok(Answer { text, holds: state == Shape::Absent })
             }
-            Piece::DeadLetterSubscription => Ok(Answer { text: NO_PIECE.to_owned(), holds: false }),
+            Piece::DeadLetterSubscription => {
+                Ok(Answer { text: CANNOT_CREATE_GROUP.to_owned(), holds: false })
+            }
             Piece::Subscription => {
                 for group in names.destinations.values() {
                     if !self.cursor(names, TopicRole::Source, group).await?.is_blank() {
@@ -316,7 +319,7 @@ impl Broker for KafkaObserver {
         }
     }
 
-    /// `Absent` where the topic is; a group that never committed there has an empty `Committed`.
+    /// `Absent` if the topic does not exist. A group without commits has an empty `Committed`.
     async fn cursor(
         &self,
         names: &UnitNames,
@@ -328,13 +331,13 @@ impl Broker for KafkaObserver {
         if names.share_groups.contains(group) {
             return self.done(topic, group, partitions).await.map(Cursor::Shared);
         }
-        let committed = self.committed(topic, group, partitions).await?;
-        Ok(Cursor::Committed(committed.into_iter().collect()))
+        let offsets = self.committed_offsets(topic, group, partitions).await?;
+        Ok(Cursor::Committed(offsets.into_iter().collect()))
     }
 
-    /// High watermark minus committed offset. The end of a transaction takes an offset as well, and
-    /// a group that is done with everything stays before it: where no more than one a partition is
-    /// left, it is looked at.
+    /// High watermark minus committed offset. A transaction marker also takes an offset, and a
+    /// group that has consumed everything stops before it. So a lag of at most one offset per
+    /// partition is checked by reading those records.
     async fn backlog(
         &self,
         names: &UnitNames,
@@ -343,23 +346,25 @@ impl Broker for KafkaObserver {
     ) -> Result<u64, BrokerError> {
         let topic = names.topic(topic);
         let Some(partitions) = self.partitions(topic).await? else { return Ok(0) };
-        // Offsets first: what is committed or written between the reads makes the number larger,
-        // never smaller than it was at the end.
+        // Offsets are read before watermarks, so that a concurrent commit or publish can only make
+        // the result too large.
         if names.share_groups.contains(group) {
-            let done = self.done(topic, group, partitions).await?;
-            let marks = self.watermarks(topic).await?;
-            return Ok(marks.map_or(0, |marks| share::backlog(&marks, &done)));
+            let completed = self.done(topic, group, partitions).await?;
+            let Some(watermarks) = self.watermarks(topic).await? else { return Ok(0) };
+            return Ok(share::backlog(&watermarks, &completed));
         }
-        let committed = self.committed(topic, group, partitions).await?;
-        let Some(marks) = self.watermarks(topic).await? else { return Ok(0) };
-        let left = client::backlog(&marks, &committed);
-        if left == 0 || left > marks.len() as u64 {
-            return Ok(left);
+        let offsets = self.committed_offsets(topic, group, partitions).await?;
+        let Some(watermarks) = self.watermarks(topic).await? else { return Ok(0) };
+        let lag = client::backlog(&watermarks, &offsets);
+        if lag == 0 || lag > watermarks.len() as u64 {
+            return Ok(lag);
         }
-        let from =
-            |partition: &i32, low: i64| committed.get(partition).map_or(low, |n| low.max(*n));
-        let tail = marks.into_iter().map(|(p, (low, high))| (p, (from(&p, low).min(high), high)));
-        self.messages(topic, group, tail.collect()).await
+        let mut tail = Marks::new();
+        for (partition, (low, high)) in watermarks {
+            let start = offsets.get(&partition).map_or(low, |offset| low.max(*offset));
+            tail.insert(partition, (start.min(high), high));
+        }
+        self.count_tail(topic, group, tail).await
     }
 
     /// Groups are not a property of a Kafka topic, so `subscriptions` stays empty.
@@ -368,14 +373,14 @@ impl Broker for KafkaObserver {
         names: &UnitNames,
         topic: TopicRole,
     ) -> Result<TopicCounts, BrokerError> {
-        let marks = self.watermarks(names.topic(topic)).await?;
-        let sum = |pick: fn(&(i64, i64)) -> i64| {
-            marks.as_ref().map(|m| m.values().map(pick).sum::<i64>().unsigned_abs())
+        let watermarks = self.watermarks(names.topic(topic)).await?;
+        let sum = |count: fn(&(i64, i64)) -> i64| {
+            watermarks.as_ref().map(|ranges| ranges.values().map(count).sum::<i64>().unsigned_abs())
         };
         Ok(TopicCounts {
             topic,
             why: ReadWhy::During,
-            exists: marks.is_some(),
+            exists: watermarks.is_some(),
             messages_in: sum(|(_, high)| *high),
             retained: sum(|(low, high)| high - low),
             subscriptions: Vec::new(),
@@ -398,8 +403,8 @@ impl Broker for KafkaObserver {
         sink: &mut LogSink<'_>,
     ) -> Result<(), BrokerError> {
         let name = names.topic(topic);
-        let Some(marks) = self.watermarks(name).await? else { return Ok(()) };
-        self.read(topic, name, marks, sink).await
+        let Some(watermarks) = self.watermarks(name).await? else { return Ok(()) };
+        self.read(topic, name, watermarks, sink).await
     }
 
     async fn administer(
@@ -425,25 +430,20 @@ impl Broker for KafkaObserver {
         self.delete_topics(&[&names.source, &names.dead_letter]).await?;
         let groups: Vec<&str> =
             names.destinations.values().chain([&names.redriver]).map(String::as_str).collect();
-        self.forget(&groups);
+        self.forget_groups(&groups);
         let attempt = || self.request_group_deletion(&groups);
         retry("delete groups", REQUEST_LIMIT, Failure::is_transient, attempt).await
     }
 }
 
-/// How often something that is about to change is looked at again.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// Why nothing happens for a dead letter subscription.
-const NO_PIECE: &str = "Kafka cannot create a consumer group before its first member joins";
-
-/// rdkafka's calls block: they go to threads that may.
+/// Runs librdkafka calls, which block, outside the async runtime's threads.
 async fn blocking<T: Send + 'static>(
-    what: &str,
+    operation: &str,
     call: impl FnOnce() -> Result<T, KafkaError> + Send + 'static,
 ) -> Result<T, BrokerError> {
     match tokio::task::spawn_blocking(call).await {
-        Ok(answer) => answer.map_err(|error| Failure::from(error).into_error(what)),
-        Err(error) => Err(trouble(what, &error)),
+        Ok(result) => result.map_err(|error| Failure::from(error).into_error(operation)),
+        Err(error) => Err(trouble(operation, &error)),
     }
 }
 
@@ -451,6 +451,7 @@ fn options() -> AdminOptions {
     AdminOptions::new().request_timeout(Some(CALL_LIMIT)).operation_timeout(Some(REQUEST_LIMIT))
 }
 
-fn trouble(what: &str, detail: &(impl std::fmt::Display + ?Sized)) -> BrokerError {
-    BrokerError { broker: BrokerKind::Kafka, what: what.to_owned(), detail: detail.to_string() }
+fn trouble(operation: &str, detail: &(impl std::fmt::Display + ?Sized)) -> BrokerError {
+    let what = operation.to_owned();
+    BrokerError { broker: BrokerKind::Kafka, what, detail: detail.to_string() }
 }

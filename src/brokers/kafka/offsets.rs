@@ -1,4 +1,4 @@
-//! Gives a new consumer group the committed offsets of one that has been running.
+//! Commits initial offsets for a new consumer group, so that it starts like an established one.
 
 use std::time::Instant;
 
@@ -38,7 +38,7 @@ pub(crate) async fn commit_start(
             Ok(None) => Seen::Done(Ok(())),
             Ok(Some(error)) if error.is_retriable() => Seen::NotYet(error.to_string()),
             Ok(Some(error)) => Seen::Done(Err(error.to_string())),
-            Err(unreachable) => Seen::NotYet(unreachable),
+            Err(error) => Seen::NotYet(error),
         }
     });
     committed.await.map_err(|error| error.to_string())?

@@ -1,6 +1,5 @@
-//! The readiness probe of Kafka: one record through a topic of its own, and a group's coordinator.
-//! A name that nobody else uses comes in; "units can work here" or what is missing comes out.
-//! It must never touch a topic or group of a unit.
+//! Kafka's readiness probe: produces and reads one record on a temporary topic, and queries a group
+//! coordinator. It uses no topic or group of a unit.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -15,42 +14,40 @@ use crate::brokers::BrokerError;
 use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
 
-/// What the probe writes and must read back.
-const RECORD: &[u8] = b"ackproof probe";
+const PAYLOAD: &[u8] = b"ackproof probe";
 /// How long a fresh cluster may take to create its offsets topic and elect a group coordinator.
-const COORDINATOR_LIMIT: Duration = Duration::from_secs(60);
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A topic name that no other probe on this broker has, whichever process made it.
+/// A topic name that is unique across probes and processes.
 pub(super) fn unique_topic() -> String {
-    static TRIES: AtomicU64 = AtomicU64::new(0);
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let (pid, tries) = (std::process::id(), TRIES.fetch_add(1, Ordering::Relaxed));
-    format!("ackproof-probe-{pid}-{:x}-{tries}", since.as_micros())
+    static ATTEMPTS: AtomicU64 = AtomicU64::new(0);
+    let micros = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
+    let attempt = ATTEMPTS.fetch_add(1, Ordering::Relaxed);
+    format!("ackproof-probe-{}-{micros:x}-{attempt}", std::process::id())
 }
 
 impl KafkaObserver {
-    /// Produces to the probe's topic, reads it back, and asks a group's coordinator.
     pub(super) async fn probe(&self, topic: &str) -> Result<(), BrokerError> {
         if self.remote.is_none()
             && !self.look("check the replicas", topic, client::is_whole).await?
         {
-            return Err(trouble("probe", &"a broker has not rejoined the cluster yet"));
+            return Err(trouble("probe", "a broker has not rejoined the cluster yet"));
         }
         self.produce(topic).await?;
-        let Some(marks) = self.watermarks(topic).await? else {
-            return Err(trouble("probe", &"the topic no longer exists"));
+        let Some(watermarks) = self.watermarks(topic).await? else {
+            return Err(trouble("probe", "the topic no longer exists"));
         };
-        let mut read: Vec<LogEntry> = Vec::new();
-        self.read(TopicRole::Source, topic, marks, &mut |part: Vec<LogEntry>| read.extend(part))
-            .await?;
-        if !matches!(read.as_slice(), [one] if one.payload_bytes == RECORD.len() as u64) {
-            return Err(trouble("probe", &format!("expected 1 record, found {}", read.len())));
+        let mut records: Vec<LogEntry> = Vec::new();
+        let mut collect = |part: Vec<LogEntry>| records.extend(part);
+        self.read(TopicRole::Source, topic, watermarks, &mut collect).await?;
+        if records.len() != 1 || records[0].payload_bytes != PAYLOAD.len() as u64 {
+            return Err(trouble("probe", &format!("expected 1 record, found {}", records.len())));
         }
-        // The first use of any group makes the offsets topic, which takes a second or two that
-        // the first unit should not pay.
-        let what = "query the group coordinator";
+        // The first use of any group creates the offsets topic. That takes a second or two, which
+        // should not delay the first unit.
+        let operation = "query the group coordinator";
         let attempt = || self.query_coordinator(topic);
-        retry(what, COORDINATOR_LIMIT, Failure::is_transient_or_timeout, attempt).await
+        retry(operation, COORDINATOR_TIMEOUT, Failure::is_transient_or_timeout, attempt).await
     }
 
     async fn query_coordinator(&self, topic: &str) -> Result<(), Failure> {
@@ -60,17 +57,17 @@ impl KafkaObserver {
     }
 
     async fn produce(&self, topic: &str) -> Result<(), BrokerError> {
-        let what = "produce the probe record";
+        let operation = "produce the probe record";
         let producer: FutureProducer<client::Traced> = client::config(&self.bootstrap)
             .set("message.timeout.ms", REQUEST_LIMIT.as_millis().to_string())
             .set("acks", "all")
             .create_with_context(client::Traced)
-            .map_err(|e| trouble(what, &e))?;
-        let record = FutureRecord::<(), _>::to(topic).payload(RECORD);
+            .map_err(|error| trouble(operation, &error))?;
+        let record = FutureRecord::<(), _>::to(topic).payload(PAYLOAD);
         let sent = producer.send(record, Timeout::After(REQUEST_LIMIT)).await;
         // Dropping a producer joins its polling thread.
         tokio::task::spawn_blocking(move || drop(producer));
-        sent.map(drop).map_err(|(error, _)| Failure::from(error).into_error(what))
+        sent.map(drop).map_err(|(error, _)| Failure::from(error).into_error(operation))
     }
 }
 
@@ -80,8 +77,9 @@ mod tests {
 
     #[test]
     fn no_two_probes_share_a_topic() {
-        let (one, two) = (unique_topic(), unique_topic());
-        assert_ne!(one, two);
-        assert!(one.len() < 100 && one.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-'));
+        let topic = unique_topic();
+        assert_ne!(topic, unique_topic());
+        assert!(topic.len() < 100);
+        assert!(topic.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-'));
     }
 }

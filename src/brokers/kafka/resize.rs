@@ -14,9 +14,10 @@ impl KafkaObserver {
             return Ok(Answer { text: format!("{topic} does not exist"), holds: false });
         };
         let after = before + 1;
-        let wanted = NewPartitions::new(topic, after.unsigned_abs() as usize);
-        let results = self.clients.admin()?.create_partitions([&wanted], &options()).await;
-        if let Some(Err((_, code))) = results.map_err(|e| trouble("add a partition", &e))?.pop() {
+        let operation = "add a partition";
+        let request = NewPartitions::new(topic, after.unsigned_abs() as usize);
+        let results = self.clients.admin()?.create_partitions([&request], &options()).await;
+        if let Some(Err((_, code))) = results.map_err(|error| trouble(operation, &error))?.pop() {
             let advice = match code {
                 RDKafkaErrorCode::TopicAuthorizationFailed => {
                     "; the user needs Alter on this topic"
@@ -24,35 +25,31 @@ impl KafkaObserver {
                 _ => "",
             };
             // This ends the unit. Publishes to the missing partition would count as lost events.
-            return Err(trouble("add a partition", &format!("{topic}: {code}{advice}")));
+            return Err(trouble(operation, &format!("{topic}: {code}{advice}")));
         }
-        self.until(topic, "leaders", |shape| *shape == Shape::Partitions(after)).await?;
-        Ok(Answer {
-            text: format!("{topic} grew from {before} to {after} partitions"),
-            holds: true,
-        })
+        self.until(topic, "leaders", |state| *state == Shape::Partitions(after)).await?;
+        let text = format!("{topic} grew from {before} to {after} partitions");
+        Ok(Answer { text, holds: true })
     }
 
     pub(super) async fn delete_records(&self, topic: &str) -> Result<Answer, BrokerError> {
-        let what = "delete records";
+        let operation = "delete records";
         let before = self.watermarks(topic).await?.unwrap_or_default();
         let count: i64 = before.values().map(|(low, high)| high - low).sum();
         if count == 0 {
             return Ok(Answer { text: format!("{topic} has no records"), holds: false });
         }
-        let mut ends = TopicPartitionList::new();
+        let mut end_offsets = TopicPartitionList::new();
         for (partition, (_, high)) in &before {
-            let added = ends.add_partition_offset(topic, *partition, Offset::Offset(*high));
-            added.map_err(|e| trouble(what, &e))?;
+            end_offsets
+                .add_partition_offset(topic, *partition, Offset::Offset(*high))
+                .map_err(|error| trouble(operation, &error))?;
         }
-        self.clients
-            .admin()?
-            .delete_records(&ends, &options())
-            .await
-            .map_err(|e| trouble(what, &e))?;
+        let result = self.clients.admin()?.delete_records(&end_offsets, &options()).await;
+        result.map_err(|error| trouble(operation, &error))?;
         let after = self.watermarks(topic).await?.unwrap_or_default();
-        let starts = before.values().zip(after.values());
-        let deleted: i64 = starts.map(|((old, _), (new, _))| new - old).sum();
+        let pairs = before.values().zip(after.values());
+        let deleted: i64 = pairs.map(|((old_low, _), (new_low, _))| new_low - old_low).sum();
         let text = format!("{deleted} of {count} offsets of {topic} were deleted");
         Ok(Answer { text, holds: deleted >= count })
     }

@@ -1,6 +1,5 @@
-//! What a Kafka server container is: variables of the image's own entry script, ports, volume.
-//! A pin, server settings and chosen ports come in; one `ServerSpec` for local and upstream image
-//! comes out. It must never let a setting change what the runner's address plan depends on.
+//! Describes the container of a Kafka broker: its image, ports, data volume and the environment
+//! variables that configure it. The same description serves the local and the upstream image.
 
 use std::collections::BTreeMap;
 
@@ -11,18 +10,18 @@ use crate::names::ServerKind;
 /// Where the image declares its volume; the named data volume is mounted there.
 const DATA_PATH: &str = "/var/lib/kafka/data";
 
-/// The words of the system's error in a Java exception.
+/// Log text that indicates a full disk.
 const FULL_DISK: &[&str] = &["No space left on device"];
 
 /// Base64url of sixteen bytes: a restart on the same volume must find the same cluster id.
 const CLUSTER_ID: &str = "YWNrcHJvb2YtY2x1c3Rlcg";
 
-/// Client port inside the container, behind the link.
-const LINK_PORT: u16 = 9092;
-/// Port of the observer's own listener inside the container.
+/// The container's port for workers, which reach it through the proxy.
+const CLIENT_PORT: u16 = 9092;
+/// The container's port for the runner, which bypasses the proxy.
 const OBSERVER_PORT: u16 = 9095;
 
-/// Properties that the address plan, the data volume and the cluster's shape depend on.
+/// Scenarios cannot set these, because the runner's addresses, data volume and quorum rely on them.
 const RESERVED: [&str; 9] = [
     "advertised.listeners",
     "controller.listener.names",
@@ -35,8 +34,8 @@ const RESERVED: [&str; 9] = [
     "process.roles",
 ];
 
-/// Variables that the image's `KafkaDockerWrapper` reads for itself, so they are no property.
-const NO_PROPERTY: [&str; 11] = [
+/// Variables that the image's `KafkaDockerWrapper` does not turn into broker properties.
+const ENTRYPOINT_VARIABLES: [&str; 11] = [
     "KAFKA_VERSION",
     "KAFKA_HEAP_OPTS",
     "KAFKA_LOG4J_OPTS",
@@ -50,30 +49,29 @@ const NO_PROPERTY: [&str; 11] = [
     "KAFKA_JMX_HOSTNAME",
 ];
 
-/// How many copies there are: one of everything on each broker.
-const COPIES: [&str; 4] = [
+/// These default to the number of brokers.
+const REPLICATION_FACTORS: [&str; 4] = [
     "default.replication.factor",
     "offsets.topic.replication.factor",
     "share.coordinator.state.topic.replication.factor",
     "transaction.state.log.replication.factor",
 ];
 
-/// Little of everything, and limits that tests may go down to. A scenario's own settings replace
-/// these by name.
+/// Small resource use and low minimums for timeouts. A scenario's settings override these.
 const DEFAULTS: [(&str, &str); 19] = [
-    // One topic of each internal kind.
+    // One partition for each internal topic.
     ("offsets.topic.num.partitions", "1"),
     ("transaction.state.log.num.partitions", "1"),
     ("transaction.state.log.min.isr", "1"),
     ("share.coordinator.state.topic.num.partitions", "1"),
     ("share.coordinator.state.topic.min.isr", "1"),
     ("min.insync.replicas", "1"),
-    // A withheld topic must stay absent whatever a client asks for.
+    // A withheld topic must stay absent even if a client requests it.
     ("auto.create.topics.enable", "false"),
-    // A restart after SIGKILL waits for the session of its own dead incarnation.
+    // After SIGKILL, a restarted broker waits for its previous session to expire.
     ("broker.session.timeout.ms", "3000"),
     ("broker.heartbeat.interval.ms", "500"),
-    // Lower bounds only: which timeout a group has stays with the worker or the scenario.
+    // Lower bounds only: the worker or the scenario chooses a group's timeouts.
     ("group.initial.rebalance.delay.ms", "0"),
     ("group.min.session.timeout.ms", "100"),
     ("group.consumer.min.session.timeout.ms", "100"),
@@ -87,9 +85,9 @@ const DEFAULTS: [(&str, &str); 19] = [
     ("num.io.threads", "2"),
 ];
 
-/// The container of a Kafka broker with the given pin, which is a controller as well.
+/// Describes the container of a Kafka broker, which is also a controller.
 ///
-/// `settings` are broker properties by Kafka's own names, for example `log.retention.ms`.
+/// `settings` are broker properties such as `log.retention.ms`.
 pub fn server_spec(
     pin: &str,
     settings: &BTreeMap<String, String>,
@@ -102,7 +100,7 @@ pub fn server_spec(
         upstream_image: format!("apache/kafka:{pin}"),
         command: Vec::new(),
         env: environment(settings, &addresses)?,
-        ports: vec![(addresses.behind_link, LINK_PORT), (addresses.observer, OBSERVER_PORT)],
+        ports: vec![(addresses.behind_link, CLIENT_PORT), (addresses.observer, OBSERVER_PORT)],
         seat: addresses.seat,
         data_path: DATA_PATH.to_owned(),
         full_disk: FULL_DISK,
@@ -111,26 +109,23 @@ pub fn server_spec(
     })
 }
 
-/// Every variable of the container; nothing else in it may begin with `KAFKA_`.
+/// The container's environment. No other variable in it may start with `KAFKA_`.
 fn environment(
     settings: &BTreeMap<String, String>,
     addresses: &Addresses,
 ) -> Result<Vec<(String, String)>, BadSetting> {
     let mut properties: BTreeMap<String, String> =
         DEFAULTS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    let brokers = addresses.servers().to_string();
-    properties.extend(COPIES.map(|name| (name.to_owned(), brokers.clone())));
+    let broker_count = addresses.servers().to_string();
+    properties.extend(REPLICATION_FACTORS.map(|name| (name.to_owned(), broker_count.clone())));
     for (name, value) in settings {
         if RESERVED.contains(&name.as_str()) {
-            return Err(BadSetting::new(
-                ServerKind::Kafka,
-                name,
-                "the runner manages this setting; remove it",
-            ));
+            let reason = "the runner manages this setting; remove it";
+            return Err(BadSetting::new(ServerKind::Kafka, name, reason));
         }
         properties.insert(name.clone(), value.clone());
     }
-    properties.extend(address_plan(addresses));
+    properties.extend(reserved_properties(addresses));
 
     let mut env = vec![
         ("CLUSTER_ID".to_owned(), CLUSTER_ID.to_owned()),
@@ -143,23 +138,23 @@ fn environment(
         ("KAFKA_GC_LOG_OPTS".to_owned(), "-Xlog:disable".to_owned()),
     ];
     for (name, value) in properties {
-        env.push((variable(&name)?, value));
+        env.push((variable_name(&name)?, value));
     }
     Ok(env)
 }
 
-/// `LINK` for workers, `OBSERVER` for the runner, `BROKER` for the server itself: with a mapped
-/// port as its only address the broker cannot reach itself and transactions never commit.
-fn address_plan(addresses: &Addresses) -> Vec<(String, String)> {
+/// Workers use the listener `LINK`, the runner uses `OBSERVER`, and brokers use `BROKER`. With only
+/// a mapped port, a broker could not reach itself and transactions would never commit.
+fn reserved_properties(addresses: &Addresses) -> Vec<(String, String)> {
     let Addresses { link, observer, seat, .. } = addresses;
-    let (number, own, hosts) = match seat {
+    let (node_id, host, hosts) = match seat {
         Some(seat) => (seat.number, seat.host(), seat.hosts.clone()),
         None => (1, "localhost".to_owned(), vec!["localhost".to_owned()]),
     };
-    let voters = (1..).zip(hosts).map(|(number, host): (u32, _)| format!("{number}@{host}:9093"));
-    let voters: Vec<String> = voters.collect();
+    let voters: Vec<String> =
+        (1_u32..).zip(hosts).map(|(id, host)| format!("{id}@{host}:9093")).collect();
     [
-        ("node.id", number.to_string()),
+        ("node.id", node_id.to_string()),
         ("process.roles", "broker,controller".to_owned()),
         ("controller.quorum.voters", voters.join(",")),
         ("controller.listener.names", "CONTROLLER".to_owned()),
@@ -168,13 +163,13 @@ fn address_plan(addresses: &Addresses) -> Vec<(String, String)> {
         (
             "listeners",
             format!(
-                "LINK://:{LINK_PORT},OBSERVER://:{OBSERVER_PORT},\
+                "LINK://:{CLIENT_PORT},OBSERVER://:{OBSERVER_PORT},\
                  CONTROLLER://:9093,BROKER://:9094"
             ),
         ),
         (
             "advertised.listeners",
-            format!("LINK://127.0.0.1:{link},OBSERVER://127.0.0.1:{observer},BROKER://{own}:9094"),
+            format!("LINK://127.0.0.1:{link},OBSERVER://127.0.0.1:{observer},BROKER://{host}:9094"),
         ),
         (
             "listener.security.protocol.map",
@@ -188,33 +183,33 @@ fn address_plan(addresses: &Addresses) -> Vec<(String, String)> {
 
 /// The variable that `kafka.docker.KafkaDockerWrapper` turns into this property: it drops
 /// `KAFKA_`, lowers the case and reads `_` as `.`, `__` as `_` and `___` as `-`.
-fn variable(property: &str) -> Result<String, BadSetting> {
-    let refuse = |why: &str| Err(BadSetting::new(ServerKind::Kafka, property, why));
+fn variable_name(property: &str) -> Result<String, BadSetting> {
+    let reject = |reason: &str| Err(BadSetting::new(ServerKind::Kafka, property, reason));
     let mut name = String::from("KAFKA_");
     let mut last_was_separator = true;
-    for c in property.chars() {
-        let separator = match c {
+    for character in property.chars() {
+        let separator = match character {
             '.' => Some("_"),
             '_' => Some("__"),
             '-' => Some("___"),
             'a'..='z' | '0'..='9' => None,
-            _ => return refuse("the name may contain only a-z, 0-9, '.', '_' and '-'"),
+            _ => return reject("the name may contain only a-z, 0-9, '.', '_' and '-'"),
         };
-        // Two in a row, or one at an end, would be read back as something else.
+        // Adjacent, leading or trailing separators would be decoded as a different property.
         if separator.is_some() && last_was_separator {
-            return refuse("each separator must be between letters or digits");
+            return reject("each separator must be between letters or digits");
         }
         last_was_separator = separator.is_some();
         match separator {
             Some(text) => name.push_str(text),
-            None => name.push(c.to_ascii_uppercase()),
+            None => name.push(character.to_ascii_uppercase()),
         }
     }
     if last_was_separator {
-        return refuse("each separator must be between letters or digits");
+        return reject("each separator must be between letters or digits");
     }
-    if NO_PROPERTY.contains(&name.as_str()) || name[6..].contains("KAFKA_") {
-        return refuse("the image's entrypoint script reserves this variable; remove the setting");
+    if ENTRYPOINT_VARIABLES.contains(&name.as_str()) || name["KAFKA_".len()..].contains("KAFKA_") {
+        return reject("the image's entrypoint script reserves this variable; remove the setting");
     }
     Ok(name)
 }
@@ -229,11 +224,11 @@ mod tests {
         Addresses { link: 20001, behind_link: 20002, observer: 20003, seat: None };
 
     fn value<'a>(spec: &'a ServerSpec, name: &str) -> Vec<&'a str> {
-        spec.env.iter().filter(|(n, _)| n == name).map(|(_, v)| v.as_str()).collect()
+        spec.env.iter().filter(|(key, _)| key == name).map(|(_, value)| value.as_str()).collect()
     }
 
-    /// What the image makes of a variable (rule of `KafkaDockerWrapper`).
-    fn read_back(variable: &str) -> String {
+    /// Decodes a variable as `KafkaDockerWrapper` does.
+    fn property_name(variable: &str) -> String {
         variable["KAFKA_".len()..]
             .to_lowercase()
             .replace('_', ".")
@@ -242,25 +237,25 @@ mod tests {
     }
 
     #[test]
-    fn a_property_name_survives_the_image_s_rule() {
+    fn a_property_name_round_trips_through_its_variable() {
         for property in ["log.retention.ms", "node.id", "a.b-c_d", "sasl.oauthbearer.x-y.z_1"] {
-            assert_eq!(read_back(&variable(property).unwrap()), property);
+            assert_eq!(property_name(&variable_name(property).unwrap()), property);
         }
-        assert_eq!(variable("log.retention.ms").unwrap(), "KAFKA_LOG_RETENTION_MS");
+        assert_eq!(variable_name("log.retention.ms").unwrap(), "KAFKA_LOG_RETENTION_MS");
     }
 
     #[test]
-    fn a_name_that_would_arrive_as_another_is_refused() {
+    fn a_name_that_would_not_round_trip_is_rejected() {
         for property in
             ["", ".", "a.", "_a", "a..b", "a._b", "A.b", "a b", "a=b", "a\nb", "heap.opts", "ü"]
         {
-            assert!(variable(property).is_err(), "{property:?}");
+            assert!(variable_name(property).is_err(), "{property:?}");
         }
-        assert!(variable("my.kafka.port").is_err(), "3.9 drops every KAFKA_ in a name");
+        assert!(variable_name("my.kafka.port").is_err(), "3.9 drops every KAFKA_ in a name");
     }
 
     #[test]
-    fn the_link_is_advertised_and_the_observer_mapped() {
+    fn the_proxy_port_is_advertised_and_the_observer_port_is_mapped() {
         let spec = server_spec("4.3.1", &BTreeMap::new(), PORTS).unwrap();
         assert_eq!(
             value(&spec, "KAFKA_ADVERTISED_LISTENERS"),
@@ -277,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn brokers_of_a_cluster_find_each_other_and_have_a_copy_each() {
+    fn brokers_of_a_cluster_form_a_quorum_and_each_has_a_replica() {
         let addresses = Addresses { seat: Seat::all("k", 3).nth(1), ..PORTS };
         let spec = server_spec("4.3.1", &BTreeMap::new(), addresses).unwrap();
         assert_eq!(value(&spec, "KAFKA_NODE_ID"), ["2"]);
@@ -293,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_s_setting_replaces_a_default_once() {
+    fn a_scenario_setting_overrides_the_default() {
         let settings = BTreeMap::from([
             ("broker.session.timeout.ms".to_owned(), "9000".to_owned()),
             ("log.retention.ms".to_owned(), "1000".to_owned()),
@@ -311,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn the_address_plan_cannot_be_overridden() {
+    fn reserved_properties_cannot_be_overridden() {
         for name in RESERVED {
             let settings = BTreeMap::from([(name.to_owned(), "x".to_owned())]);
             assert!(server_spec("4.3.1", &settings, PORTS).is_err(), "{name}");

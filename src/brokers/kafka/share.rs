@@ -1,6 +1,5 @@
-//! Share groups: their settings, and which records each is done with, as the coordinator keeps it.
-//! A group and a topic come in; the state of every partition comes out, record by record.
-//! It must never name a leader epoch when it asks: the coordinator would take it for a new leader.
+//! Configures groups, and reads from the share coordinator which records a share group has
+//! completed. A record is completed once it is acknowledged or archived.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -16,7 +15,7 @@ use kafka_protocol::messages::{
 };
 use rdkafka::admin::{AlterConfig, ResourceSpecifier};
 
-use super::client::REQUEST_LIMIT;
+use super::client::{Marks, REQUEST_LIMIT};
 use super::wire::call;
 use super::{KafkaObserver, LOOK_EVERY, options, trouble};
 use crate::brokers::BrokerError;
@@ -24,9 +23,9 @@ use crate::evidence::cursor::Done;
 use crate::suite::model::{Destination, SubscriptionType};
 use crate::wait::{self, Seen};
 
-/// Where nothing else is said: nobody may miss what was published before the first member came, and
-/// a member hears of its partitions with a heartbeat.
-const DEFAULTS: [(&str, &str); 2] =
+/// A share group must receive the records published before its first member joined. Heartbeats are
+/// frequent because members learn their assignments from them.
+const SHARE_GROUP_DEFAULTS: [(&str, &str); 2] =
     [("share.auto.offset.reset", "earliest"), ("share.heartbeat.interval.ms", "200")];
 
 /// The `key_type` of a share coordinator in FindCoordinator.
@@ -41,31 +40,33 @@ const ACKNOWLEDGED: i8 = 2;
 const ARCHIVED: i8 = 4;
 
 impl KafkaObserver {
-    /// Makes the settings of a destination's group, which count from its first member on.
+    /// Stores the settings of a destination's group. They apply once its first member joins.
     pub(super) async fn set_up_group(
         &self,
         group: &str,
         destination: &Destination,
     ) -> Result<(), BrokerError> {
-        let shared = destination.subscription == SubscriptionType::ShareGroup;
-        let mut settings: BTreeMap<&str, &str> = DEFAULTS.into_iter().filter(|_| shared).collect();
+        let mut settings: BTreeMap<&str, &str> = BTreeMap::new();
+        if destination.subscription == SubscriptionType::ShareGroup {
+            settings.extend(SHARE_GROUP_DEFAULTS);
+        }
         settings.extend(destination.group.iter().map(|(name, value)| (&**name, &**value)));
         if settings.is_empty() {
             return Ok(());
         }
-        let mut wanted = AlterConfig::new(ResourceSpecifier::Group(group));
+        let mut request = AlterConfig::new(ResourceSpecifier::Group(group));
         for (name, value) in &settings {
-            wanted = wanted.set(name, value);
+            request = request.set(name, value);
         }
-        let what = "set up a group";
-        let results = self.clients.admin()?.alter_configs([&wanted], &options()).await;
-        for result in results.map_err(|e| trouble(what, &e))? {
-            result.map_err(|(_, code)| trouble(what, &format!("{settings:?}: {code}")))?;
+        let operation = "set up a group";
+        let results = self.clients.admin()?.alter_configs([&request], &options()).await;
+        for result in results.map_err(|error| trouble(operation, &error))? {
+            result.map_err(|(_, code)| trouble(operation, &format!("{settings:?}: {code}")))?;
         }
         Ok(())
     }
 
-    /// Which records of a topic a share group is done with.
+    /// The records of each partition that a share group has completed.
     pub(super) async fn done(
         &self,
         topic: &str,
@@ -76,12 +77,12 @@ impl KafkaObserver {
         self.read_share_state(group, &metadata, partitions).await.map_err(describe_error)
     }
 
-    /// Waits until the states of a share group can be kept. The first question for a coordinator
-    /// makes the topic that they are in, and until it is there no member is given a record.
+    /// The first FindCoordinator request creates the topic that stores share group state. Members
+    /// receive no records until it exists.
     pub(super) async fn coordinated(&self, topic: &str, group: &str) -> Result<(), BrokerError> {
         let metadata = self.topic_metadata(topic).await.map_err(describe_error)?;
-        let what = format!("{group} to have a coordinator");
-        wait::until(&what, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
+        let condition = format!("{group} to have a coordinator");
+        wait::until(&condition, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
             let coordinator = self.find_share_coordinator(group, &metadata).await;
             let state = self.read_share_state(group, &metadata, 1).await;
             match coordinator.and(state) {
@@ -152,18 +153,22 @@ fn describe_error(detail: String) -> BrokerError {
     trouble("describe a share group", &detail)
 }
 
-/// Records between the watermarks that a share group is not done with.
-pub(super) fn backlog(marks: &BTreeMap<i32, (i64, i64)>, done: &[Done]) -> u64 {
-    let left = marks.iter().map(|(partition, (low, high))| {
-        let Some(done) = done.iter().find(|done| done.partition == *partition) else {
-            return high - low;
-        };
-        let from = done.below.max(*low);
-        let later =
-            done.ranges.iter().map(|(first, last)| (last + 1).min(*high) - first.max(&from));
-        high - from - later.map(|records| records.max(0)).sum::<i64>()
-    });
-    left.map(|records| u64::try_from(records).unwrap_or(0)).sum()
+/// Counts the records between the watermarks that a share group has not completed.
+pub(super) fn backlog(watermarks: &Marks, completed: &[Done]) -> u64 {
+    let mut total = 0;
+    for (&partition, &(low, high)) in watermarks {
+        let mut pending = high - low;
+        if let Some(state) = completed.iter().find(|state| state.partition == partition) {
+            let start = state.below.max(low);
+            pending = high - start;
+            for &(first, last) in &state.ranges {
+                let overlap = (last + 1).min(high) - first.max(start);
+                pending -= overlap.max(0);
+            }
+        }
+        total += u64::try_from(pending).unwrap_or(0);
+    }
+    total
 }
 
 /// The acknowledged and archived records of each partition that has been assigned to a member.
@@ -232,12 +237,12 @@ mod tests {
     }
 
     #[test]
-    fn the_backlog_has_holes() {
-        let marks = BTreeMap::from([(0, (2, 10)), (1, (0, 5))]);
-        let done = |below, ranges| vec![Done { partition: 0, below, ranges }];
-        assert_eq!(backlog(&marks, &[]), 8 + 5);
-        assert_eq!(backlog(&marks, &done(4, vec![(5, 6), (9, 9)])), 3 + 5);
-        assert_eq!(backlog(&marks, &done(-1, vec![(0, 3)])), 6 + 5, "what is gone is not left");
-        assert_eq!(backlog(&marks, &done(10, vec![])), 5);
+    fn the_backlog_excludes_completed_ranges() {
+        let watermarks = BTreeMap::from([(0, (2, 10)), (1, (0, 5))]);
+        let completed = |below, ranges| vec![Done { partition: 0, below, ranges }];
+        assert_eq!(backlog(&watermarks, &[]), 8 + 5);
+        assert_eq!(backlog(&watermarks, &completed(4, vec![(5, 6), (9, 9)])), 3 + 5);
+        assert_eq!(backlog(&watermarks, &completed(-1, vec![(0, 3)])), 6 + 5, "after retention");
+        assert_eq!(backlog(&watermarks, &completed(10, vec![])), 5);
     }
 }

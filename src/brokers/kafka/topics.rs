@@ -23,24 +23,24 @@ impl KafkaObserver {
         partitions: u32,
         settings: impl Iterator<Item = (&str, &str)>,
     ) -> Result<String, BrokerError> {
-        let what = "create a topic";
-        let count = i32::try_from(partitions).map_err(|e| trouble(what, &e))?;
-        let copies = vec![self.brokers.as_slice(); partitions as usize];
+        let operation = "create a topic";
+        let count = i32::try_from(partitions).map_err(|error| trouble(operation, &error))?;
+        let assignment = vec![self.broker_ids.as_slice(); partitions as usize];
         let replication = match &self.remote {
-            Some(remote) => TopicReplication::Fixed(remote.replication_factor()),
-            None => TopicReplication::Variable(&copies),
+            Some(cluster) => TopicReplication::Fixed(cluster.replication_factor()),
+            None => TopicReplication::Variable(&assignment),
         };
-        let mut wanted = NewTopic::new(topic, count, replication);
+        let mut new_topic = NewTopic::new(topic, count, replication);
         for (name, value) in settings {
-            wanted = wanted.set(name, value);
+            new_topic = new_topic.set(name, value);
         }
-        let attempt = || self.request_creation(&wanted);
-        let answer = retry(what, REQUEST_LIMIT, Failure::is_transient, attempt).await?;
-        if let Some(remote) = &self.remote {
-            remote.until_propagated(topic).await.map_err(|e| trouble(what, &e))?;
+        let attempt = || self.request_creation(&new_topic);
+        let outcome = retry(operation, REQUEST_LIMIT, Failure::is_transient, attempt).await?;
+        if let Some(cluster) = &self.remote {
+            cluster.until_propagated(topic).await.map_err(|error| trouble(operation, &error))?;
         }
-        self.until(topic, "leaders", |shape| matches!(shape, Shape::Partitions(_))).await?;
-        Ok(format!("{answer} with {partitions} partition(s)"))
+        self.until(topic, "leaders", |state| matches!(state, Shape::Partitions(_))).await?;
+        Ok(format!("{outcome} with {partitions} partition(s)"))
     }
 
     async fn request_creation(&self, topic: &NewTopic<'_>) -> Result<String, Failure> {
@@ -74,22 +74,22 @@ impl KafkaObserver {
         Ok(())
     }
 
-    /// The controller answers before the broker's own metadata has followed.
+    /// Polls the topic's metadata, because the controller responds before brokers have a change.
     pub(super) async fn until(
         &self,
         topic: &str,
-        what: &str,
-        met: impl Fn(&Shape) -> bool,
+        description: &str,
+        is_expected: impl Fn(&Shape) -> bool,
     ) -> Result<Shape, BrokerError> {
-        let what = format!("{topic} {what}");
-        wait::until(&what, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
+        let condition = format!("{topic} {description}");
+        wait::until(&condition, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
             match self.shape(topic).await {
-                Ok(shape) if met(&shape) => Seen::Done(Ok(shape)),
-                Ok(shape) => Seen::NotYet(format!("{shape:?}")),
+                Ok(state) if is_expected(&state) => Seen::Done(Ok(state)),
+                Ok(state) => Seen::NotYet(format!("{state:?}")),
                 Err(error) => Seen::Done(Err(error)),
             }
         })
         .await
-        .map_err(|e| trouble("wait for metadata", &e.to_string()))?
+        .map_err(|error| trouble("wait for metadata", &error))?
     }
 }
