@@ -62,9 +62,9 @@ pub(crate) struct Gateway {
 #[derive(Default)]
 struct Routes {
     ports: HashMap<Route, u16>,
-    links: Vec<Link>,
-    /// Kept for the proxies of brokers that are discovered later.
-    lanes: Vec<Weak<Lane>>,
+    proxies: Vec<Link>,
+    /// The connections of each unit, kept for the proxies of brokers that are discovered later.
+    units: Vec<Weak<Lane>>,
 }
 
 impl Gateway {
@@ -87,10 +87,12 @@ impl Gateway {
         let port = match route.traffic {
             Traffic::Runner | Traffic::Http => self.listen(route.clone())?,
             Traffic::Workers => {
-                let link = self.link(route.clone())?;
-                routes.lanes.iter().filter_map(Weak::upgrade).for_each(|lane| link.admit(&lane));
-                let port = link.port();
-                routes.links.push(link);
+                let proxy = self.link(route.clone())?;
+                for connections in routes.units.iter().filter_map(Weak::upgrade) {
+                    proxy.admit(&connections);
+                }
+                let port = proxy.port();
+                routes.proxies.push(proxy);
                 port
             }
         };
@@ -99,20 +101,22 @@ impl Gateway {
     }
 
     pub(super) fn link(self: &Arc<Self>, route: Route) -> Result<Link> {
-        let link = BoundLink::from_listener(self.bind()?)?;
-        Ok(link.open(self.cluster.file.broker.into(), self.listen(route)?))
+        let proxy = BoundLink::from_listener(self.bind()?)?;
+        Ok(proxy.open(self.cluster.file.broker.into(), self.listen(route)?))
     }
 
     /// Applies a unit's faults to its connections to every broker.
-    pub(crate) fn admit(&self, lane: &Arc<Lane>) {
+    pub(crate) fn admit(&self, connections: &Arc<Lane>) {
         let mut routes = locked(&self.routes);
-        routes.lanes.retain(|lane| lane.strong_count() > 0);
-        routes.lanes.push(Arc::downgrade(lane));
-        routes.links.iter().for_each(|link| link.admit(lane));
+        routes.units.retain(|unit| unit.strong_count() > 0);
+        routes.units.push(Arc::downgrade(connections));
+        for proxy in &routes.proxies {
+            proxy.admit(connections);
+        }
     }
 
     pub(crate) fn link_ports(&self) -> Vec<u16> {
-        locked(&self.routes).links.iter().map(Link::port).collect()
+        locked(&self.routes).proxies.iter().map(Link::port).collect()
     }
 
     /// Waits for the next connection that the gateway cannot establish or translate.
@@ -179,16 +183,17 @@ impl Gateway {
             BrokerKind::Kafka => {
                 let server = kafka::connect(cluster, &route.address).await?;
                 let requests = Requests::default();
-                let local = |address: Address| self.port(Route::new(route.traffic, address));
-                let rewrite = |frame: Bytes| requests.rewrite_response(frame, &local);
+                let local_port = |address: Address| self.port(Route::new(route.traffic, address));
+                let rewrite = |frame: Bytes| requests.rewrite_response(frame, &local_port);
                 relay(client, server, |frame: &[u8]| requests.note(frame), rewrite).await
             }
             BrokerKind::Pulsar => {
                 let Ok(connect) = read_frame(&mut client).await else { return Ok(()) };
                 let (server, connected) = pulsar::connect(cluster, &route, &connect).await?;
                 let _ = write_frame(&mut client, &connected).await;
-                let (tls, local) = (cluster.tls.is_some(), |route: Route| self.port(route));
-                let rewrite = |frame: Bytes| pulsar::rewrite(frame, &route, tls, &local);
+                let tls = cluster.tls.is_some();
+                let local_port = |route: Route| self.port(route);
+                let rewrite = |frame: Bytes| pulsar::rewrite(frame, &route, tls, &local_port);
                 relay(client, server, |_: &[u8]| (), rewrite).await
             }
         }

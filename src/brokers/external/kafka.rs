@@ -87,23 +87,23 @@ async fn authenticate(
     let hash = match sasl.mechanism {
         Mechanism::Plain => {
             let message = format!("\0{}\0{password}", sasl.username);
-            return step(stream, message).await.map(drop);
+            return sasl_exchange(stream, message).await.map(drop);
         }
         Mechanism::ScramSha256 => scram::sha256(),
         Mechanism::ScramSha512 => scram::sha512(),
     };
     let nonce = format!("{:032x}", u128::from_be_bytes(super::random()?));
     let scram = Scram::new(hash, &sasl.username, &nonce);
-    let challenge = step(stream, scram.first_message()).await?;
+    let challenge = sasl_exchange(stream, scram.first_message()).await?;
     let (proof, expected) = scram.respond(&challenge, password, cache)?;
-    let signature = step(stream, proof).await?;
-    match signature.split(',').next() == Some(expected.as_str()) {
-        true => Ok(()),
-        false => Err(Error::other("the broker's SCRAM signature is invalid")),
+    let signature = sasl_exchange(stream, proof).await?;
+    if signature.split(',').next() != Some(expected.as_str()) {
+        return Err(Error::other("the broker's SCRAM signature is invalid"));
     }
+    Ok(())
 }
 
-async fn step(stream: &mut Stream, message: String) -> Result<String> {
+async fn sasl_exchange(stream: &mut Stream, message: String) -> Result<String> {
     let request = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
     let response = call(stream, request, 1).await?;
     match ResponseError::try_from_code(response.error_code) {

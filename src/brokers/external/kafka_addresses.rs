@@ -40,14 +40,14 @@ impl Requests {
     pub(super) fn rewrite_response(
         &self,
         frame: Bytes,
-        local: &impl Fn(Address) -> Result<u16>,
+        local_port: &impl Fn(Address) -> Result<u16>,
     ) -> Result<Bytes> {
         // Responses come in order, but a request with `acks=0` gets none.
         let (key, version, _) = std::iter::from_fn(|| locked(&self.0).pop_front())
             .find(|(.., id)| frame.starts_with(&id.to_be_bytes()))
             .ok_or_else(|| Error::other("a Kafka response matches no request"))?;
         match ApiKey::try_from(key) {
-            Ok(key) => rewrite(frame, key, version, local),
+            Ok(key) => rewrite(frame, key, version, local_port),
             Err(_) => Ok(frame),
         }
     }
@@ -57,12 +57,12 @@ fn rewrite(
     frame: Bytes,
     key: ApiKey,
     version: i16,
-    local: &impl Fn(Address) -> Result<u16>,
+    local_port: &impl Fn(Address) -> Result<u16>,
 ) -> Result<Bytes> {
     let replace = |host: &mut StrBytes, port: &mut i32| -> Result<()> {
         // An error response has no address.
         if *port > 0 {
-            *port = i32::from(local(Address::advertised(host.as_str(), *port)?)?);
+            *port = i32::from(local_port(Address::advertised(host.as_str(), *port)?)?);
             *host = StrBytes::from_static_str("127.0.0.1");
         }
         Ok(())

@@ -61,7 +61,7 @@ impl Session {
         self.gateway.link(Route::new(Traffic::Workers, self.bootstrap.clone()))
     }
 
-    /// Checks the permissions and the version, and returns the runner's reader.
+    /// Checks the permissions and the version, and returns the cluster's observer.
     pub(crate) async fn observer(&self) -> Result<(Arc<dyn Broker>, Attestation)> {
         let file = &self.gateway.cluster.file;
         let (broker, reported) = match file.broker {

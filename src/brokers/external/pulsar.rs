@@ -78,12 +78,12 @@ pub(super) fn rewrite(
     frame: Bytes,
     route: &Route,
     tls: bool,
-    local: &impl Fn(Route) -> Result<u16>,
+    local_port: &impl Fn(Route) -> Result<u16>,
 ) -> Result<Bytes> {
     match decode(&frame) {
         Some((LOOKUP_RESPONSE, mut fields)) => {
             let Some(next) = next_route(&fields, route, tls)? else { return Ok(frame.clone()) };
-            let url = format!("pulsar://127.0.0.1:{}", local(next)?);
+            let url = format!("pulsar://127.0.0.1:{}", local_port(next)?);
             remove(&mut fields, &[URL, TLS_URL, THROUGH_PROXY]);
             fields.push((URL, Value::Bytes(url.as_bytes())));
             Ok(encode(LOOKUP_RESPONSE, &fields))
@@ -99,9 +99,9 @@ pub(super) fn rewrite(
 
 /// Where a lookup response leads. A failed lookup has no address.
 fn next_route(fields: &[(u64, Value<'_>)], route: &Route, tls: bool) -> Result<Option<Route>> {
-    let (plain, secure) = (text(fields, URL), text(fields, TLS_URL));
-    let (matching, other) = if tls { (secure, plain) } else { (plain, secure) };
-    let Some(url) = matching.as_deref().or(other.as_deref()) else { return Ok(None) };
+    let matching = text(fields, if tls { TLS_URL } else { URL });
+    let fallback = text(fields, if tls { URL } else { TLS_URL });
+    let Some(url) = matching.as_deref().or(fallback.as_deref()) else { return Ok(None) };
     let broker = url.split_once("://").map_or(url, |(_, rest)| rest).trim_end_matches('/');
     if protobuf::number(fields, THROUGH_PROXY) == Some(1) {
         return Ok(Some(Route { proxy_to: Some(broker.to_owned()), ..route.clone() }));

@@ -58,16 +58,20 @@ impl Scram {
     ) -> Result<(String, String)> {
         let invalid = || Error::other("the broker's SCRAM challenge is invalid");
         let (nonce, salt) = self.parse(challenge).ok_or_else(invalid)?;
-        let salted = self.salted(password, salt, cache);
-        let algorithm = self.hash.0;
-        let transcript = format!("{},{challenge},c=biws,r={nonce}", self.first_bare);
-        let sign = |key: &[u8]| hmac::sign(&hmac::Key::new(algorithm, key), transcript.as_bytes());
-        let key = hmac::sign(&salted, b"Client Key");
-        let signature = sign(digest::digest(algorithm.digest_algorithm(), key.as_ref()).as_ref());
+        let salted_password = self.salted_password(password, salt, cache);
+        let (algorithm, _) = self.hash;
+        let auth_message = format!("{},{challenge},c=biws,r={nonce}", self.first_bare);
+        let sign =
+            |key: &[u8]| hmac::sign(&hmac::Key::new(algorithm, key), auth_message.as_bytes());
+        let client_key = hmac::sign(&salted_password, b"Client Key");
+        let stored_key = digest::digest(algorithm.digest_algorithm(), client_key.as_ref());
+        let client_signature = sign(stored_key.as_ref());
         let proof: Vec<u8> =
-            key.as_ref().iter().zip(signature.as_ref()).map(|(a, b)| a ^ b).collect();
-        let expected = STANDARD.encode(sign(hmac::sign(&salted, b"Server Key").as_ref()));
-        Ok((format!("c=biws,r={nonce},p={}", STANDARD.encode(proof)), format!("v={expected}")))
+            client_key.as_ref().iter().zip(client_signature.as_ref()).map(|(a, b)| a ^ b).collect();
+        let server_key = hmac::sign(&salted_password, b"Server Key");
+        let server_signature = STANDARD.encode(sign(server_key.as_ref()));
+        let client_final = format!("c=biws,r={nonce},p={}", STANDARD.encode(proof));
+        Ok((client_final, format!("v={server_signature}")))
     }
 
     fn parse<'a>(&self, challenge: &'a str) -> Option<(&'a str, Salt)> {
@@ -79,9 +83,9 @@ impl Scram {
         is_valid.then_some((nonce, Salt { bytes, iterations }))
     }
 
-    fn salted(&self, password: &str, salt: Salt, cache: &KeyCache) -> hmac::Key {
+    fn salted_password(&self, password: &str, salt: Salt, cache: &KeyCache) -> hmac::Key {
         let mut cache = locked(cache);
-        if let Some((_, key)) = cache.as_ref().filter(|(known, _)| *known == salt) {
+        if let Some((_, key)) = cache.as_ref().filter(|(cached_salt, _)| *cached_salt == salt) {
             return key.clone();
         }
         let (algorithm, derivation) = self.hash;

@@ -60,7 +60,8 @@ fn scram_matches_the_rfc_7677_example_and_rejects_weak_challenges() {
 }
 
 fn response<M: Encodable + HeaderVersion>(body: &M, version: u8) -> Bytes {
-    let (mut frame, version) = (BytesMut::new(), i16::from(version));
+    let mut frame = BytesMut::new();
+    let version = i16::from(version);
     let header = ResponseHeader::default().with_correlation_id(7);
     header.encode(&mut frame, M::header_version(version)).unwrap();
     body.encode(&mut frame, version).unwrap();
@@ -72,11 +73,11 @@ fn rewritten(key: ApiKey, version: u8, frame: Bytes) -> Bytes {
     // An earlier produce request that gets no response.
     requests.note(&[0, 0, 0, 9, 0, 0, 0, 6]);
     requests.note(&[0, key as u8, 0, version, 0, 0, 0, 7]);
-    let local = |address: Address| -> std::io::Result<u16> {
+    let local_port = |address: Address| -> std::io::Result<u16> {
         assert_eq!(address.to_string(), "broker.example:9093");
         Ok(4000)
     };
-    requests.rewrite_response(frame, &local).unwrap()
+    requests.rewrite_response(frame, &local_port).unwrap()
 }
 
 fn assert_replaced<M: Encodable + HeaderVersion>(
@@ -137,7 +138,8 @@ fn pulsar_addresses_are_replaced_or_removed() {
             Ok(4000)
         })
     };
-    let (plain, tls) = (Value::Bytes(b"pulsar://b:6650"), Value::Bytes(b"pulsar+ssl://b:6651"));
+    let plain = Value::Bytes(b"pulsar://b:6650");
+    let tls = Value::Bytes(b"pulsar+ssl://b:6651");
     let id = Value::Number(9);
     let direct = route("b:6651");
     let proxied = Route { proxy_to: Some("b:6651".into()), ..route("entry:6651") };

@@ -37,9 +37,12 @@ impl Address {
             let port = port.parse::<u16>().ok().filter(|port| *port != 0)?;
             Some(Self { host: host.to_owned(), port })
         });
-        parsed.ok_or_else(|| match text.contains('@') {
-            true => String::from("invalid address: expected HOST:PORT without credentials"),
-            false => format!("invalid address `{text}`: expected HOST:PORT without a scheme"),
+        parsed.ok_or_else(|| {
+            if text.contains('@') {
+                String::from("invalid address: expected HOST:PORT without credentials")
+            } else {
+                format!("invalid address `{text}`: expected HOST:PORT without a scheme")
+            }
         })
     }
 
@@ -51,9 +54,10 @@ impl Address {
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.host.contains(':') {
-            true => write!(f, "[{}]:{}", self.host, self.port),
-            false => write!(f, "{}:{}", self.host, self.port),
+        if self.host.contains(':') {
+            write!(f, "[{}]:{}", self.host, self.port)
+        } else {
+            write!(f, "{}:{}", self.host, self.port)
         }
     }
 }
@@ -96,8 +100,8 @@ pub(crate) async fn connect(tls: Option<&TlsConnector>, address: &Address) -> Re
 }
 
 async fn timed<T>(operation: impl Future<Output = Result<T>>) -> Result<T> {
-    let late = |_| Error::other(format!("timed out after {} s", TIMEOUT.as_secs()));
-    tokio::time::timeout(TIMEOUT, operation).await.map_err(late)?
+    let timed_out = |_| Error::other(format!("timed out after {} s", TIMEOUT.as_secs()));
+    tokio::time::timeout(TIMEOUT, operation).await.map_err(timed_out)?
 }
 
 /// Sends a frame and returns the next one.
@@ -115,19 +119,22 @@ pub(super) async fn exchange(stream: &mut Stream, request: &[u8]) -> Result<Byte
 }
 
 /// Returns a frame without its length.
-pub(crate) async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> Result<Bytes> {
-    let length = from.read_u32().await?;
+pub(crate) async fn read_frame(reader: &mut (impl AsyncRead + Unpin)) -> Result<Bytes> {
+    let length = reader.read_u32().await?;
     if length > MAX_FRAME {
         return Err(Error::other(format!("invalid frame length {length}")));
     }
     let mut frame = vec![0_u8; length as usize];
-    from.read_exact(&mut frame).await?;
+    reader.read_exact(&mut frame).await?;
     Ok(frame.into())
 }
 
-pub(crate) async fn write_frame(to: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -> Result<()> {
+pub(crate) async fn write_frame(
+    writer: &mut (impl AsyncWrite + Unpin),
+    frame: &[u8],
+) -> Result<()> {
     let length = u32::try_from(frame.len()).map_err(Error::other)?.to_be_bytes();
-    let whole = [length.as_slice(), frame].concat();
-    to.write_all(&whole).await?;
-    to.flush().await
+    let prefixed = [length.as_slice(), frame].concat();
+    writer.write_all(&prefixed).await?;
+    writer.flush().await
 }

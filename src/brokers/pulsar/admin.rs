@@ -1,38 +1,36 @@
-//! Pulsar's admin REST interface: one request, one answer, nothing interpreted twice.
-//! Path segments come in; status and text, or a parsed answer, come out.
-//! It must never be given a path that creates a cursor, except `subscription` of a unit's own.
+//! An HTTP client for Pulsar's admin REST API. Some endpoints create a cursor, which would retain
+//! messages; callers use those only to create a unit's subscriptions.
 
 use std::time::{Duration, Instant};
 
 use reqwest::{Client, Method, Response, StatusCode, Url, redirect};
 use serde::de::DeserializeOwned;
 
+use super::LOOK_EVERY;
 use super::external::Remote;
 use crate::brokers::{Answer, BrokerError};
 use crate::names::BrokerKind;
 use crate::wait::{self, Seen};
 
-/// Bound of one request; the server's own admin timeouts are longer.
+/// Shorter than the server's admin timeouts.
 pub(super) const REQUEST_LIMIT: Duration = Duration::from_secs(9);
-const CONNECT_LIMIT: Duration = Duration::from_secs(2);
-const IDLE_LIMIT: Duration = Duration::from_secs(5);
-/// How often something that is about to change is looked at again.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// How long a topic may be nobody's: while its owner is looked up the server may redirect (307) to
-/// the port that it knows of itself.
-const OWNER_LIMIT: Duration = Duration::from_secs(8);
-/// Longest part of an answer that is kept as text.
-const SHOWN: usize = 200;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a topic may have no owning broker. Meanwhile the server may redirect (307) to itself.
+const OWNER_TIMEOUT: Duration = Duration::from_secs(8);
+const MAX_SUMMARY_CHARS: usize = 200;
 
 /// A client of `http://host:port/admin/v2`.
 pub(super) struct Admin {
     base: Url,
     http: Client,
+    /// Set for an existing cluster.
     pub(super) remote: Option<Remote>,
+    /// The host port of a standalone broker's binary protocol.
     pub(super) service_port: Option<u16>,
 }
 
-/// What the server said.
+/// The status and body of a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Reply {
     pub status: u16,
@@ -44,58 +42,57 @@ impl Reply {
         (200..300).contains(&self.status)
     }
 
-    /// A request to make something that was there already.
+    /// Whether the resource was created, or already existed (409).
     pub fn made_or_there(&self) -> bool {
         self.is_success() || self.status == 409
     }
 
-    /// `204`, or `404 Topic … not found`.
+    /// One line for messages, such as `204` or `404 Topic … not found`.
     pub fn shown(&self) -> String {
-        let reason = serde_json::from_str::<Reason>(&self.text).map(|r| r.reason);
-        let text = reason.unwrap_or_else(|_| self.text.clone());
-        // Stack traces come as the reason; its message is enough.
-        let text: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        let text: String = text.chars().take(SHOWN).collect();
-        format!("{} {text}", self.status).trim_end().to_owned()
+        let reason = match serde_json::from_str::<ErrorBody>(&self.text) {
+            Ok(body) => body.reason,
+            Err(_) => self.text.clone(),
+        };
+        // The reason can be a stack trace, of which the beginning is enough.
+        let line = reason.split_whitespace().collect::<Vec<_>>().join(" ");
+        let excerpt: String = line.chars().take(MAX_SUMMARY_CHARS).collect();
+        format!("{} {excerpt}", self.status).trim_end().to_owned()
     }
 
-    pub fn answer(&self, what: &str) -> Answer {
-        Answer { text: format!("{what}: {}", self.shown()), holds: self.is_success() }
+    pub fn answer(&self, operation: &str) -> Answer {
+        Answer { text: format!("{operation}: {}", self.shown()), holds: self.is_success() }
     }
 }
 
 #[derive(serde::Deserialize)]
-struct Reason {
+struct ErrorBody {
     reason: String,
 }
 
 impl Admin {
     /// `base` is `http://127.0.0.1:PORT`, without a path.
     pub fn new(base: &str) -> Result<Self, BrokerError> {
-        let what = "create an admin client";
-        let mut url = Url::parse(base).map_err(|e| trouble(what, &e))?;
+        let operation = "create an admin client";
+        let mut url = Url::parse(base).map_err(|error| trouble(operation, &error))?;
         url.set_path("/admin/v2");
         if url.cannot_be_a_base() {
-            return Err(trouble(
-                what,
-                &format!("invalid base URL {base}: expected http://HOST:PORT"),
-            ));
+            let detail = format!("invalid base URL {base}: expected http://HOST:PORT");
+            return Err(trouble(operation, &detail));
         }
         let http = Client::builder()
-            // Proxies of the user's environment know nothing of a server on this machine.
+            // The user's HTTP proxy cannot reach a server on this machine.
             .no_proxy()
-            // A redirect names the server's own port (8080), where on this host anything else
-            // may listen.
+            // A redirect names the container's port (8080), where the host may run anything.
             .redirect(redirect::Policy::none())
-            // The server closes idle connections, at times just as a request is sent on one: this
-            // is long before. With a new one each, thousands of closed ones fill kernel tables.
-            .pool_idle_timeout(IDLE_LIMIT)
+            // Drop idle connections long before the server does, or its close could race with a
+            // request. Without a pool, thousands of closed connections would fill kernel tables.
+            .pool_idle_timeout(IDLE_TIMEOUT)
             // Pulsar 3.0 puts property keys in header names, even keys that HTTP does not allow.
             .http1_ignore_invalid_headers_in_responses(true)
             .timeout(REQUEST_LIMIT)
-            .connect_timeout(CONNECT_LIMIT)
+            .connect_timeout(CONNECT_TIMEOUT)
             .build()
-            .map_err(|e| trouble(what, &e))?;
+            .map_err(|error| trouble(operation, &error))?;
         Ok(Self { base: url, http, remote: None, service_port: None })
     }
 
@@ -111,7 +108,7 @@ impl Admin {
         url
     }
 
-    /// The server's answer, which is never a redirect to itself.
+    /// Sends a request, and repeats it while a standalone broker responds with a redirect.
     pub async fn response(
         &self,
         method: Method,
@@ -119,28 +116,28 @@ impl Admin {
         query: &[(&str, &str)],
         body: Option<&str>,
     ) -> Result<Response, BrokerError> {
-        let what = format!("{method} {}", path.join("/"));
+        let operation = format!("{method} {}", path.join("/"));
         let url = self.url(path, query);
-        let waited = format!("an owning broker for {what}");
-        wait::until(&waited, Instant::now() + OWNER_LIMIT, LOOK_EVERY, || async {
+        let condition = format!("an owning broker for {operation}");
+        wait::until(&condition, Instant::now() + OWNER_TIMEOUT, LOOK_EVERY, || async {
             let mut request = self.http.request(method.clone(), url.clone());
             if let Some(body) = body {
                 request = request.header("content-type", "application/json").body(body.to_owned());
             }
-            if let Some(remote) = &self.remote {
-                return Seen::Done(
-                    remote.send(request).await.map_err(|e| trouble(&what, &e.to_string())),
-                );
+            if let Some(cluster) = &self.remote {
+                let result = cluster.send(request).await;
+                return Seen::Done(result.map_err(|error| trouble(&operation, &error)));
             }
-            match request.send().await.map_err(|e| trouble(&what, &with_causes(&e))) {
+            match request.send().await {
                 Ok(response) if response.status() == StatusCode::TEMPORARY_REDIRECT => {
                     Seen::NotYet(String::from("redirected: no broker owns the topic yet"))
                 }
-                answered => Seen::Done(answered),
+                Ok(response) => Seen::Done(Ok(response)),
+                Err(error) => Seen::Done(Err(trouble(&operation, &with_causes(&error)))),
             }
         })
         .await
-        .map_err(|e| trouble(&what, &e.to_string()))?
+        .map_err(|error| trouble(&operation, &error))?
     }
 
     pub async fn call(
@@ -152,31 +149,32 @@ impl Admin {
         reply(self.response(method, path, &[], body).await?).await
     }
 
-    /// `None` for 404, an error for every other answer that is no success.
+    /// Fetches and parses JSON. 404 gives `None`, and any other unsuccessful status is an error.
     pub async fn get<T: DeserializeOwned>(
         &self,
         path: &[&str],
         query: &[(&str, &str)],
     ) -> Result<Option<T>, BrokerError> {
-        let what = format!("GET {}", path.join("/"));
-        let reply = reply(self.response(Method::GET, path, query, None).await?).await?;
-        if reply.status == 404 {
+        let operation = format!("GET {}", path.join("/"));
+        let response = reply(self.response(Method::GET, path, query, None).await?).await?;
+        if response.status == 404 {
             return Ok(None);
         }
-        if !reply.is_success() {
-            return Err(trouble(&what, &reply.shown()));
+        if !response.is_success() {
+            return Err(trouble(&operation, &response.shown()));
         }
-        serde_json::from_str(&reply.text).map(Some).map_err(|e| trouble(&what, &e))
+        serde_json::from_str(&response.text).map(Some).map_err(|error| trouble(&operation, &error))
     }
 }
 
 pub(super) async fn reply(response: Response) -> Result<Reply, BrokerError> {
     let status = response.status().as_u16();
-    let text = response.text().await.map_err(|e| trouble("read a response", &with_causes(&e)))?;
+    let text =
+        response.text().await.map_err(|error| trouble("read a response", &with_causes(&error)))?;
     Ok(Reply { status, text })
 }
 
-/// reqwest's own text leaves out why (refused, reset, timed out).
+/// reqwest's message omits the cause (refused, reset, timed out).
 pub(super) fn with_causes(error: &reqwest::Error) -> String {
     let mut text = error.to_string();
     let mut cause = std::error::Error::source(error);
@@ -187,8 +185,9 @@ pub(super) fn with_causes(error: &reqwest::Error) -> String {
     text
 }
 
-pub(super) fn trouble(what: &str, detail: &(impl std::fmt::Display + ?Sized)) -> BrokerError {
-    BrokerError { broker: BrokerKind::Pulsar, what: what.to_owned(), detail: detail.to_string() }
+pub(super) fn trouble(operation: &str, detail: &(impl std::fmt::Display + ?Sized)) -> BrokerError {
+    let what = operation.to_owned();
+    BrokerError { broker: BrokerKind::Pulsar, what, detail: detail.to_string() }
 }
 
 #[cfg(test)]
@@ -200,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_name_reaches_another_path() {
+    fn path_segments_and_queries_are_escaped() {
         let admin = Admin::new("http://127.0.0.1:1").unwrap();
         let url = admin.url(&["persistent", "a/../b", "c?d#e", "ü %"], &[("x", "1&y=2")]);
         assert_eq!(
@@ -210,15 +209,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_base_is_refused() {
+    fn an_invalid_base_url_is_rejected() {
         for base in ["", "127.0.0.1:8080", "mailto:x"] {
             assert!(Admin::new(base).is_err(), "{base:?}");
         }
     }
 
-    /// A server that first points at its own port and then answers.
     #[test]
-    fn a_redirect_is_not_followed_but_asked_again() {
+    fn a_redirect_is_retried_instead_of_followed() {
         let elsewhere = TcpListener::bind("127.0.0.1:0").unwrap();
         elsewhere.set_nonblocking(true).unwrap();
         let location = format!("http://{}/", elsewhere.local_addr().unwrap());
@@ -242,11 +240,11 @@ mod tests {
         });
         assert_eq!(reply, Reply { status: 200, text: "4.2.4".to_owned() });
         server.join().unwrap();
-        assert!(elsewhere.accept().is_err(), "nobody went elsewhere");
+        assert!(elsewhere.accept().is_err(), "the redirect was followed");
     }
 
     #[test]
-    fn answers_are_shown_in_the_server_s_words() {
+    fn a_summary_has_the_status_and_the_reason() {
         let reply = |status, text: &str| Reply { status, text: text.to_owned() };
         assert_eq!(reply(204, "").shown(), "204");
         assert_eq!(

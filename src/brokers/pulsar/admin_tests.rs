@@ -100,9 +100,12 @@ async fn a_new_tenant_allows_the_cluster_that_the_broker_names() {
 #[tokio::test]
 async fn a_secured_pulsar_3_0_is_read_through_a_redirect() {
     let authorization = format!("authorization: bearer {TOKEN}");
-    let owner = Mock::start(move |request| match request.headers.contains(&authorization) {
-        true => ("200 OK\r\nX-Pulsar-PROPERTY-traceId: 7".into(), "{}"),
-        false => ("401 Unauthorized".into(), ""),
+    let owner = Mock::start(move |request| {
+        if request.headers.contains(&authorization) {
+            ("200 OK\r\nX-Pulsar-PROPERTY-traceId: 7".into(), "{}")
+        } else {
+            ("401 Unauthorized".into(), "")
+        }
     });
     let path = "/admin/v2/persistent/staging/ap-1/orders/ledger/3/entry/8?authoritative=true";
     let redirect = format!("307 Temporary Redirect\r\nLocation: http://{}{path}", owner.address);
@@ -112,8 +115,8 @@ async fn a_secured_pulsar_3_0_is_read_through_a_redirect() {
 
     let topic = observer.topic("staging/ap-1/orders");
     let deadline = Instant::now() + Duration::from_secs(10);
-    let (head, _) = topic.entry(topic.name, (3, 8), deadline).await.unwrap();
-    assert_eq!(head.properties, Properties::from([("traceId".into(), "7".into())]));
+    let (metadata, _) = topic.entry(topic.name, (3, 8), deadline).await.unwrap();
+    assert_eq!(metadata.properties, Properties::from([("traceId".into(), "7".into())]));
     let requests = owner.received();
     assert_eq!(requests.len(), 2, "the HTTP client's request and the raw one");
     for request in requests {

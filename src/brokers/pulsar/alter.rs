@@ -1,4 +1,4 @@
-//! Adds a partition to a topic, or terminates the topic.
+//! Admin actions on a topic: adding a partition, terminating it, and unloading and trimming it.
 
 use reqwest::Method;
 
@@ -9,12 +9,12 @@ impl PulsarObserver {
     pub(super) async fn add_partition(&self, name: &str) -> Result<Answer, BrokerError> {
         let topic = self.topic(name);
         let before = topic.partitions().await?;
-        let wanted = (before + 1).to_string();
-        let reply =
-            self.admin.call(Method::POST, &topic.path(&["partitions"]), Some(&wanted)).await?;
+        let count = (before + 1).to_string();
+        let path = topic.path(&["partitions"]);
+        let response = self.admin.call(Method::POST, &path, Some(&count)).await?;
         let after = topic.partitions().await?;
-        let text = format!("{}; {name} had {before} partitions and has {after}", reply.shown());
-        Ok(Answer { text, holds: reply.is_success() && after > before })
+        let text = format!("{}; {name} had {before} partitions and has {after}", response.shown());
+        Ok(Answer { text, holds: response.is_success() && after > before })
     }
 
     pub(super) async fn terminate(&self, name: &str) -> Result<Answer, BrokerError> {
@@ -24,5 +24,27 @@ impl PulsarObserver {
             _ => topic.path(&["terminate", "partitions"]),
         };
         Ok(self.until_answered(Method::POST, &path).await?.answer("terminate"))
+    }
+
+    pub(super) async fn unload_and_trim(&self, name: &str) -> Result<Answer, BrokerError> {
+        let topic = self.topic(name);
+        let unload = self.until_answered(Method::PUT, &topic.path(&["unload"])).await?;
+        if !unload.is_success() {
+            return Ok(unload.answer("unload"));
+        }
+        let trim = self.until_answered(Method::POST, &topic.path(&["trim"])).await?;
+        let mut remaining = Vec::new();
+        for (partition, internal) in topic.internal().await? {
+            let ledger_ids: Vec<String> =
+                internal.ledgers.iter().map(|ledger| ledger.ledger_id.to_string()).collect();
+            let ledgers = ledger_ids.join(" ");
+            let partition = partition.rsplit('/').next().unwrap_or_default();
+            let entries = internal.number_of_entries;
+            remaining.push(format!("{partition} has ledgers [{ledgers}], {entries} entries"));
+        }
+        let remaining = remaining.join("; ");
+        let text =
+            format!("unload: {}; trim: {}; remaining: {remaining}", unload.shown(), trim.shown());
+        Ok(Answer { text, holds: trim.is_success() })
     }
 }

@@ -1,6 +1,5 @@
-//! Compaction of a topic on Pulsar: asked for, done by the broker, kept beside the topic's ledgers.
-//! A topic comes in; what the broker says when it is done comes out, and how much it keeps.
-//! It must never take a compaction that runs for one that is done.
+//! Triggers the compaction of a Pulsar topic and waits until it has finished. The result is stored
+//! in a separate ledger, beside the topic's other ledgers.
 
 use std::time::{Duration, Instant};
 
@@ -13,10 +12,10 @@ use super::topic::path_of;
 use crate::brokers::{Answer, BrokerError};
 use crate::wait::{self, Seen};
 
-const LIMIT: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The part of `GET …/compaction` that is read.
+/// The response to `GET …/compaction`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Progress {
@@ -25,28 +24,31 @@ struct Progress {
 }
 
 impl PulsarObserver {
-    /// Has every part of a topic compacted.
+    /// Compacts one partition after the other.
     pub(super) async fn compact(&self, name: &str) -> Result<Answer, BrokerError> {
         let topic = self.topic(name);
-        for (part, _) in topic.internal().await? {
-            let path = path_of(&part, &["compaction"]);
-            let asked = self.until_answered(Method::PUT, &path).await?;
-            if !asked.is_success() {
-                return Ok(asked.answer("compaction"));
+        for (partition, _) in topic.internal().await? {
+            let path = path_of(&partition, &["compaction"]);
+            let response = self.until_answered(Method::PUT, &path).await?;
+            if !response.is_success() {
+                return Ok(response.answer("compaction"));
             }
-            if let Some(error) = self.until_compacted(&path).await? {
+            if let Some(error) = self.wait_for_compaction(&path).await? {
                 return Ok(Answer { text: format!("compaction: {error}"), holds: false });
             }
         }
-        let kept = self.compacted(name).await?;
-        let text = kept.iter().map(|(part, entries)| format!("{part} retains {entries} entries"));
-        Ok(Answer { text: text.collect::<Vec<_>>().join("; "), holds: !kept.is_empty() })
+        let counts = self.compacted(name).await?;
+        let summaries: Vec<String> = counts
+            .iter()
+            .map(|(partition, entries)| format!("{partition} retains {entries} entries"))
+            .collect();
+        Ok(Answer { text: summaries.join("; "), holds: !counts.is_empty() })
     }
 
-    /// Why it failed, if it did.
-    async fn until_compacted(&self, path: &[&str]) -> Result<Option<String>, BrokerError> {
-        let what = "compact a topic";
-        wait::until(what, Instant::now() + LIMIT, LOOK_EVERY, || async {
+    /// Returns the broker's error if the compaction failed.
+    async fn wait_for_compaction(&self, path: &[&str]) -> Result<Option<String>, BrokerError> {
+        let operation = "compact a topic";
+        wait::until(operation, Instant::now() + TIMEOUT, POLL_INTERVAL, || async {
             match self.admin.get::<Progress>(path, &[]).await {
                 Ok(Some(progress)) if progress.status == "SUCCESS" => Seen::Done(Ok(None)),
                 Ok(Some(progress)) if progress.status == "ERROR" => {
@@ -57,17 +59,19 @@ impl PulsarObserver {
             }
         })
         .await
-        .map_err(|e| trouble(what, &e.to_string()))?
+        .map_err(|error| trouble(operation, &error))?
     }
 
-    /// Of each part that was compacted how many messages are left in what compaction has made.
+    /// The short name of each compacted partition, with the entries in its compacted ledger.
     pub(super) async fn compacted(&self, name: &str) -> Result<Vec<(String, i64)>, BrokerError> {
-        let parts = self.topic(name).internal().await?;
-        let kept = parts.into_iter().filter_map(|(part, internal)| {
+        let mut counts = Vec::new();
+        for (partition, internal) in self.topic(name).internal().await? {
             let entries = internal.compacted_ledger.entries;
-            let part = part.rsplit('/').next().unwrap_or_default().to_owned();
-            (entries >= 0).then_some((part, entries))
-        });
-        Ok(kept.collect())
+            if entries >= 0 {
+                let short_name = partition.rsplit('/').next().unwrap_or_default();
+                counts.push((short_name.to_owned(), entries));
+            }
+        }
+        Ok(counts)
     }
 }

@@ -1,6 +1,5 @@
-//! One entry of a ledger as Pulsar's REST interface gives it: headers about it, payload as body.
-//! Headers and bytes come in; the messages of the entry come out, one or a batch.
-//! It must never take a malformed batch for messages.
+//! Turns a ledger entry into its messages: one, a batch, or part of a chunked message. The entry's
+//! metadata comes from the admin API's response headers or from a reader's `MessageMetadata`.
 
 use std::collections::BTreeMap;
 
@@ -23,108 +22,117 @@ const PARTITION_KEY: &str = "x-pulsar-partition-key";
 const KEY_IS_BASE64: &str = "x-pulsar-partition-key-b64-encoded";
 /// RFC 3339 with milliseconds, in the server's time zone.
 const EVENT_TIME: &str = "x-pulsar-event-time";
-/// Present exactly if the payload is a batch, also of one message.
+/// Present if and only if the payload is a batch, even a batch of one message.
 pub(super) const BATCH: &str = "x-pulsar-num-batch-message";
 const ENCRYPTED: &str = "x-pulsar-is-encrypted";
-/// Entries that the broker wrote for itself (commits and aborts of transactions).
+/// Marks the broker's internal entries, such as transaction commits and aborts.
 const MARKER: &str = "x-pulsar-marker-type";
-/// Whether the transaction of an entry was aborted; entries without one do not have it.
+/// Present only on entries that were written in a transaction.
 const ABORTED: &str = "x-pulsar-txn-aborted";
-/// Whether readers are not given the entry yet, because a transaction is open at it or before it.
+/// Whether an open transaction, at or before the entry, still hides it from consumers.
 const UNCOMMITTED: &str = "x-pulsar-txn-uncommitted";
-/// Of a message that was too large for one entry: its name, how many entries have it, and which one
-/// this is (from 0).
-const MESSAGE: &str = "x-pulsar-uuid";
+// A message that is too large for one entry is split into chunks, which are numbered from 0.
+const CHUNKED_MESSAGE_ID: &str = "x-pulsar-uuid";
 pub(super) const CHUNKS: &str = "x-pulsar-num-chunks-from-msg";
-const CHUNK: &str = "x-pulsar-chunk-id";
+const CHUNK_INDEX: &str = "x-pulsar-chunk-id";
 /// More messages than any client puts into a batch.
-const MOST_IN_BATCH: usize = 100_000;
+const MAX_BATCH_SIZE: usize = 100_000;
 
-/// What became of the transaction that an entry was written in.
+// Field numbers of `MessageMetadata` in PulsarApi.proto.
+const FIELD_PROPERTIES: u64 = 4;
+pub(super) const FIELD_BATCH_SIZE: u64 = 11;
+const FIELD_EVENT_TIME: u64 = 12;
+const FIELD_ENCRYPTION_KEYS: u64 = 13;
+const FIELD_MARKER_TYPE: u64 = 20;
+const FIELD_CHUNK_COUNT: u64 = 27;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum End {
-    /// It was committed, or there was none.
+enum TransactionState {
+    /// Also for an entry that was not written in a transaction.
     #[default]
     Committed,
     Aborted,
-    /// It is open, or one before it is: behind that the server does not tell what is committed.
+    /// This transaction or an earlier one is open, and the server reports no commits after that.
     Undecided,
 }
 
-/// The part of the answer that describes the entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct EntryHead {
     pub properties: Properties,
     key: Option<String>,
     event_time_ms: Option<i64>,
-    batch: Option<usize>,
-    marker: bool,
-    end: End,
+    batch_size: Option<usize>,
+    is_marker: bool,
+    transaction: TransactionState,
     chunk: Option<Chunk>,
 }
 
-/// One of several entries with a part of the same message.
+/// An entry's place in a chunked message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Chunk {
-    message: String,
+    message_id: String,
     is_first: bool,
     is_last: bool,
 }
 
 impl Chunk {
-    fn of(text: impl Fn(&str) -> Option<String>) -> Result<Option<Self>, String> {
-        let (Some(message), Some(count)) = (text(MESSAGE), text(CHUNKS)) else { return Ok(None) };
-        let number = |name, text: Option<String>| {
-            text.and_then(|n| n.parse::<u32>().ok())
+    fn from_headers(headers: &HeaderMap) -> Result<Option<Self>, String> {
+        let Some(message_id) = header(headers, CHUNKED_MESSAGE_ID) else { return Ok(None) };
+        if !headers.contains_key(CHUNKS) {
+            return Ok(None);
+        }
+        let number = |name: &str| {
+            header(headers, name)
+                .and_then(|text| text.parse::<u32>().ok())
                 .ok_or_else(|| format!("invalid {name} header: expected a number"))
         };
-        let (count, this) = (number(CHUNKS, Some(count))?, number(CHUNK, text(CHUNK))?);
-        Ok(Some(Self { message, is_first: this == 0, is_last: this + 1 == count }))
+        let count = number(CHUNKS)?;
+        let index = number(CHUNK_INDEX)?;
+        Ok(Some(Self { message_id, is_first: index == 0, is_last: index + 1 == count }))
     }
 }
 
-/// Messages of which some entries were read and not yet all.
+/// Reassembles chunked messages.
 #[derive(Debug, Default)]
 pub(super) struct Chunks {
-    begun: BTreeMap<String, Vec<u8>>,
+    partial_payloads: BTreeMap<String, Vec<u8>>,
 }
 
 impl Chunks {
-    /// The payload that the entry completes, as a consumer is given it with the place of this one;
-    /// `None` as long as a part of the message is missing.
-    pub fn join(&mut self, head: &EntryHead, body: Vec<u8>) -> Option<Vec<u8>> {
-        let Some(Chunk { message, is_first, is_last }) = &head.chunk else { return Some(body) };
-        if *is_first {
-            self.begun.insert(message.clone(), Vec::new());
+    /// Returns the payload that this entry completes, or `None` while a chunk is missing. Consumers
+    /// also receive a chunked message at the position of its last chunk.
+    pub fn join(&mut self, metadata: &EntryHead, body: Vec<u8>) -> Option<Vec<u8>> {
+        let Some(chunk) = &metadata.chunk else { return Some(body) };
+        if chunk.is_first {
+            self.partial_payloads.insert(chunk.message_id.clone(), Vec::new());
         }
-        // Without its first part, which is gone, nobody is given the message.
-        self.begun.get_mut(message)?.extend(body);
-        is_last.then(|| self.begun.remove(message))?
+        // If the first chunk is gone, no consumer receives the message.
+        self.partial_payloads.get_mut(&chunk.message_id)?.extend(body);
+        if chunk.is_last { self.partial_payloads.remove(&chunk.message_id) } else { None }
     }
 }
 
 impl EntryHead {
-    /// Reads the headers; `Err` says which one is malformed.
+    /// Parses the admin API's response headers. The error names the malformed header.
     pub fn of(headers: &HeaderMap) -> Result<Self, String> {
-        let text = |name: &str| headers.get(name).map(|value| latin1(value.as_bytes()));
-        let properties: BTreeMap<String, String> = match text(PROPERTIES) {
+        let is_true = |name: &str| header(headers, name).is_some_and(|value| value == "true");
+        let properties: BTreeMap<String, String> = match header(headers, PROPERTIES) {
             None => BTreeMap::new(),
             Some(json) => {
                 serde_json::from_str(&json).map_err(|error| format!("{PROPERTIES}: {error}"))?
             }
         };
-        let encrypted = text(ENCRYPTED).is_some_and(|value| value == "true");
-        let batch = match text(BATCH) {
-            // What is encrypted cannot be taken apart.
-            Some(count) if !encrypted => {
-                let count = count.parse().ok().filter(|count| *count <= MOST_IN_BATCH);
-                Some(count.ok_or_else(|| {
-                    format!("invalid {BATCH} header: expected 0 to {MOST_IN_BATCH}")
+        let batch_size = match header(headers, BATCH) {
+            // An encrypted batch cannot be split.
+            Some(text) if !is_true(ENCRYPTED) => {
+                let size = text.parse::<usize>().ok().filter(|size| *size <= MAX_BATCH_SIZE);
+                Some(size.ok_or_else(|| {
+                    format!("invalid {BATCH} header: expected 0 to {MAX_BATCH_SIZE}")
                 })?)
             }
             _ => None,
         };
-        let event_time_ms = match text(EVENT_TIME) {
+        let event_time_ms = match header(headers, EVENT_TIME) {
             None => None,
             Some(time) => {
                 let time: Timestamp =
@@ -132,42 +140,49 @@ impl EntryHead {
                 Some(time.as_millisecond()).filter(|time| *time > 0)
             }
         };
-        let is_true = |name: &str| text(name).is_some_and(|value| value == "true");
-        let end = match text(ABORTED).is_some() {
-            true if is_true(ABORTED) => End::Aborted,
-            true if is_true(UNCOMMITTED) => End::Undecided,
-            _ => End::Committed,
+        let transaction = if is_true(ABORTED) {
+            TransactionState::Aborted
+        } else if headers.contains_key(ABORTED) && is_true(UNCOMMITTED) {
+            TransactionState::Undecided
+        } else {
+            TransactionState::Committed
         };
-        let key = text(PARTITION_KEY).map(|key| batch::plain_key(key, is_true(KEY_IS_BASE64)));
-        let marker = text(MARKER).is_some();
-        let chunk = Chunk::of(text)?;
-        Ok(Self { properties, key, event_time_ms, batch, marker, end, chunk })
+        let key =
+            header(headers, PARTITION_KEY).map(|key| batch::plain_key(key, is_true(KEY_IS_BASE64)));
+        let is_marker = headers.contains_key(MARKER);
+        let chunk = Chunk::from_headers(headers)?;
+        Ok(Self { properties, key, event_time_ms, batch_size, is_marker, transaction, chunk })
     }
 
     /// From the `MessageMetadata` of an entry that a reader received, which is thus committed.
     /// `None` for a marker, a chunk or an encrypted entry.
     pub fn delivered(metadata: &[(u64, Value<'_>)]) -> Option<Self> {
-        if metadata.iter().any(|(field, _)| matches!(field, 13 | 20 | 27)) {
+        let unsupported = [FIELD_ENCRYPTION_KEYS, FIELD_MARKER_TYPE, FIELD_CHUNK_COUNT];
+        if metadata.iter().any(|(field, _)| unsupported.contains(field)) {
             return None;
         }
-        let properties = protobuf::pieces(metadata, 4).map(protobuf::key_value);
-        let event_time = protobuf::number(metadata, 12).map(u64::cast_signed);
+        let properties = protobuf::pieces(metadata, FIELD_PROPERTIES).map(protobuf::key_value);
+        let event_time = protobuf::number(metadata, FIELD_EVENT_TIME).map(u64::cast_signed);
         Some(Self {
             properties: properties.collect::<Option<_>>()?,
             key: key_of(metadata),
             event_time_ms: event_time.filter(|time| *time > 0),
-            batch: protobuf::number(metadata, 11).map(|count| count as usize),
+            batch_size: protobuf::number(metadata, FIELD_BATCH_SIZE).map(|size| size as usize),
             ..Self::default()
         })
     }
 
-    /// Whether nobody can say yet if its messages will ever be given to readers.
+    /// Whether it is still unknown if consumers will receive the entry's messages.
     pub fn is_undecided(&self) -> bool {
-        self.end == End::Undecided && !self.marker
+        self.transaction == TransactionState::Undecided && !self.is_marker
     }
 }
 
-/// Jetty writes header values as ISO 8859-1 and puts a space for every character beyond it.
+fn header(headers: &HeaderMap, name: &str) -> Option<String> {
+    headers.get(name).map(|value| latin1(value.as_bytes()))
+}
+
+/// Jetty writes header values as ISO 8859-1, and replaces any other character with a space.
 pub(super) fn latin1(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| char::from(*byte)).collect()
 }
@@ -177,53 +192,49 @@ pub(super) fn messages(
     role: TopicRole,
     topic: &str,
     id: EntryId,
-    head: EntryHead,
+    metadata: EntryHead,
     body: &[u8],
 ) -> Result<Vec<LogEntry>, String> {
-    if head.marker {
+    if metadata.is_marker {
         return Ok(Vec::new());
     }
-    let aborted = head.end == End::Aborted;
-    let mut found: Vec<LogEntry> = match head.batch {
-        None => {
-            let EntryHead { properties, key, event_time_ms, .. } = head;
-            let message = InBatch { properties, key, event_time_ms, payload: body };
-            vec![log_entry(role, topic, id, None, message)]
-        }
-        Some(count) => {
-            let batch = batch::batch(body, count).ok_or_else(|| {
-                format!("{}:{}: malformed batch: expected {count} messages", id.0, id.1)
-            })?;
-            let one = |(message, index)| log_entry(role, topic, id, Some(index), message);
-            batch.into_iter().zip(0..).map(one).collect()
-        }
+    let aborted = metadata.transaction == TransactionState::Aborted;
+    let Some(count) = metadata.batch_size else {
+        let EntryHead { properties, key, event_time_ms, .. } = metadata;
+        let message = InBatch { properties, key, event_time_ms, payload: body };
+        return Ok(vec![log_entry(role, topic, id, None, message, aborted)]);
     };
-    found.iter_mut().for_each(|entry| entry.aborted = aborted);
-    Ok(found)
+    let batch = batch::batch(body, count)
+        .ok_or_else(|| format!("{}:{}: malformed batch: expected {count} messages", id.0, id.1))?;
+    let entries = (0..)
+        .zip(batch)
+        .map(|(index, message)| log_entry(role, topic, id, Some(index), message, aborted));
+    Ok(entries.collect())
 }
 
 fn log_entry(
     role: TopicRole,
     topic: &str,
     (ledger, entry): EntryId,
-    batch: Option<i32>,
+    batch_index: Option<i32>,
     message: InBatch<'_>,
+    aborted: bool,
 ) -> LogEntry {
     let InBatch { properties, key, event_time_ms, payload } = message;
     LogEntry {
         topic: role,
-        // The trait leaves it to the caller to say why it reads.
+        // The caller may replace this.
         why: ReadWhy::During,
         position: Position {
             topic: topic.to_owned(),
-            place: Place::Entry { ledger, entry, batch },
+            place: Place::Entry { ledger, entry, batch: batch_index },
         },
         event: event_of(properties.get(EVENT_ID), key.as_deref().unwrap_or("").as_bytes(), payload),
         key,
         event_time_ms,
         payload_sha256: sha256_of(payload),
         payload_bytes: payload.len() as u64,
-        aborted: false,
+        aborted,
         properties,
     }
 }
@@ -235,24 +246,24 @@ mod tests {
 
     use super::*;
 
-    fn head(headers: &[(&'static str, &[u8])]) -> Result<EntryHead, String> {
+    fn parse(headers: &[(&'static str, &[u8])]) -> Result<EntryHead, String> {
         let map = headers.iter().map(|(name, value)| {
             (HeaderName::from_static(name), HeaderValue::from_bytes(value).unwrap())
         });
         EntryHead::of(&map.collect())
     }
 
-    fn read(head: EntryHead, body: &[u8]) -> Result<Vec<LogEntry>, String> {
-        messages(TopicRole::Source, "public/u/orders", (3, 7), head, body)
+    fn read(metadata: EntryHead, body: &[u8]) -> Result<Vec<LogEntry>, String> {
+        messages(TopicRole::Source, "public/u/orders", (3, 7), metadata, body)
     }
 
     #[test]
     fn a_single_message_is_read() {
-        // As a 4.2.4 server answered: ü is one byte, and \u003d stands for =.
+        // Recorded from Pulsar 4.2.4: ü is one byte, and = is escaped as \u003d.
         let json = b"{\"ce_id\":\"e-1\",\"Odd:\xfc\\n\":\"a\\r\\nb \\\"x\\\"\\u003d\"}";
         let time = (EVENT_TIME, &b"2026-12-17T06:58:45.123+01:00"[..]);
-        let head = head(&[(PROPERTIES, json), (PARTITION_KEY, b"k-\xfc 1"), time]).unwrap();
-        let [entry] = read(head, b"{}").unwrap().try_into().unwrap();
+        let metadata = parse(&[(PROPERTIES, json), (PARTITION_KEY, b"k-\xfc 1"), time]).unwrap();
+        let [entry] = read(metadata, b"{}").unwrap().try_into().unwrap();
         assert_eq!(entry.event.as_deref(), Some("e-1"));
         assert_eq!(entry.key.as_deref(), Some("k-ü 1"));
         assert_eq!(entry.properties["Odd:ü\n"], "a\r\nb \"x\"=");
@@ -262,16 +273,16 @@ mod tests {
     }
 
     #[test]
-    fn a_key_of_bytes_names_its_event() {
-        let head = head(&[(PARTITION_KEY, b"ZS0wMDA3LXUwYWJjZGVm"), (KEY_IS_BASE64, b"true")]);
-        let [entry] = read(head.unwrap(), b"{}").unwrap().try_into().unwrap();
+    fn the_event_id_is_found_in_a_base64_key() {
+        let metadata = parse(&[(PARTITION_KEY, b"ZS0wMDA3LXUwYWJjZGVm"), (KEY_IS_BASE64, b"true")]);
+        let [entry] = read(metadata.unwrap(), b"{}").unwrap().try_into().unwrap();
         assert_eq!(entry.key.as_deref(), Some("e-0007-u0abcdef"));
         assert_eq!(entry.event.as_deref(), Some("e-0007"));
     }
 
     #[test]
-    fn a_batch_gives_each_of_its_messages() {
-        let head = head(&[(PROPERTIES, b"{}"), (PARTITION_KEY, b"k10"), (BATCH, b"2")]).unwrap();
+    fn a_batch_is_split_into_its_messages() {
+        let metadata = parse(&[(PROPERTIES, b"{}"), (PARTITION_KEY, b"k10"), (BATCH, b"2")]);
         let mut body = Vec::new();
         for n in [b'1', b'2'] {
             // properties { key: "ce_id" value: "eN" }, payload_size: 1, event_time: 9
@@ -280,8 +291,8 @@ mod tests {
             body.extend(meta);
             body.push(n);
         }
-        let entries = read(head, &body).unwrap();
-        let ids: Vec<_> = entries.iter().map(|e| e.event.as_deref().unwrap()).collect();
+        let entries = read(metadata.unwrap(), &body).unwrap();
+        let ids: Vec<_> = entries.iter().map(|entry| entry.event.as_deref().unwrap()).collect();
         assert_eq!(ids, ["e1", "e2"]);
         assert_eq!(entries[1].position.to_string(), "public/u/orders/3:7:1");
         assert_eq!(entries[1].event_time_ms, Some(9));
@@ -289,51 +300,51 @@ mod tests {
     }
 
     #[test]
-    fn a_message_in_chunks_is_whole_with_the_last_of_them() {
-        let chunk = |message: &'static [u8], n: &'static [u8]| {
-            head(&[(MESSAGE, message), (CHUNKS, b"2"), (CHUNK, n)]).unwrap()
+    fn a_chunked_message_is_complete_at_its_last_chunk() {
+        let chunk = |id: &'static [u8], index: &'static [u8]| {
+            parse(&[(CHUNKED_MESSAGE_ID, id), (CHUNKS, b"2"), (CHUNK_INDEX, index)]).unwrap()
         };
         let mut chunks = Chunks::default();
-        let mut join = |head: &EntryHead, body: &[u8]| chunks.join(head, body.to_vec());
-        assert_eq!(join(&chunk(b"a", b"0"), b"one "), None);
-        assert_eq!(join(&chunk(b"b", b"1"), b"torso"), None);
-        assert_eq!(join(&head(&[]).unwrap(), b"plain"), Some(b"plain".to_vec()));
-        assert_eq!(join(&chunk(b"a", b"1"), b"two"), Some(b"one two".to_vec()));
-        assert!(head(&[(MESSAGE, b"a"), (CHUNKS, b"x")]).is_err());
+        let mut add = |metadata: &EntryHead, body: &[u8]| chunks.join(metadata, body.to_vec());
+        assert_eq!(add(&chunk(b"a", b"0"), b"one "), None);
+        assert_eq!(add(&chunk(b"b", b"1"), b"orphan"), None);
+        assert_eq!(add(&parse(&[]).unwrap(), b"plain"), Some(b"plain".to_vec()));
+        assert_eq!(add(&chunk(b"a", b"1"), b"two"), Some(b"one two".to_vec()));
+        assert!(parse(&[(CHUNKED_MESSAGE_ID, b"a"), (CHUNKS, b"x")]).is_err());
     }
 
     #[test]
-    fn what_is_malformed_is_an_error() {
-        assert!(head(&[(PROPERTIES, b"{\"a\":")]).is_err());
-        assert!(head(&[(PROPERTIES, b"[1]")]).is_err());
-        assert!(head(&[(EVENT_TIME, b"yesterday")]).is_err());
+    fn malformed_headers_and_batches_are_errors() {
+        assert!(parse(&[(PROPERTIES, b"{\"a\":")]).is_err());
+        assert!(parse(&[(PROPERTIES, b"[1]")]).is_err());
+        assert!(parse(&[(EVENT_TIME, b"yesterday")]).is_err());
         for count in [&b"-1"[..], b"x", b"", b"99999999"] {
-            assert!(head(&[(BATCH, count)]).is_err());
+            assert!(parse(&[(BATCH, count)]).is_err());
         }
-        assert!(read(head(&[(BATCH, b"3")]).unwrap(), b"abc").is_err());
+        assert!(read(parse(&[(BATCH, b"3")]).unwrap(), b"abc").is_err());
     }
 
     #[test]
-    fn messages_end_as_their_transaction_does() {
-        let of = |aborted: &[u8], uncommitted: &[u8]| {
-            head(&[(ABORTED, aborted), (UNCOMMITTED, uncommitted)]).unwrap()
+    fn messages_have_the_state_of_their_transaction() {
+        let transactional = |aborted: &[u8], uncommitted: &[u8]| {
+            parse(&[(ABORTED, aborted), (UNCOMMITTED, uncommitted)]).unwrap()
         };
-        let is_aborted = |head| read(head, b"{}").unwrap()[0].aborted;
-        assert!(is_aborted(of(b"true", b"false")));
-        assert!(!is_aborted(of(b"false", b"false")));
-        assert!(of(b"false", b"true").is_undecided());
-        // Behind an open transaction it is known all the same.
-        assert!(!of(b"true", b"true").is_undecided());
-        let plain = head(&[(UNCOMMITTED, b"true")]).unwrap();
+        let is_aborted = |metadata| read(metadata, b"{}").unwrap()[0].aborted;
+        assert!(is_aborted(transactional(b"true", b"false")));
+        assert!(!is_aborted(transactional(b"false", b"false")));
+        assert!(transactional(b"false", b"true").is_undecided());
+        // An abort is known even after an open transaction.
+        assert!(!transactional(b"true", b"true").is_undecided());
+        let plain = parse(&[(UNCOMMITTED, b"true")]).unwrap();
         assert!(!plain.is_undecided() && !is_aborted(plain));
-        let marker = head(&[(MARKER, b"22"), (ABORTED, b"false"), (UNCOMMITTED, b"true")]);
+        let marker = parse(&[(MARKER, b"22"), (ABORTED, b"false"), (UNCOMMITTED, b"true")]);
         assert!(!marker.unwrap().is_undecided());
     }
 
     #[test]
-    fn markers_are_no_messages_and_secrets_stay_whole() {
-        assert_eq!(read(head(&[(MARKER, b"22")]).unwrap(), b"x"), Ok(vec![]));
-        let sealed = head(&[(BATCH, b"3"), (ENCRYPTED, b"true")]).unwrap();
-        assert_eq!(read(sealed, b"abc").unwrap().len(), 1);
+    fn a_marker_has_no_messages_and_an_encrypted_batch_is_not_split() {
+        assert_eq!(read(parse(&[(MARKER, b"22")]).unwrap(), b"x"), Ok(vec![]));
+        let encrypted = parse(&[(BATCH, b"3"), (ENCRYPTED, b"true")]).unwrap();
+        assert_eq!(read(encrypted, b"abc").unwrap().len(), 1);
     }
 }

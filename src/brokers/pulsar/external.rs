@@ -84,8 +84,8 @@ impl PulsarObserver {
     }
 
     pub(super) fn tenant(&self) -> &str {
-        let remote = self.admin.remote.as_ref();
-        remote.and_then(|remote| remote.gateway.cluster.file.tenant.as_deref()).unwrap_or("public")
+        let file = self.admin.remote.as_ref().map(|external| &external.gateway.cluster.file);
+        file.and_then(|file| file.tenant.as_deref()).unwrap_or("public")
     }
 
     pub(crate) async fn check_permissions(&self, prefix: &str) -> io::Result<()> {
@@ -108,16 +108,16 @@ impl PulsarObserver {
 
     /// `None` if the cluster does not disclose it.
     pub(crate) async fn reported_version(&self) -> Result<Option<String>, BrokerError> {
-        let reply = self.admin.call(Method::GET, &["brokers", "version"], None).await?;
-        Ok(version_of(&reply).map(str::to_owned))
+        let response = self.request_version().await?;
+        Ok(version_of(&response).map(str::to_owned))
     }
 
     pub(crate) async fn remove_all(&self, prefix: &str) -> Result<(), BrokerError> {
         let tenant = self.tenant();
         let prefix = format!("{tenant}/{prefix}");
-        let all: Option<Vec<String>> = self.admin.get(&["namespaces", tenant], &[]).await?;
+        let namespaces: Option<Vec<String>> = self.admin.get(&["namespaces", tenant], &[]).await?;
         let mut result = Ok(());
-        for namespace in all.unwrap_or_default() {
+        for namespace in namespaces.unwrap_or_default() {
             if namespace.starts_with(&prefix) {
                 let deleted = self.delete_namespace(&namespace).await;
                 result = result.and(deleted);
@@ -138,27 +138,27 @@ impl PulsarObserver {
         self.admin.response(Method::DELETE, &path, &[], None).await
     }
 
-    /// `list` and `delete` end the paths of the two requests.
+    /// Deletes each topic that the namespace lists. The suffixes end the paths of the two requests.
     async fn delete_listed(
         &self,
         namespace: &str,
-        list: &[&str],
-        delete: &[&str],
+        list_suffix: &[&str],
+        delete_suffix: &[&str],
     ) -> Result<(), BrokerError> {
-        let all: Option<Vec<String>> =
-            self.admin.get(&self.topic(namespace).path(list), &[]).await?;
-        for url in all.unwrap_or_default() {
+        let urls: Option<Vec<String>> =
+            self.admin.get(&self.topic(namespace).path(list_suffix), &[]).await?;
+        for url in urls.unwrap_or_default() {
             // System topics are deleted with their namespace.
             if url.contains("/__") {
                 continue;
             }
             let topic = self.topic(url.trim_start_matches("persistent://"));
-            let path = topic.path(delete);
-            let reply =
-                reply(self.admin.response(Method::DELETE, &path, FORCE, None).await?).await?;
+            let path = topic.path(delete_suffix);
+            let response = self.admin.response(Method::DELETE, &path, FORCE, None).await?;
+            let response = reply(response).await?;
             // After any other error, the namespace is not empty and its deletion fails.
-            if matches!(reply.status, 401 | 403) {
-                return Err(trouble("delete a topic", &reply.shown()));
+            if matches!(response.status, 401 | 403) {
+                return Err(trouble("delete a topic", &response.shown()));
             }
         }
         Ok(())

@@ -83,13 +83,15 @@ fn parse(response: &[u8]) -> Result<Properties, String> {
     }
     let headers: Vec<_> = lines.filter_map(|line| line.split_once(": ")).collect();
     let is_chunk = headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(CHUNKS));
-    let properties = headers.into_iter().filter_map(|(name, value)| {
-        let (prefix, key) = name.split_at_checked(PREFIX.len())?;
-        let is_added = is_chunk && CHUNK_KEYS.contains(&key);
-        (prefix.eq_ignore_ascii_case(PREFIX) && !is_added)
-            .then(|| (key.to_owned(), value.to_owned()))
-    });
-    Ok(properties.collect())
+    let mut properties = Properties::new();
+    for (name, value) in headers {
+        let Some((prefix, key)) = name.split_at_checked(PREFIX.len()) else { continue };
+        let is_chunk_header = is_chunk && CHUNK_KEYS.contains(&key);
+        if prefix.eq_ignore_ascii_case(PREFIX) && !is_chunk_header {
+            properties.insert(key.to_owned(), value.to_owned());
+        }
+    }
+    Ok(properties)
 }
 
 #[cfg(test)]

@@ -15,9 +15,9 @@ use crate::evidence::cursor::EntryId;
 use crate::names::TopicRole;
 
 /// Up to this many entries are fetched without a reader, also before a failed one is replaced.
-const FEW: usize = 100;
+const MAX_ADMIN_READS: usize = 100;
 /// Concurrent admin requests; the server has eight HTTP threads.
-const AT_ONCE: usize = 4;
+const CONCURRENCY: usize = 4;
 /// How long the request for one entry is repeated.
 pub(super) const RETRY_LIMIT: Duration = Duration::from_secs(30);
 
@@ -28,22 +28,23 @@ pub(super) async fn read(
     sink: &mut LogSink<'_>,
 ) -> Result<(), BrokerError> {
     for (name, internal) in topic.internal().await? {
-        let ids = internal.entries().map_err(|e| trouble("read internalStats", &e))?;
-        let (chunks, sink) = (Chunks::default(), &mut *sink);
-        let mut partition = Partition { topic, name: &name, role, unread: &ids, chunks, sink };
+        let ids = internal.entries().map_err(|error| trouble("read internalStats", &error))?;
+        let chunks = Chunks::default();
+        let mut partition =
+            PartitionScan { topic, name: &name, role, unread: &ids, chunks, sink: &mut *sink };
         while !partition.unread.is_empty() {
-            if partition.unread.len() > FEW
+            if partition.unread.len() > MAX_ADMIN_READS
                 && let Err(error) = partition.read_in_bulk().await?
             {
                 tracing::warn!(%error, "cannot read {name} in bulk; using the admin API");
             }
-            partition.fetch(partition.unread.len().min(FEW)).await?;
+            partition.fetch(partition.unread.len().min(MAX_ADMIN_READS)).await?;
         }
     }
     Ok(())
 }
 
-struct Partition<'a, 's> {
+struct PartitionScan<'a, 's> {
     topic: &'a Topic<'a>,
     name: &'a str,
     role: TopicRole,
@@ -52,7 +53,7 @@ struct Partition<'a, 's> {
     sink: &'a mut LogSink<'s>,
 }
 
-impl Partition<'_, '_> {
+impl PartitionScan<'_, '_> {
     /// The inner error ends only the reader.
     async fn read_in_bulk(&mut self) -> Result<std::io::Result<()>, BrokerError> {
         let mut reader = match Reader::open(self.topic.admin, self.name, self.unread[0]).await {
@@ -65,9 +66,11 @@ impl Partition<'_, '_> {
                 Ok(entry) => entry,
                 Err(error) => return Ok(Err(error)),
             };
-            let skipped = self.unread.partition_point(|own| *own < id);
+            let skipped = self.unread.partition_point(|unread_id| *unread_id < id);
             self.fetch(skipped).await?;
-            if let Some(content) = content.filter(|_| self.unread.first() == Some(&id)) {
+            if let Some(content) = content
+                && self.unread.first() == Some(&id)
+            {
                 self.emit(content)?;
             }
         }
@@ -76,10 +79,12 @@ impl Partition<'_, '_> {
 
     /// Reads the next entries through the admin API.
     async fn fetch(&mut self, count: usize) -> Result<(), BrokerError> {
-        let (topic, name, ids) = (self.topic, self.name, self.unread[..count].to_vec());
+        let topic = self.topic;
+        let name = self.name;
+        let ids = self.unread[..count].to_vec();
         let requests = stream::iter(ids)
             .map(|id| async move { topic.entry(name, id, Instant::now() + RETRY_LIMIT).await });
-        let mut responses = pin!(requests.buffered(AT_ONCE));
+        let mut responses = pin!(requests.buffered(CONCURRENCY));
         while let Some(content) = responses.try_next().await? {
             self.emit(content)?;
         }
@@ -87,11 +92,11 @@ impl Partition<'_, '_> {
     }
 
     /// Passes on the first unread entry. One without messages still counts as progress.
-    fn emit(&mut self, (head, body): Content) -> Result<(), BrokerError> {
+    fn emit(&mut self, (metadata, body): Content) -> Result<(), BrokerError> {
         let id = self.unread[0];
         self.unread = &self.unread[1..];
-        let messages = match self.chunks.join(&head, body) {
-            Some(payload) => entry::messages(self.role, self.topic.name, id, head, &payload),
+        let messages = match self.chunks.join(&metadata, body) {
+            Some(payload) => entry::messages(self.role, self.topic.name, id, metadata, &payload),
             None => Ok(Vec::new()),
         };
         (self.sink)(messages.map_err(|detail| trouble("read an entry", &detail))?);

@@ -1,6 +1,5 @@
-//! Pulsar as the observer knows it: the admin API, and a reader for long logs.
-//! Logical topics of a unit come in; cursors, backlogs and entries as evidence come out.
-//! It must never store a cursor that the unit does not own, nor publish to a unit's topic.
+//! Implements [`Broker`] for Pulsar with the admin REST API. Long logs are read with a non-durable
+//! subscription, so the only cursors that are stored are those of the unit.
 
 mod admin;
 #[cfg(test)]
@@ -22,7 +21,6 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
 use reqwest::Method;
-use serde_json::Value;
 
 use self::admin::{Admin, Reply, trouble};
 pub use self::server::server_spec;
@@ -36,24 +34,23 @@ use crate::spec::withhold::Piece;
 use crate::suite::model::{Presence, Topology};
 use crate::wait::{self, Seen};
 
-/// A new subscription begins with everything that the topic still holds.
+/// The message id that starts a subscription at the oldest retained message.
 const EARLIEST: &str = r#"{"ledgerId":-1,"entryId":-1}"#;
 
-/// Where clients find the coordinator of transactions.
-const COORDINATOR: &str = "pulsar/system/transaction_coordinator_assign";
+/// The topic through which clients find the transaction coordinator.
+const COORDINATOR_TOPIC: &str = "pulsar/system/transaction_coordinator_assign";
 
-/// How long a topic may take to answer after an unload, or a namespace to be gone.
+/// How long a topic may take to reload after an unload, or a namespace to be deleted.
 const SETTLE_LIMIT: Duration = Duration::from_secs(8);
-/// How often something that is about to change is looked at again.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// The observer of one Pulsar.
+/// Provisions, reads and administers a standalone Pulsar or an existing cluster.
 pub struct PulsarObserver {
     admin: Admin,
 }
 
 impl PulsarObserver {
-    /// `admin_base` is `http://127.0.0.1:PORT` of the admin interface.
+    /// `admin_base` is `http://127.0.0.1:PORT` of the admin API.
     pub fn new(admin_base: &str) -> Result<Self, BrokerError> {
         Ok(Self { admin: Admin::new(admin_base)? })
     }
@@ -68,29 +65,29 @@ impl PulsarObserver {
         Topic::new(&self.admin, name)
     }
 
-    /// A standalone makes the coordinator's topic last of all, when it is healthy already.
-    async fn until_coordinated(&self) -> Result<(), BrokerError> {
-        let coordinator = self.topic(COORDINATOR);
-        let (what, deadline) = ("the transaction coordinator", Instant::now() + SETTLE_LIMIT);
-        wait::until(what, deadline, LOOK_EVERY, || async {
-            match coordinator.partitions().await {
+    /// A standalone broker creates the coordinator's topic last, after it reports itself healthy.
+    async fn wait_for_transaction_coordinator(&self) -> Result<(), BrokerError> {
+        let topic = self.topic(COORDINATOR_TOPIC);
+        let deadline = Instant::now() + SETTLE_LIMIT;
+        wait::until("the transaction coordinator", deadline, LOOK_EVERY, || async {
+            match topic.partitions().await {
                 Ok(0) => Seen::NotYet(String::from("the coordinator topic does not exist")),
-                answered => Seen::Done(answered.map(drop)),
+                result => Seen::Done(result.map(drop)),
             }
         })
         .await
-        .map_err(|e| trouble("find the transaction coordinator", &e.to_string()))?
+        .map_err(|error| trouble("find the transaction coordinator", &error))?
     }
 
     async fn create_topic(&self, topic: &str, partitions: u32) -> Result<Reply, BrokerError> {
         let topic = self.topic(topic);
-        let reply = if partitions == 1 {
+        let response = if partitions == 1 {
             self.admin.call(Method::PUT, &topic.path(&[]), None).await?
         } else {
             let count = partitions.to_string();
             self.admin.call(Method::PUT, &topic.path(&["partitions"]), Some(&count)).await?
         };
-        made("create a topic", reply)
+        made("create a topic", response)
     }
 
     async fn create_subscription(&self, topic: &str, name: &str) -> Result<Reply, BrokerError> {
@@ -99,43 +96,21 @@ impl PulsarObserver {
         made("create a subscription", self.admin.call(Method::PUT, &path, Some(EARLIEST)).await?)
     }
 
-    /// Asks until the topic answers: right after an unload it is just being loaded again.
+    /// Retries a request after a 5xx status, which a topic returns while it is being reloaded.
     async fn until_answered(&self, method: Method, path: &[&str]) -> Result<Reply, BrokerError> {
-        let what = format!("a response to {method} {}", path.join("/"));
-        wait::until(&what, Instant::now() + SETTLE_LIMIT, LOOK_EVERY, || async {
+        let condition = format!("a response to {method} {}", path.join("/"));
+        wait::until(&condition, Instant::now() + SETTLE_LIMIT, LOOK_EVERY, || async {
             match self.admin.call(method.clone(), path, None).await {
-                Ok(reply) if reply.status >= 500 => Seen::NotYet(reply.shown()),
-                answered => Seen::Done(answered),
+                Ok(response) if response.status >= 500 => Seen::NotYet(response.shown()),
+                result => Seen::Done(result),
             }
         })
         .await
-        .map_err(|e| trouble("reach the topic", &e.to_string()))?
+        .map_err(|error| trouble("reach the topic", &error))?
     }
 
-    async fn unload_and_trim(&self, name: &str) -> Result<Answer, BrokerError> {
-        let topic = self.topic(name);
-        let unloaded = self.until_answered(Method::PUT, &topic.path(&["unload"])).await?;
-        if !unloaded.is_success() {
-            return Ok(unloaded.answer("unload"));
-        }
-        let trimmed = self.until_answered(Method::POST, &topic.path(&["trim"])).await?;
-        let mut left = Vec::new();
-        for (part, internal) in topic.internal().await? {
-            let ledgers: Vec<String> =
-                internal.ledgers.iter().map(|ledger| ledger.ledger_id.to_string()).collect();
-            let part = part.rsplit('/').next().unwrap_or_default();
-            let entries = internal.number_of_entries;
-            left.push(format!("{part} has ledgers [{}], {entries} entries", ledgers.join(" ")));
-        }
-        Ok(Answer {
-            text: format!(
-                "unload: {}; trim: {}; remaining: {}",
-                unloaded.shown(),
-                trimmed.shown(),
-                left.join("; ")
-            ),
-            holds: trimmed.is_success(),
-        })
+    async fn request_version(&self) -> Result<Reply, BrokerError> {
+        self.admin.call(Method::GET, &["brokers", "version"], None).await
     }
 }
 
@@ -145,13 +120,13 @@ impl Broker for PulsarObserver {
         BrokerKind::Pulsar
     }
 
-    fn names(&self, prefix: &str, topology: &Topology, puts_off: Option<&str>) -> UnitNames {
+    fn names(&self, prefix: &str, topology: &Topology, retrying: Option<&str>) -> UnitNames {
         let source = format!("{}/{prefix}/orders", self.tenant());
-        // The name that clients give it: after the subscription whose letters it takes.
+        // Clients name the dead letter and retry topics after the subscription.
         let first = topology.destinations.keys().next().map_or("", String::as_str);
         UnitNames {
             dead_letter: format!("{source}-{first}-DLQ"),
-            retry: format!("{source}-{}-RETRY", puts_off.unwrap_or(first)),
+            retry: format!("{source}-{}-RETRY", retrying.unwrap_or(first)),
             source,
             destinations: topology
                 .destinations
@@ -164,44 +139,42 @@ impl Broker for PulsarObserver {
     }
 
     async fn probe_ready(&self) -> Result<(), BrokerError> {
-        let what = "probe";
-        // Health answers 200 while the tenant is still missing, so it is not enough.
+        // The health check passes while the tenant is still missing, so it is not enough.
         let health = self.admin.call(Method::GET, &["brokers", "health"], None).await?;
         if !health.is_success() {
-            return Err(trouble(what, &format!("health: {}", health.shown())));
+            return Err(trouble("probe", &format!("health: {}", health.shown())));
         }
         let namespaces: Option<Vec<String>> =
             self.admin.get(&["namespaces", "public"], &[]).await?;
         if !namespaces.unwrap_or_default().iter().any(|name| name == "public/default") {
-            return Err(trouble(what, &"namespace public/default does not exist yet"));
+            return Err(trouble("probe", "namespace public/default does not exist yet"));
         }
         let namespace = probe_namespace();
         let topic = format!("{namespace}/probe");
-        let used = async {
+        let probe = async {
             self.create_namespace(&namespace).await?;
             self.create_topic(&topic, 1).await?;
             self.create_subscription(&topic, "probe").await.map(drop)
         };
-        let outcome = used.await;
+        let outcome = probe.await;
         outcome.and(self.delete_namespace(&namespace).await)
     }
 
     async fn ask(&self) -> Result<String, BrokerError> {
-        let reply = self.admin.call(Method::GET, &["brokers", "version"], None).await?;
-        Ok(reply.shown())
+        Ok(self.request_version().await?.shown())
     }
 
     async fn attest(&self, _artifact: Option<&str>) -> Result<Attestation, BrokerError> {
-        let reply = self.admin.call(Method::GET, &["brokers", "version"], None).await?;
-        let version = version_of(&reply)
-            .ok_or_else(|| trouble("read the version", &reply.shown()))?
+        let response = self.request_version().await?;
+        let version = version_of(&response)
+            .ok_or_else(|| trouble("read the version", &response.shown()))?
             .to_owned();
         Ok(Attestation { version, grade: Grade::Broker, artifact: None, plausibility: None })
     }
 
     async fn provision(&self, names: &UnitNames, topology: &Topology) -> Result<(), BrokerError> {
         if topology.coordinates_transactions() {
-            self.until_coordinated().await?;
+            self.wait_for_transaction_coordinator().await?;
         }
         self.create_namespace(namespace_of(names)).await?;
         for (policy, json) in topology.settings_of(BrokerKind::Pulsar) {
@@ -209,12 +182,13 @@ impl Broker for PulsarObserver {
         }
         self.create_topic(&names.source, topology.partitions).await?;
         for subscription in names.destinations.values() {
-            // Before the first message: what nobody subscribes to may be trimmed.
+            // Subscribe first: Pulsar may trim messages that no subscription retains.
             self.create_subscription(&names.source, subscription).await?;
         }
         let Some(dead_letter) = &topology.dead_letter else { return Ok(()) };
-        let other = names.dead_letter.rsplit_once('/').filter(|own| own.0 != namespace_of(names));
-        if let Some((namespace, _)) = other {
+        if let Some((namespace, _)) = names.dead_letter.rsplit_once('/')
+            && namespace != namespace_of(names)
+        {
             self.create_namespace(namespace).await?;
         }
         if dead_letter.topic == Presence::Created {
@@ -232,19 +206,12 @@ impl Broker for PulsarObserver {
         topology: &Topology,
     ) -> Result<BTreeMap<String, String>, BrokerError> {
         let mut values = BTreeMap::new();
-        for (policy, set) in topology.settings_of(BrokerKind::Pulsar) {
-            let what = format!("read the namespace policy {policy}");
-            let (name, part) = read_as(policy);
-            let mut path = namespace_path(namespace_of(names));
-            path.push(name);
-            let now: Option<Value> = self.admin.get(&path, &[]).await?;
-            let now = now.as_ref().and_then(|now| now.pointer(part)).cloned();
-            let now = now.ok_or_else(|| trouble(&what, "the broker returned no value"))?;
-            let set = serde_json::from_str(set).unwrap_or_default();
-            values.insert(policy.to_owned(), kept(now, &set).to_string());
+        for (policy, json) in topology.settings_of(BrokerKind::Pulsar) {
+            let value = self.read_policy(namespace_of(names), policy, json).await?;
+            values.insert(policy.to_owned(), value);
         }
-        for (part, entries) in self.compacted(&names.source).await? {
-            values.insert(format!("compacted messages of {part}"), entries.to_string());
+        for (partition, entries) in self.compacted(&names.source).await? {
+            values.insert(format!("compacted messages of {partition}"), entries.to_string());
         }
         Ok(values)
     }
@@ -255,19 +222,21 @@ impl Broker for PulsarObserver {
         topology: &Topology,
         piece: Piece,
     ) -> Result<Answer, BrokerError> {
-        let (what, reply) = match piece {
+        let (operation, response) = match piece {
             Piece::DeadLetterTopic => {
                 let partitions = topology.dead_letter_partitions();
-                let reply = self.create_topic(&names.dead_letter, partitions).await?;
-                (format!("create topic {}", names.dead_letter), reply)
+                let response = self.create_topic(&names.dead_letter, partitions).await?;
+                (format!("create topic {}", names.dead_letter), response)
             }
             Piece::Subscription => return Err(trouble("create a subscription", "its client does")),
             Piece::DeadLetterSubscription => {
-                let reply = self.create_subscription(&names.dead_letter, &names.redriver).await?;
-                (format!("create subscription {} at earliest", names.redriver), reply)
+                let response =
+                    self.create_subscription(&names.dead_letter, &names.redriver).await?;
+                (format!("create subscription {} at earliest", names.redriver), response)
             }
         };
-        Ok(Answer { text: format!("{what}: {}", reply.shown()), holds: reply.made_or_there() })
+        let text = format!("{operation}: {}", response.shown());
+        Ok(Answer { text, holds: response.made_or_there() })
     }
 
     async fn absent(&self, names: &UnitNames, piece: Piece) -> Result<Answer, BrokerError> {
@@ -276,36 +245,36 @@ impl Broker for PulsarObserver {
             _ => (&names.dead_letter, vec![&names.redriver]),
         };
         if self.topic(topic).shape().await? == Shape::Absent {
-            // What does not exist has no subscription either.
+            // An absent topic has no subscriptions either.
             return Ok(Answer { text: format!("topic {topic}: 404"), holds: true });
         }
         if piece == Piece::DeadLetterTopic {
             return Ok(Answer { text: format!("topic {topic} exists"), holds: false });
         }
-        let all = subscriptions(&self.topic(topic).stats().await?);
+        let existing = subscription_names(&self.topic(topic).stats().await?);
         Ok(Answer {
-            text: format!("subscriptions of {topic}: [{}]", all.join(" ")),
-            holds: !withheld.iter().any(|name| all.contains(name)),
+            text: format!("subscriptions of {topic}: [{}]", existing.join(" ")),
+            holds: !withheld.iter().any(|name| existing.contains(name)),
         })
     }
 
-    /// `Absent` where the topic or the subscription is.
+    /// `Absent` if the topic or the subscription does not exist.
     async fn cursor(
         &self,
         names: &UnitNames,
         topic: TopicRole,
         group: &str,
     ) -> Result<Cursor, BrokerError> {
-        let mut parts = Vec::new();
+        let mut partitions = Vec::new();
         for (_, internal) in self.topic(names.topic(topic)).internal().await? {
-            parts.push(internal);
+            partitions.push(internal);
         }
-        let cursor = match parts.as_slice() {
+        let cursor = match partitions.as_slice() {
             [] => Ok(Cursor::Absent),
-            [one] => stats::cursor(one, group),
-            several => stats::partitioned_cursor(several, group),
+            [internal] => stats::cursor(internal, group),
+            _ => stats::partitioned_cursor(&partitions, group),
         };
-        cursor.map_err(|e| trouble("read internalStats", &e))
+        cursor.map_err(|error| trouble("read internalStats", &error))
     }
 
     /// Counted in entries: a batch counts once until all of its messages are acknowledged.
@@ -316,37 +285,36 @@ impl Broker for PulsarObserver {
         group: &str,
     ) -> Result<u64, BrokerError> {
         let mut sum = 0;
-        for part in self.topic(names.topic(topic)).stats().await? {
-            let Some(subscription) = part.subscriptions.get(group) else {
-                // Never 0: that would say that somebody has read everything.
-                return Err(trouble(
-                    "count the backlog",
-                    &format!("subscription {group} does not exist"),
-                ));
+        for partition in self.topic(names.topic(topic)).stats().await? {
+            let Some(subscription) = partition.subscriptions.get(group) else {
+                // A backlog of 0 would claim that every message was acknowledged.
+                let detail = format!("subscription {group} does not exist");
+                return Err(trouble("count the backlog", &detail));
             };
             sum += u64::try_from(subscription.msg_backlog).unwrap_or(0);
         }
         Ok(sum)
     }
 
-    /// Counters begin at 0 whenever the topic is loaded; `retained` counts entries.
+    /// Counters restart at 0 whenever the topic is loaded; `retained` counts entries.
     async fn counts(
         &self,
         names: &UnitNames,
         topic: TopicRole,
     ) -> Result<TopicCounts, BrokerError> {
         let name = names.topic(topic);
-        let stats = self.topic(name).stats().await?;
+        let partitions = self.topic(name).stats().await?;
         let internal = self.topic(name).internal().await?;
-        let exists = !stats.is_empty();
+        let exists = !partitions.is_empty();
         Ok(TopicCounts {
             topic,
             why: ReadWhy::During,
             exists,
-            messages_in: exists.then(|| stats.iter().map(|part| part.msg_in_counter).sum()),
-            retained: exists.then(|| internal.iter().map(|(_, i)| i.number_of_entries).sum()),
-            subscriptions: subscriptions(&stats),
-            messages_out: exists.then(|| stats.iter().map(stats::Stats::messages_out).sum()),
+            messages_in: exists.then(|| partitions.iter().map(|stats| stats.msg_in_counter).sum()),
+            retained: exists
+                .then(|| internal.iter().map(|(_, stats)| stats.number_of_entries).sum()),
+            subscriptions: subscription_names(&partitions),
+            messages_out: exists.then(|| partitions.iter().map(stats::Stats::messages_out).sum()),
         })
     }
 
@@ -391,34 +359,16 @@ impl Broker for PulsarObserver {
     }
 }
 
-/// Under which name a policy is read, and where in the answer it stands. A quota is set by itself
-/// and read among the quotas of all kinds (Pulsar 4.0.7 and 4.2.4).
-fn read_as(policy: &str) -> (&str, &'static str) {
-    match policy {
-        "backlogQuota" => ("backlogQuotaMap", "/destination_storage"),
-        _ => (policy, ""),
-    }
+/// The subscriptions that exist on any partition, sorted.
+fn subscription_names(partitions: &[stats::Stats]) -> Vec<String> {
+    let names: BTreeSet<&String> =
+        partitions.iter().flat_map(|partition| partition.subscriptions.keys()).collect();
+    names.into_iter().cloned().collect()
 }
 
-/// Of a policy with several parts those that were set: a newer version can have more of them.
-fn kept(mut now: Value, set: &Value) -> Value {
-    if let (Value::Object(now), Value::Object(set)) = (&mut now, set) {
-        now.retain(|part, _| set.contains_key(part));
-    }
-    now
-}
-
-/// Names of the subscriptions that any part has, sorted.
-fn subscriptions(parts: &[stats::Stats]) -> Vec<String> {
-    let mut names: Vec<String> =
-        parts.iter().flat_map(|part| part.subscriptions.keys().cloned()).collect();
-    names.sort();
-    names.dedup();
-    names
-}
-
-fn made(what: &str, reply: Reply) -> Result<Reply, BrokerError> {
-    if reply.made_or_there() { Ok(reply) } else { Err(trouble(what, &reply.shown())) }
+/// Fails unless the resource was created or already existed.
+fn made(operation: &str, response: Reply) -> Result<Reply, BrokerError> {
+    if response.made_or_there() { Ok(response) } else { Err(trouble(operation, &response.shown())) }
 }
 
 /// `public/u-1` of `public/u-1/orders`.
@@ -430,19 +380,19 @@ fn namespace_path(namespace: &str) -> Vec<&str> {
     ["namespaces"].into_iter().chain(namespace.splitn(2, '/')).collect()
 }
 
-/// A namespace that no other probe has, whichever process made it.
+/// A namespace name that is unique across probes and processes.
 fn probe_namespace() -> String {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    format!("public/ackproof-probe-{}-{:x}", std::process::id(), since.as_nanos())
+    let nanos = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
+    format!("public/ackproof-probe-{}-{nanos:x}", std::process::id())
 }
 
-/// The whole answer if it is a version and nothing else.
-fn version_of(reply: &Reply) -> Option<&str> {
-    let text = reply.text.trim();
-    let version = text.starts_with(|c: char| c.is_ascii_digit())
+/// The body of a successful response, if it is a version and nothing else.
+fn version_of(response: &Reply) -> Option<&str> {
+    let text = response.text.trim();
+    let is_version = text.starts_with(|c: char| c.is_ascii_digit())
         && text.len() <= 40
-        && text.bytes().all(|b| b.is_ascii_alphanumeric() || b".-".contains(&b));
-    (reply.is_success() && version).then_some(text)
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+    (response.is_success() && is_version).then_some(text)
 }
 
 #[cfg(test)]
@@ -450,7 +400,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_version_is_one() {
+    fn only_a_bare_version_in_a_successful_response_is_accepted() {
         let version = |status, text: &str| {
             version_of(&Reply { status, text: text.to_owned() }).map(str::to_owned)
         };
@@ -464,15 +414,12 @@ mod tests {
     }
 
     #[test]
-    fn what_a_newer_version_adds_to_a_policy_is_no_change() {
-        let now = serde_json::json!({"sizeMB": 5, "added": true});
-        assert_eq!(kept(now, &serde_json::json!({"sizeMB": 4})).to_string(), r#"{"sizeMB":5}"#);
-        assert_eq!(kept(Value::from(3), &Value::from(3)).to_string(), "3");
+    fn probe_namespaces_are_unique() {
+        assert_ne!(probe_namespace(), probe_namespace());
     }
 
     #[test]
-    fn probes_and_namespaces_have_their_own_names() {
-        assert_ne!(probe_namespace(), probe_namespace());
+    fn a_namespace_path_separates_the_tenant() {
         assert_eq!(namespace_path("public/u-1"), ["namespaces", "public", "u-1"]);
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use reqwest::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::admin::{self, trouble};
 use super::{LOOK_EVERY, PulsarObserver, SETTLE_LIMIT, made, namespace_path};
@@ -27,43 +27,87 @@ impl PulsarObserver {
     async fn create_tenant(&self, tenant: &str) -> Result<(), BrokerError> {
         let clusters: Option<Vec<String>> = self.admin.get(&["clusters"], &[]).await?;
         let body = json!({ "allowedClusters": clusters.unwrap_or_default() }).to_string();
-        let reply = self.admin.call(Method::PUT, &["tenants", tenant], Some(&body)).await?;
-        made("create a tenant", reply).map(drop)
+        let response = self.admin.call(Method::PUT, &["tenants", tenant], Some(&body)).await?;
+        made("create a tenant", response).map(drop)
     }
 
-    /// A policy of a namespace by its name in the admin API, for example `deduplication` with
-    /// `true`. Setting it again is harmless.
+    /// `policy` is a name in the admin API, such as `deduplication`. This is idempotent.
     pub(super) async fn set_policy(
         &self,
         namespace: &str,
         policy: &str,
         json: &str,
     ) -> Result<(), BrokerError> {
-        let what = format!("set the namespace policy {policy} to {json}");
+        let operation = format!("set the namespace policy {policy} to {json}");
         let mut path = namespace_path(namespace);
         path.push(policy);
-        let reply = self.admin.call(Method::POST, &path, Some(json)).await?;
-        if reply.is_success() { Ok(()) } else { Err(trouble(&what, &reply.shown())) }
+        let response = self.admin.call(Method::POST, &path, Some(json)).await?;
+        if response.is_success() { Ok(()) } else { Err(trouble(&operation, &response.shown())) }
+    }
+
+    /// Returns the current JSON of a policy that was set to `configured`.
+    pub(super) async fn read_policy(
+        &self,
+        namespace: &str,
+        policy: &str,
+        configured: &str,
+    ) -> Result<String, BrokerError> {
+        // A backlog quota is set alone, but read from a map of all quotas (Pulsar 4.0.7 and 4.2.4).
+        let (endpoint, pointer) = match policy {
+            "backlogQuota" => ("backlogQuotaMap", "/destination_storage"),
+            _ => (policy, ""),
+        };
+        let mut path = namespace_path(namespace);
+        path.push(endpoint);
+        let body: Option<Value> = self.admin.get(&path, &[]).await?;
+        let Some(current) = body.as_ref().and_then(|body| body.pointer(pointer)) else {
+            let operation = format!("read the namespace policy {policy}");
+            return Err(trouble(&operation, "the broker returned no value"));
+        };
+        let configured: Value = serde_json::from_str(configured).unwrap_or_default();
+        Ok(only_configured_fields(current.clone(), &configured).to_string())
     }
 
     pub(super) async fn delete_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
-        let what = "delete a namespace";
+        let operation = "delete a namespace";
         let delete = async || {
             let response = self.request_deletion(namespace).await?;
             admin::reply(response).await
         };
-        wait::until(what, Instant::now() + SETTLE_LIMIT, LOOK_EVERY, || async {
+        wait::until(operation, Instant::now() + SETTLE_LIMIT, LOOK_EVERY, || async {
             match delete().await {
-                Ok(reply) if reply.is_success() || reply.status == 404 => Seen::Done(Ok(())),
-                // Something in it is just being closed or loaded.
-                Ok(reply) if reply.status == 409 || reply.status >= 500 => {
-                    Seen::NotYet(reply.shown())
+                Ok(response) if response.is_success() || response.status == 404 => {
+                    Seen::Done(Ok(()))
                 }
-                Ok(reply) => Seen::Done(Err(trouble(what, &reply.shown()))),
+                // One of its topics is being closed or loaded.
+                Ok(response) if response.status == 409 || response.status >= 500 => {
+                    Seen::NotYet(response.shown())
+                }
+                Ok(response) => Seen::Done(Err(trouble(operation, &response.shown()))),
                 Err(error) => Seen::Done(Err(error)),
             }
         })
         .await
-        .map_err(|e| trouble(what, &e.to_string()))?
+        .map_err(|error| trouble(operation, &error))?
+    }
+}
+
+/// A newer Pulsar can add fields to a policy, which must not count as a change.
+fn only_configured_fields(mut current: Value, configured: &Value) -> Value {
+    if let (Value::Object(current), Value::Object(configured)) = (&mut current, configured) {
+        current.retain(|field, _| configured.contains_key(field));
+    }
+    current
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn policy_fields_that_were_not_configured_are_ignored() {
+        let current = json!({"sizeMB": 5, "added": true});
+        assert_eq!(only_configured_fields(current, &json!({"sizeMB": 4})), json!({"sizeMB": 5}));
+        assert_eq!(only_configured_fields(json!(3), &json!(3)), json!(3));
     }
 }

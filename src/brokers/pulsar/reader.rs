@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use super::admin::Admin;
-use super::entry::EntryHead;
+use super::entry::{EntryHead, FIELD_BATCH_SIZE};
 use crate::evidence::cursor::EntryId;
 use crate::wire::FRAME_MAX;
 use crate::wire::protobuf::Value::{self, Bytes, Number};
@@ -20,7 +20,7 @@ use crate::wire::pulsar::{command, metadata, said, uncompressed};
 /// Starts the name of each reader's subscription. A destination's name cannot contain a dot.
 pub(super) const SUBSCRIPTION: &str = "ackproof.reader.";
 
-const STALL_LIMIT: Duration = Duration::from_secs(3);
+const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Messages that the broker may send ahead.
 const PERMITS: u64 = 10_000;
 const MAX_REDIRECTS: usize = 10;
@@ -41,12 +41,13 @@ const PONG: u64 = 19;
 const LOOKUP: u64 = 23;
 const LOOKUP_RESPONSE: u64 = 24;
 
+/// An entry's metadata and uncompressed body.
 pub(super) type Content = (EntryHead, Vec<u8>);
 
 pub(super) struct Reader {
     stream: BufReader<TcpStream>,
-    /// Permits that the broker is still to be given.
-    owed: u64,
+    /// Permits for the next `FLOW` command.
+    unsent_permits: u64,
 }
 
 impl Reader {
@@ -55,22 +56,23 @@ impl Reader {
         static READERS: AtomicU64 = AtomicU64::new(0);
         let topic = format!("persistent://{partition}");
         let port = match &admin.remote {
-            Some(remote) => Self::look_up(remote.service_port()?, &topic).await?,
+            Some(cluster) => Self::look_up(cluster.service_port()?, &topic).await?,
             None => admin.service_port.ok_or_else(|| Error::other("no service port is known"))?,
         };
         let mut reader = Self::connect(port).await?;
         let name = format!("{SUBSCRIPTION}{}", READERS.fetch_add(1, Ordering::Relaxed));
-        let start = [(1, Number(first.0)), (2, Number((first.1 - 1).cast_unsigned()))];
-        let start = protobuf::message(&start);
+        let (ledger, entry) = first;
+        let start =
+            protobuf::message(&[(1, Number(ledger)), (2, Number((entry - 1).cast_unsigned()))]);
         let subscribe = [
             (1, Bytes(topic.as_bytes())),
             (2, Bytes(name.as_bytes())),
-            (3, Number(0)), // Exclusive, which receives delayed messages at once
-            (4, ID),
-            (5, ID),
-            (8, Number(0)), // durable
-            (9, Bytes(&start)),
-            (15, Number(0)), // force_topic_creation
+            (3, Number(0)),     // Exclusive, which receives delayed messages at once
+            (4, ID),            // consumer_id
+            (5, ID),            // request_id
+            (8, Number(0)),     // durable
+            (9, Bytes(&start)), // start_message_id
+            (15, Number(0)),    // force_topic_creation
         ];
         reader.send(SUBSCRIBE, &subscribe).await?;
         reader.receive(SUCCESS).await?;
@@ -80,7 +82,8 @@ impl Reader {
     async fn connect(port: u16) -> Result<Self> {
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
         stream.set_nodelay(true)?;
-        let mut reader = Self { stream: BufReader::with_capacity(1 << 16, stream), owed: PERMITS };
+        let stream = BufReader::with_capacity(1 << 16, stream);
+        let mut reader = Self { stream, unsent_permits: PERMITS };
         reader.send(CONNECT, &[(1, Bytes(b"ackproof-observer")), (4, Number(19))]).await?;
         reader.receive(CONNECTED).await?;
         Ok(reader)
@@ -96,8 +99,10 @@ impl Reader {
             connection.send(LOOKUP, &request).await?;
             let frame = connection.receive(LOOKUP_RESPONSE).await?;
             let (_, response, _) = command(&frame).ok_or_else(malformed)?;
-            let next = text(&response, 1).rsplit(':').next().and_then(|own| own.parse().ok());
-            port = next.ok_or_else(|| Error::other(format!("lookup: {}", text(&response, 7))))?;
+            let broker_url = text(&response, 1);
+            let broker_port = broker_url.rsplit(':').next().and_then(|port| port.parse().ok());
+            port = broker_port
+                .ok_or_else(|| Error::other(format!("lookup: {}", text(&response, 7))))?;
             if number(&response, 3) == IS_OWNER {
                 return Ok(port);
             }
@@ -108,13 +113,13 @@ impl Reader {
 
     /// The next entry. It has no content if it must be fetched through the admin API.
     pub async fn entry(&mut self) -> Result<(EntryId, Option<Content>)> {
-        if self.owed >= PERMITS / 2 {
-            let permits = Number(std::mem::take(&mut self.owed));
+        if self.unsent_permits >= PERMITS / 2 {
+            let permits = Number(std::mem::take(&mut self.unsent_permits));
             self.send(FLOW, &[(1, ID), (2, permits)]).await?;
         }
         let frame = self.receive(MESSAGE).await?;
-        let (id, messages, content) = decode(&frame).ok_or_else(malformed)?;
-        self.owed = self.owed.saturating_add(messages);
+        let (id, message_count, content) = decode(&frame).ok_or_else(malformed)?;
+        self.unsent_permits = self.unsent_permits.saturating_add(message_count);
         Ok((id, content))
     }
 
@@ -128,11 +133,11 @@ impl Reader {
     }
 
     /// The next frame of this type.
-    async fn receive(&mut self, wanted: u64) -> Result<Vec<u8>> {
-        tokio::time::timeout(STALL_LIMIT, self.skip_to(wanted)).await?
+    async fn receive(&mut self, expected: u64) -> Result<Vec<u8>> {
+        tokio::time::timeout(STALL_TIMEOUT, self.skip_to(expected)).await?
     }
 
-    async fn skip_to(&mut self, wanted: u64) -> Result<Vec<u8>> {
+    async fn skip_to(&mut self, expected: u64) -> Result<Vec<u8>> {
         loop {
             let length = self.stream.read_u32().await?;
             if length as usize > FRAME_MAX {
@@ -146,7 +151,7 @@ impl Reader {
                 PING => self.send(PONG, &[]).await?,
                 ERROR => return Err(Error::other(text(&body, 3))),
                 CLOSE_CONSUMER => return Err(Error::other("the broker closed the reader")),
-                _ if kind == wanted => return Ok(frame),
+                _ if kind == expected => return Ok(frame),
                 _ => {}
             }
         }
@@ -160,12 +165,12 @@ fn decode(frame: &[u8]) -> Option<(EntryId, u64, Option<Content>)> {
     let id = (number(&id, 1)?, number(&id, 2)?.cast_signed());
     let (metadata, payload) = metadata(rest)?;
     let content = EntryHead::delivered(&metadata)
-        .and_then(|head| Some((head, uncompressed(&metadata, payload)?.into_owned())));
-    Some((id, number(&metadata, 11).unwrap_or(1), content))
+        .and_then(|parsed| Some((parsed, uncompressed(&metadata, payload)?.into_owned())));
+    Some((id, number(&metadata, FIELD_BATCH_SIZE).unwrap_or(1), content))
 }
 
-fn text(fields: &[(u64, Value<'_>)], wanted: u64) -> String {
-    String::from_utf8_lossy(pieces(fields, wanted).last().unwrap_or_default()).into_owned()
+fn text(fields: &[(u64, Value<'_>)], field: u64) -> String {
+    String::from_utf8_lossy(pieces(fields, field).last().unwrap_or_default()).into_owned()
 }
 
 fn malformed() -> Error {
@@ -190,8 +195,9 @@ mod tests {
     fn a_compressed_message_is_decoded() {
         let property = protobuf::message(&[(1, Bytes(b"ce_id")), (2, Bytes(b"e-0001"))]);
         let metadata = [(4, Bytes(&property)), (8, Number(1)), (9, Number(2))];
-        let (head, body) = decoded(&metadata, &lz4_flex::block::compress(b"{}")).expect("content");
-        assert_eq!(head.properties["ce_id"], "e-0001");
+        let (parsed, body) =
+            decoded(&metadata, &lz4_flex::block::compress(b"{}")).expect("content");
+        assert_eq!(parsed.properties["ce_id"], "e-0001");
         assert_eq!(body, b"{}");
     }
 

@@ -1,6 +1,5 @@
-//! What a Pulsar server container is: standalone, configured by the image's own script.
-//! A pin, server settings and chosen ports come in; one `ServerSpec` for local and upstream image
-//! comes out. It must never let a setting change what the runner's address plan depends on.
+//! Describes the container of a standalone Pulsar: its image, ports, data volume and environment.
+//! The same description serves the local and the upstream image.
 
 use std::collections::BTreeMap;
 
@@ -9,23 +8,23 @@ use crate::env::container::{Addresses, ServerSpec};
 use crate::names::ServerKind;
 use crate::suite::model::has_coordinator;
 
-/// Binary protocol inside the container, behind the link.
+/// The container's port for the binary protocol, which workers reach through the proxy.
 const SERVICE_PORT: u16 = 6650;
-/// Admin REST inside the container: the observer's only way in.
+/// The container's port for the admin REST API.
 const ADMIN_PORT: u16 = 8080;
 
-/// The words of the system's error, and those of the bookie, which stops to write before that. (It
-/// warns in similar words of a disk that is almost full.)
+/// Log text that indicates a full disk. The bookie stops writing before the system reports an
+/// error. Its warning about an almost full disk is similar, and must not match.
 const FULL_DISK: &[&str] = &["No space left on device", "is out-of-space"];
 
-/// Rewrites the configuration from the environment (idempotent, so a restart works), then becomes
-/// the server. No functions worker, no stream storage.
-const START: &str = "bin/apply-config-from-env.py conf/standalone.conf \
-                     && exec bin/pulsar standalone -nfw -nss";
+/// Applies the environment to the configuration, which is idempotent, so a restart works. Then it
+/// starts the server without the functions worker and stream storage.
+const START_SCRIPT: &str = "bin/apply-config-from-env.py conf/standalone.conf \
+                            && exec bin/pulsar standalone -nfw -nss";
 
-/// Keys that the address plan or the shape of the server depends on.
+/// Scenarios cannot set these, because the runner's addresses and clean-up rely on them.
 const RESERVED: [&str; 6] = [
-    // A restarted container may have another address; only a loopback one keeps its bookie.
+    // A restart can change the container's address, and only loopback keeps the bookie's identity.
     "advertisedAddress",
     "brokerServicePort",
     "webServicePort",
@@ -35,7 +34,7 @@ const RESERVED: [&str; 6] = [
     "forceDeleteNamespaceAllowed",
 ];
 
-/// Less to start, and limits that tests may go down to. A scenario's own settings replace these.
+/// A fast start, small resource use and short timers. A scenario's settings override these.
 const DEFAULTS: [(&str, &str); 13] = [
     ("systemTopicEnabled", "false"),
     ("topicLevelPoliciesEnabled", "false"),
@@ -47,15 +46,15 @@ const DEFAULTS: [(&str, &str); 13] = [
     ("dbStorage_writeCacheMaxSizeMb", "8"),
     ("dbStorage_readAheadCacheMaxSizeMb", "8"),
     ("dbStorage_rocksDB_blockCacheSize", "8388608"),
-    // At the default of 1000 short delays are not what they say.
+    // The default of 1000 makes short delays inaccurate.
     ("delayedDeliveryTickTimeMillis", "100"),
     // A frozen consumer is noticed in 5 to 9 s instead of a minute.
     ("keepAliveIntervalSeconds", "5"),
-    // What nobody reads must go by a named action only, never by a clock of the server.
+    // Only a scenario's action may delete an inactive topic, not a timer of the server.
     ("brokerDeleteInactiveTopicsEnabled", "false"),
 ];
 
-/// The container of a standalone Pulsar with the given pin.
+/// Describes the container of a standalone Pulsar.
 ///
 /// `settings` are keys of `standalone.conf`, for example `subscriptionExpirationTimeMinutes`.
 pub fn server_spec(
@@ -68,31 +67,31 @@ pub fn server_spec(
         pin: pin.to_owned(),
         local_image: format!("ackproof/pulsar:{pin}"),
         upstream_image: format!("apachepulsar/pulsar:{pin}"),
-        command: ["bash", "-c", START].map(str::to_owned).to_vec(),
+        command: ["bash", "-c", START_SCRIPT].map(str::to_owned).to_vec(),
         env: environment(settings)?,
         ports: vec![(addresses.behind_link, SERVICE_PORT), (addresses.observer, ADMIN_PORT)],
         seat: None,
         data_path: "/pulsar/data".to_owned(),
         full_disk: FULL_DISK,
         contents: "/pulsar/lib/*.jar",
-        // The admin interface names the version that runs.
+        // The admin API reports the version.
         attest_command: None,
     })
 }
 
 fn environment(settings: &BTreeMap<String, String>) -> Result<Vec<(String, String)>, BadSetting> {
-    let mut keys: BTreeMap<String, String> =
+    let mut config: BTreeMap<String, String> =
         DEFAULTS.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
     if has_coordinator(settings) {
-        // Topics keep the state of their transactions in one.
-        keys.insert("systemTopicEnabled".to_owned(), "true".to_owned());
+        // Transaction state is stored in a system topic.
+        config.insert("systemTopicEnabled".to_owned(), "true".to_owned());
     }
     for (key, value) in settings {
-        check(key, value).map_err(|why| BadSetting::new(ServerKind::Pulsar, key, why))?;
-        keys.insert(key.clone(), value.clone());
+        validate(key, value).map_err(|reason| BadSetting::new(ServerKind::Pulsar, key, reason))?;
+        config.insert(key.clone(), value.clone());
     }
-    keys.insert("advertisedAddress".to_owned(), "127.0.0.1".to_owned());
-    keys.insert("forceDeleteNamespaceAllowed".to_owned(), "true".to_owned());
+    config.insert("advertisedAddress".to_owned(), "127.0.0.1".to_owned());
+    config.insert("forceDeleteNamespaceAllowed".to_owned(), "true".to_owned());
 
     let mut env = vec![
         ("PULSAR_MEM".to_owned(), "-Xmx192m -XX:MaxDirectMemorySize=128m".to_owned()),
@@ -103,17 +102,18 @@ fn environment(settings: &BTreeMap<String, String>) -> Result<Vec<(String, Strin
         // A single space turns the GC log off; empty would mean the default.
         ("PULSAR_GC_LOG".to_owned(), " ".to_owned()),
     ];
-    env.extend(keys.into_iter().map(|(key, value)| (format!("PULSAR_PREFIX_{key}"), value)));
+    env.extend(config.into_iter().map(|(key, value)| (format!("PULSAR_PREFIX_{key}"), value)));
     Ok(env)
 }
 
 /// The script writes `key=value` lines, and the key is part of a variable's name.
-fn check(key: &str, value: &str) -> Result<(), &'static str> {
+fn validate(key: &str, value: &str) -> Result<(), &'static str> {
     if RESERVED.contains(&key) {
         return Err("the runner manages this setting; remove it");
     }
-    let named = key.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
-    if !named || !key.starts_with(|c: char| c.is_ascii_alphabetic()) {
+    let is_identifier = key.starts_with(|c: char| c.is_ascii_alphabetic())
+        && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    if !is_identifier {
         return Err("the name must start with a letter and contain only letters, digits and '_'");
     }
     if value.contains(['\n', '\r', '\0']) {
@@ -131,12 +131,13 @@ mod tests {
         Addresses { link: 20001, behind_link: 20002, observer: 20003, seat: None };
 
     fn spec(settings: &[(&str, &str)]) -> Result<ServerSpec, BadSetting> {
-        let settings = settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
+        let settings =
+            settings.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())).collect();
         server_spec("4.2.4", &settings, PORTS)
     }
 
     fn value<'a>(spec: &'a ServerSpec, name: &str) -> Vec<&'a str> {
-        spec.env.iter().filter(|(n, _)| n == name).map(|(_, v)| v.as_str()).collect()
+        spec.env.iter().filter(|(key, _)| key == name).map(|(_, value)| value.as_str()).collect()
     }
 
     #[test]
@@ -152,14 +153,14 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_s_setting_replaces_a_default_once() {
+    fn a_scenario_setting_overrides_the_default() {
         let spec = spec(&[("keepAliveIntervalSeconds", "30"), ("maxMessageSize", "9")]).unwrap();
         assert_eq!(value(&spec, "PULSAR_PREFIX_keepAliveIntervalSeconds"), ["30"]);
         assert_eq!(value(&spec, "PULSAR_PREFIX_maxMessageSize"), ["9"]);
     }
 
     #[test]
-    fn transactions_bring_what_they_need_to_those_who_ask_for_them() {
+    fn the_transaction_coordinator_enables_system_topics_by_default() {
         let system_topics = |settings: &[(&str, &str)]| {
             value(&spec(settings).unwrap(), "PULSAR_PREFIX_systemTopicEnabled").join(",")
         };
@@ -174,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_not_arrive_is_refused() {
+    fn invalid_and_reserved_settings_are_rejected() {
         for key in ["", "a b", "a=b", "a.b", "1a", "_a", "a\nb", "ü", "advertisedAddress"] {
             assert!(spec(&[(key, "x")]).is_err(), "{key:?}");
         }

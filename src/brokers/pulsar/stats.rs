@@ -1,6 +1,5 @@
-//! What Pulsar's statistics say: ledgers, cursors, backlogs, in the server's own text forms.
-//! JSON of `internalStats` and `stats` comes in; positions, cursors and lists of entries come out.
-//! It must never guess: a text of another form is an error, not an empty list.
+//! Parses a Pulsar topic's `stats` and `internalStats` into cursors and entry ids. Text in an
+//! unexpected format is an error, because an empty result would be taken as evidence.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +19,7 @@ pub(super) struct Internal {
     pub compacted_ledger: Compacted,
 }
 
-/// What compaction has made of the topic; -1 entries if there was none.
+/// The result of compaction. It has -1 entries if the topic was never compacted.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub(super) struct Compacted {
     pub entries: i64,
@@ -30,7 +29,7 @@ pub(super) struct Compacted {
 #[serde(rename_all = "camelCase")]
 pub(super) struct Ledger {
     pub ledger_id: u64,
-    /// 0 for the one that is still written, whatever is in it.
+    /// Always 0 for the open ledger.
     pub entries: i64,
 }
 
@@ -62,40 +61,40 @@ impl Stats {
         self
     }
 
-    /// The topic's own counter also includes what the runner's readers received.
+    /// The topic-level counter would include deliveries to the runner's readers.
     pub fn messages_out(&self) -> u64 {
-        self.subscriptions.values().map(|own| own.msg_out_counter).sum()
+        self.subscriptions.values().map(|subscription| subscription.msg_out_counter).sum()
     }
 }
 
-/// `…/partitions`.
+/// The response to `GET …/partitions`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub(super) struct Partitioned {
     pub partitions: u32,
 }
 
-/// A text that does not have the form that Pulsar 4.0 to 4.2 gives.
+/// Text that is not in the format of Pulsar 4.0 to 4.2.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[error("'{text}' is not a valid {what}")]
-pub(super) struct BadText {
-    what: &'static str,
+#[error("'{text}' is not a valid {expected}")]
+pub(super) struct ParseError {
+    expected: &'static str,
     text: String,
 }
 
-impl BadText {
-    fn new(what: &'static str, text: &str) -> Self {
-        Self { what, text: text.chars().take(80).collect() }
+impl ParseError {
+    fn new(expected: &'static str, text: &str) -> Self {
+        Self { expected, text: text.chars().take(80).collect() }
     }
 }
 
 impl Internal {
     /// Every entry that the topic still holds, in log order.
-    pub fn entries(&self) -> Result<Vec<EntryId>, BadText> {
-        let (last_ledger, last_entry) = position(&self.last_confirmed_entry)?;
+    pub fn entries(&self) -> Result<Vec<EntryId>, ParseError> {
+        let (last_ledger, last_entry) = parse_position(&self.last_confirmed_entry)?;
         let mut entries = Vec::new();
         for ledger in &self.ledgers {
-            // The open ledger says 0; the last confirmed entry tells how far it is written.
-            // After an unload it still names the ledger before, and the open one is empty.
+            // The open ledger reports 0 entries, so the last confirmed entry gives its length.
+            // After an unload that entry is in the previous ledger, and the open one is empty.
             let end = if ledger.ledger_id == last_ledger { last_entry + 1 } else { ledger.entries };
             entries.extend((0..end).map(|entry| (ledger.ledger_id, entry)));
         }
@@ -103,92 +102,97 @@ impl Internal {
     }
 }
 
-/// Where a subscription stands in a topic without partitions.
-pub(super) fn cursor(internal: &Internal, subscription: &str) -> Result<Cursor, BadText> {
-    let Some(text) = internal.cursors.get(subscription) else { return Ok(Cursor::Absent) };
+/// The cursor of a subscription on a non-partitioned topic, or on one partition.
+pub(super) fn cursor(internal: &Internal, subscription: &str) -> Result<Cursor, ParseError> {
+    let Some(stats) = internal.cursors.get(subscription) else { return Ok(Cursor::Absent) };
     Ok(Cursor::MarkDelete {
-        mark_delete: position(&text.mark_delete_position)?,
-        acked_ranges: ranges(&text.individually_deleted_messages)?,
+        mark_delete: parse_position(&stats.mark_delete_position)?,
+        acked_ranges: parse_ranges(&stats.individually_deleted_messages)?,
     })
 }
 
-/// Where a subscription stands in a topic with partitions: every partition has its own position,
-/// and their ledgers lie between each other's, so everything is said in ranges.
-///
-/// Ledgers that no partition lists any more were trimmed, which needs them acknowledged, so the
-/// gaps between listed ledgers are acknowledged too. `Absent` if one partition lacks the cursor.
+/// Merges a subscription's cursors on all partitions, or is `Absent` if a partition has none.
+/// The partitions' ledger ids interleave, so every acknowledgment is expressed as a range.
 pub(super) fn partitioned_cursor(
     partitions: &[Internal],
     subscription: &str,
-) -> Result<Cursor, BadText> {
-    let mut listed: BTreeMap<u64, Vec<(EntryId, EntryId)>> = BTreeMap::new();
+) -> Result<Cursor, ParseError> {
+    let mut ranges_by_ledger: BTreeMap<u64, Vec<(EntryId, EntryId)>> = BTreeMap::new();
     for internal in partitions {
         let Cursor::MarkDelete { mark_delete, acked_ranges } = cursor(internal, subscription)?
         else {
             return Ok(Cursor::Absent);
         };
-        for Ledger { ledger_id: id, .. } in &internal.ledgers {
-            let (start, end) = ((*id, -1), (*id, i64::MAX));
-            let clipped = |(from, to): &(EntryId, EntryId)| {
-                let (from, to) = ((*from).max(start), (*to).min(end));
+        for ledger in &internal.ledgers {
+            let start: EntryId = (ledger.ledger_id, -1);
+            let end: EntryId = (ledger.ledger_id, i64::MAX);
+            let clip_to_ledger = |&(from, to): &(EntryId, EntryId)| {
+                let from = from.max(start);
+                let to = to.min(end);
                 (from < to).then_some((from, to))
             };
-            let before = [(start.min(mark_delete), mark_delete)];
-            let acked = before.iter().chain(&acked_ranges).filter_map(clipped).collect();
-            listed.insert(*id, acked);
+            let up_to_mark_delete = [(start.min(mark_delete), mark_delete)];
+            let ranges = up_to_mark_delete.iter().chain(&acked_ranges).filter_map(clip_to_ledger);
+            ranges_by_ledger.insert(ledger.ledger_id, ranges.collect());
         }
     }
     let mut acked_ranges = Vec::new();
-    let mut gap_from = None;
-    for (id, acked) in &listed {
-        if let Some(from) = gap_from.filter(|from: &u64| from + 1 < *id) {
-            acked_ranges.push(((from, i64::MAX), (*id, -1)));
+    let mut previous_ledger: Option<u64> = None;
+    for (&ledger, ranges) in &ranges_by_ledger {
+        // A ledger that no partition lists was trimmed, so all of it was acknowledged.
+        if let Some(previous) = previous_ledger
+            && previous + 1 < ledger
+        {
+            acked_ranges.push(((previous, i64::MAX), (ledger, -1)));
         }
-        acked_ranges.extend(acked);
-        gap_from = Some(*id);
+        acked_ranges.extend(ranges);
+        previous_ledger = Some(ledger);
     }
-    let first = listed.keys().next().copied().unwrap_or_default();
-    Ok(Cursor::MarkDelete { mark_delete: (first, -1), acked_ranges })
+    let first_ledger = ranges_by_ledger.keys().next().copied().unwrap_or_default();
+    Ok(Cursor::MarkDelete { mark_delete: (first_ledger, -1), acked_ranges })
 }
 
-/// `3:-1` means before the first entry of ledger 3.
-pub(super) fn position(text: &str) -> Result<EntryId, BadText> {
-    let bad = || BadText::new("position", text);
-    let (ledger, entry) = text.split_once(':').ok_or_else(bad)?;
-    let ledger: u64 = ledger.parse().map_err(|_| bad())?;
-    let entry: i64 = entry.parse().map_err(|_| bad())?;
+/// Parses `ledger:entry`. `3:-1` is the position before the first entry of ledger 3.
+fn parse_position(text: &str) -> Result<EntryId, ParseError> {
+    let invalid = || ParseError::new("position", text);
+    let (ledger, entry) = text.split_once(':').ok_or_else(invalid)?;
+    let ledger: u64 = ledger.parse().map_err(|_| invalid())?;
+    let entry: i64 = entry.parse().map_err(|_| invalid())?;
     if entry < -1 || entry == i64::MAX {
-        return Err(bad());
+        return Err(invalid());
     }
     Ok((ledger, entry))
 }
 
-/// `[(3:2..3:3],(3:4..3:5]]`, in both spellings of bounds, as (exclusive, inclusive).
-pub(super) fn ranges(text: &str) -> Result<Vec<(EntryId, EntryId)>, BadText> {
-    let bad = || BadText::new("list of ranges", text);
-    let inner = text.strip_prefix('[').and_then(|t| t.strip_suffix(']')).ok_or_else(bad)?;
-    let mut rest = inner.trim();
-    let mut found = Vec::new();
+/// Parses `[(3:2..3:3],(3:4..3:5]]`. Open and closed bounds become (exclusive, inclusive).
+fn parse_ranges(text: &str) -> Result<Vec<(EntryId, EntryId)>, ParseError> {
+    let invalid = || ParseError::new("list of ranges", text);
+    let list = text.strip_prefix('[').and_then(|list| list.strip_suffix(']'));
+    let mut rest = list.ok_or_else(invalid)?.trim();
+    let mut ranges = Vec::new();
     while !rest.is_empty() {
-        let opened = rest.chars().next().filter(|c| "([".contains(*c)).ok_or_else(bad)?;
-        let end = rest.find([']', ')']).ok_or_else(bad)?;
-        let (from, to) = rest[1..end].split_once("..").ok_or_else(bad)?;
-        let (mut from, mut to) = (position(from)?, position(to)?);
-        if opened == '[' {
+        if !rest.starts_with(['(', '[']) {
+            return Err(invalid());
+        }
+        let end = rest.find([']', ')']).ok_or_else(invalid)?;
+        let (from, to) = rest[1..end].split_once("..").ok_or_else(invalid)?;
+        let mut from = parse_position(from)?;
+        let mut to = parse_position(to)?;
+        if rest.starts_with('[') {
             from.1 -= 1;
         }
         if rest[end..].starts_with(')') {
             to.1 -= 1;
         }
-        found.push((from, to));
+        ranges.push((from, to));
         rest = rest[end + 1..].trim_start();
         rest = match rest.strip_prefix(',') {
             Some(next) if !next.trim().is_empty() => next.trim_start(),
             None if rest.is_empty() => rest,
-            _ => return Err(bad()),
+            _ => return Err(invalid()),
         };
     }
-    Ok(found)
+    Ok(ranges)
 }
 
 #[cfg(test)]

@@ -1,6 +1,5 @@
-//! One topic of a unit on Pulsar: its shape, its statistics, and its entries one by one.
-//! A name like `public/u-1/orders` comes in; statistics and log entries come out.
-//! It must never read through a cursor: entries are fetched by ledger and entry id.
+//! Reads a Pulsar topic's partitions, statistics and single entries through the admin API. Entries
+//! are fetched by ledger and entry id, which needs no cursor.
 
 use std::time::{Duration, Instant};
 
@@ -14,18 +13,17 @@ use crate::brokers::BrokerError;
 use crate::evidence::cursor::EntryId;
 use crate::wait::{self, Seen};
 
-/// How often a failed request for an entry is repeated.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What the server says of a topic's existence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {
     Absent,
-    Plain,
+    NonPartitioned,
     Partitioned(u32),
 }
 
-/// A topic under its logical name.
+/// A topic with a name such as `public/u-1/orders`, without scheme or partition suffix. A
+/// non-partitioned topic is treated as its only partition.
 pub(super) struct Topic<'a> {
     pub admin: &'a Admin,
     pub name: &'a str,
@@ -36,133 +34,136 @@ impl<'a> Topic<'a> {
         Self { admin, name }
     }
 
-    /// `persistent/public/u-1/orders/…`.
-    pub fn path<'b>(&'b self, rest: &[&'b str]) -> Vec<&'b str> {
-        path_of(self.name, rest)
+    /// The segments of `persistent/public/u-1/orders/…`.
+    pub fn path<'b>(&'b self, suffix: &[&'b str]) -> Vec<&'b str> {
+        path_of(self.name, suffix)
     }
 
     pub async fn shape(&self) -> Result<Shape, BrokerError> {
-        Ok(match (self.stats_of(self.name).await?, self.partitions().await?) {
-            (_, partitions @ 1..) => Shape::Partitioned(partitions),
-            (Some(_), 0) => Shape::Plain,
-            (None, 0) => Shape::Absent,
+        let stats = self.partition_stats(self.name).await?;
+        Ok(match self.partitions().await? {
+            0 if stats.is_some() => Shape::NonPartitioned,
+            0 => Shape::Absent,
+            count => Shape::Partitioned(count),
         })
     }
 
-    /// 0 for a topic without partitions, and for none at all (4.2 says 404 there, 4.0 says 0).
+    /// 0 for a non-partitioned or absent topic. For an absent one, 4.0 returns 0 and 4.2 a 404.
     pub async fn partitions(&self) -> Result<u32, BrokerError> {
-        let found: Option<Partitioned> = self.admin.get(&self.path(&["partitions"]), &[]).await?;
-        Ok(found.map_or(0, |found| found.partitions))
+        let metadata: Option<Partitioned> =
+            self.admin.get(&self.path(&["partitions"]), &[]).await?;
+        Ok(metadata.map_or(0, |metadata| metadata.partitions))
     }
 
-    /// Physical names of the partitions, or the topic's own name if it has none.
-    async fn parts(&self) -> Result<Vec<String>, BrokerError> {
+    async fn partition_names(&self) -> Result<Vec<String>, BrokerError> {
         Ok(match self.partitions().await? {
             0 => vec![self.name.to_owned()],
-            count => (0..count).map(|part| format!("{}-partition-{part}", self.name)).collect(),
+            count => (0..count).map(|index| format!("{}-partition-{index}", self.name)).collect(),
         })
     }
 
-    /// Statistics of every part; empty if the topic is absent.
+    /// The statistics of each partition. Empty if the topic is absent.
     pub async fn stats(&self) -> Result<Vec<Stats>, BrokerError> {
-        let mut all = Vec::new();
-        for part in self.parts().await? {
-            all.extend(self.stats_of(&part).await?);
+        let mut stats = Vec::new();
+        for partition in self.partition_names().await? {
+            stats.extend(self.partition_stats(&partition).await?);
         }
-        Ok(all)
+        Ok(stats)
     }
 
-    async fn stats_of(&self, part: &str) -> Result<Option<Stats>, BrokerError> {
-        // Without the first, the backlog is an estimate after acknowledgments out of order.
+    async fn partition_stats(&self, partition: &str) -> Result<Option<Stats>, BrokerError> {
         let query = [
+            // Otherwise the backlog is an estimate after out-of-order acknowledgments.
             ("getPreciseBacklog", "true"),
             ("subscriptionBacklogSize", "false"),
             ("excludePublishers", "true"),
         ];
-        let stats: Option<Stats> = self.admin.get(&path_of(part, &["stats"]), &query).await?;
+        let stats: Option<Stats> = self.admin.get(&path_of(partition, &["stats"]), &query).await?;
         Ok(stats.map(Stats::without_readers))
     }
 
-    /// Ledgers and cursors of every part with its physical name; empty if the topic is absent.
+    /// The name of each partition, with its ledgers and cursors. Empty if the topic is absent.
     pub async fn internal(&self) -> Result<Vec<(String, Internal)>, BrokerError> {
-        let mut all = Vec::new();
-        for part in self.parts().await? {
-            let internal = self.internal_of(&part).await?;
-            all.extend(internal.map(|internal| (part, internal)));
+        let mut partitions = Vec::new();
+        for partition in self.partition_names().await? {
+            let stats: Option<Internal> =
+                self.admin.get(&path_of(&partition, &["internalStats"]), &[]).await?;
+            if let Some(stats) = stats {
+                partitions.push((partition, stats));
+            }
         }
-        Ok(all)
+        Ok(partitions)
     }
 
-    async fn internal_of(&self, part: &str) -> Result<Option<Internal>, BrokerError> {
-        self.admin.get(&path_of(part, &["internalStats"]), &[]).await
-    }
-
-    /// One entry, asked for again while time is left: right after a crash of the server its
-    /// storage may leave a first read without any answer.
+    /// Fetches one entry, and retries until the deadline: right after a crash, the server's storage
+    /// may never respond to a first read.
     pub async fn entry(
         &self,
-        part: &str,
+        partition: &str,
         id: EntryId,
         deadline: Instant,
     ) -> Result<(EntryHead, Vec<u8>), BrokerError> {
-        let what = format!("entry {}:{} of {part}", id.0, id.1);
-        wait::until(&what, deadline, LOOK_EVERY, || async {
-            match self.try_entry(part, id).await {
+        let condition = format!("entry {}:{} of {partition}", id.0, id.1);
+        wait::until(&condition, deadline, RETRY_INTERVAL, || async {
+            match self.request_entry(partition, id).await {
                 Ok(entry) => Seen::Done(Ok(entry)),
-                Err(Failure::Passing(error)) => Seen::NotYet(error.to_string()),
-                Err(Failure::Lasting(error)) => Seen::Done(Err(error)),
+                Err(FetchError::Transient(error)) => Seen::NotYet(error.to_string()),
+                Err(FetchError::Permanent(error)) => Seen::Done(Err(error)),
             }
         })
         .await
-        .map_err(|e| trouble("read an entry", &e.to_string()))?
+        .map_err(|error| trouble("read an entry", &error))?
     }
 
-    async fn try_entry(
+    async fn request_entry(
         &self,
-        part: &str,
-        (ledger, number): EntryId,
-    ) -> Result<(EntryHead, Vec<u8>), Failure> {
-        let wrong = |detail: String| {
-            trouble("read an entry", &format!("{part} {ledger}:{number}: {detail}"))
+        partition: &str,
+        (ledger, entry): EntryId,
+    ) -> Result<(EntryHead, Vec<u8>), FetchError> {
+        let entry_error = |detail: String| {
+            trouble("read an entry", &format!("{partition} {ledger}:{entry}: {detail}"))
         };
-        let lasting = |detail: String| Failure::Lasting(wrong(detail));
-        let (in_ledger, at) = (ledger.to_string(), number.to_string());
-        let path = path_of(part, &["ledger", &in_ledger, "entry", &at]);
-        let response =
-            self.admin.response(Method::GET, &path, &[], None).await.map_err(Failure::Passing)?;
+        let transient = |detail: String| FetchError::Transient(entry_error(detail));
+        let permanent = |detail: String| FetchError::Permanent(entry_error(detail));
+        let ledger_segment = ledger.to_string();
+        let entry_segment = entry.to_string();
+        let path = path_of(partition, &["ledger", &ledger_segment, "entry", &entry_segment]);
+        let response = self.admin.response(Method::GET, &path, &[], None).await;
+        let response = response.map_err(FetchError::Transient)?;
         let status = response.status();
         if !status.is_success() {
-            let shown = reply(response).await.map_err(Failure::Passing)?.shown();
-            let passing = status.is_server_error();
-            return Err(if passing { Failure::Passing(wrong(shown)) } else { lasting(shown) });
+            let summary = reply(response).await.map_err(FetchError::Transient)?.shown();
+            if status.is_server_error() {
+                return Err(transient(summary));
+            }
+            return Err(permanent(summary));
         }
-        let mut head = EntryHead::of(response.headers()).map_err(lasting)?;
-        if head.is_undecided() {
-            // Only the end of the transaction tells whether readers will ever be given it.
-            let why = "the entry's transaction, or an earlier one, is still open";
-            return Err(Failure::Passing(wrong(why.to_owned())));
+        let mut metadata = EntryHead::of(response.headers()).map_err(permanent)?;
+        if metadata.is_undecided() {
+            // Whether consumers will receive it is known only when the transaction ends.
+            let detail = "the entry's transaction, or an earlier one, is still open";
+            return Err(transient(detail.to_owned()));
         }
         let is_legacy = legacy_properties::are_in(response.headers());
         let legacy_request = is_legacy.then(|| legacy_properties::Request::of(&response));
-        let body = response.bytes().await.map_err(|e| Failure::Passing(wrong(with_causes(&e))))?;
+        let body = response.bytes().await.map_err(|error| transient(with_causes(&error)))?;
         if let Some(request) = legacy_request {
-            let properties = legacy_properties::fetch(&request).await;
-            head.properties = properties.map_err(|why| Failure::Passing(wrong(why)))?;
+            metadata.properties = legacy_properties::fetch(&request).await.map_err(transient)?;
         }
-        Ok((head, body.into()))
+        Ok((metadata, body.into()))
     }
 }
 
-/// Why an entry was not read, and so whether asking again can help.
-enum Failure {
-    Passing(BrokerError),
-    Lasting(BrokerError),
+enum FetchError {
+    Transient(BrokerError),
+    Permanent(BrokerError),
 }
 
-pub(super) fn path_of<'b>(topic: &'b str, rest: &[&'b str]) -> Vec<&'b str> {
-    // Namespace and topic: the topic's own part may hold what it likes.
+/// The segments of an admin path for a topic or partition.
+pub(super) fn path_of<'b>(topic: &'b str, suffix: &[&'b str]) -> Vec<&'b str> {
+    // After the tenant and the namespace, the name may contain slashes.
     let segments = topic.splitn(3, '/');
-    ["persistent"].into_iter().chain(segments).chain(rest.iter().copied()).collect()
+    ["persistent"].into_iter().chain(segments).chain(suffix.iter().copied()).collect()
 }
 
 #[cfg(test)]
@@ -176,12 +177,12 @@ mod tests {
     use super::*;
     use crate::names::TopicRole;
 
-    /// Reads one entry from a server that gives these answers, one a connection, and then ends.
-    fn read_entry(answers: &'static [(&str, &str)]) -> Result<Vec<u8>, String> {
+    /// Reads one entry from a server that sends these responses, one per connection, and exits.
+    fn read_entry(responses: &'static [(&str, &str)]) -> Result<Vec<u8>, String> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
         std::thread::spawn(move || {
-            for (status, body) in answers {
+            for (status, body) in responses {
                 let (mut stream, _) = listener.accept().unwrap();
                 let mut request = [0; 4096];
                 assert!(stream.read(&mut request).unwrap() > 0);
@@ -195,8 +196,8 @@ mod tests {
             let admin = Admin::new(&base).unwrap();
             let topic = Topic::new(&admin, "public/u-1/orders");
             let deadline = Instant::now() + Duration::from_secs(2);
-            let read = topic.entry(topic.name, (3, 0), deadline).await;
-            read.map(|(_, body)| body).map_err(|error| error.to_string())
+            let result = topic.entry(topic.name, (3, 0), deadline).await;
+            result.map(|(_, body)| body).map_err(|error| error.to_string())
         })
     }
 
@@ -236,30 +237,31 @@ mod tests {
             });
             let topic = Topic::new(&admin, "public/default/t");
             let deadline = Instant::now() + RETRY_LIMIT;
-            let (head, body) = topic.entry(topic.name, (3, 8), deadline).await.unwrap();
-            let read = entry::messages(TopicRole::Source, topic.name, (3, 8), head, &body).unwrap();
-            assert_eq!(read[0].event.as_deref(), Some("e-0001"));
-            assert_eq!(read[0].properties, expected);
+            let (metadata, body) = topic.entry(topic.name, (3, 8), deadline).await.unwrap();
+            let messages =
+                entry::messages(TopicRole::Source, topic.name, (3, 8), metadata, &body).unwrap();
+            assert_eq!(messages[0].event.as_deref(), Some("e-0001"));
+            assert_eq!(messages[0].properties, expected);
         }
     }
 
     #[test]
-    fn what_passes_is_asked_again_and_what_lasts_is_not() {
+    fn only_transient_errors_are_retried() {
         assert_eq!(read_entry(&[("500 Server Error", "{}"), ("200 OK", "x")]), Ok(vec![b'x']));
-        // Asked again it would end with a refused connection.
+        // A retry would end with a refused connection.
         let error = read_entry(&[("404 Not Found", "{}")]).unwrap_err();
         assert!(error.contains("3:0: 404"), "{error}");
     }
 
     #[test]
-    fn the_end_of_an_open_transaction_is_waited_for() {
+    fn a_read_waits_for_an_open_transaction_to_end() {
         const OPEN: &str =
             "200 OK\r\nX-Pulsar-txn-aborted: false\r\nX-Pulsar-txn-uncommitted: true";
         assert_eq!(read_entry(&[(OPEN, "x"), (OPEN, "x"), ("200 OK", "x")]), Ok(vec![b'x']));
     }
 
     #[test]
-    fn a_topic_s_path_has_its_three_parts() {
+    fn a_topic_name_is_split_into_tenant_namespace_and_topic() {
         assert_eq!(
             path_of("public/u-1/orders", &["stats"]),
             ["persistent", "public", "u-1", "orders", "stats"]
