@@ -1,5 +1,5 @@
-//! Suite files: YAML text in, typed and spanned files out, all problems of all files at once.
-//! `load` reads files; `validate` checks references and the contract lint; both give `Problem`s.
+//! The suite language. `load` parses YAML files into typed values with source positions, and
+//! `validate` checks their references and logic. Both report all problems of all files at once.
 
 mod definition;
 mod loading;
@@ -17,15 +17,14 @@ pub use definition::{
     repeat, share, versions, vocabulary, waits, workload,
 };
 pub(crate) use definition::{ignored_options, server_pin};
-pub use load::load;
-pub(crate) use load::open;
+pub use loading::load::load;
+pub(crate) use loading::load::open;
 pub(crate) use loading::{compose, parse};
 #[cfg(feature = "servers")]
 pub(crate) use loading::{
     discover::nearest_pins, load::load_texts, load::load_with_notes, notation,
     option_values::respell_options,
 };
-use loading::{load, mend};
 pub use loading::{problem, source};
 use model::{Scenario, SuiteFile};
 use pins::{PinsFile, ProfileFile};
@@ -36,17 +35,17 @@ pub use validate::{endless, validate};
 use validation::{lint, scene, validate};
 pub use validation::{machinery, rule};
 
-/// A file that could be read as what its `kind:` says.
+/// A file that was parsed according to its `kind`, with its source for locating problems.
 #[derive(Debug, Clone)]
 pub struct Read<T> {
     pub source: Source,
     pub file: T,
 }
 
-/// A file that suites include; its pieces are read where they are used.
+/// The text of a fragments file. Its fragments are parsed as part of the suites that use them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fragments {
-    /// Below the folder that was given, with `/`: what the suite hash covers.
+    /// The name in the suite hash: the path below the given directory, separated by `/`.
     pub relative: String,
     pub text: String,
 }
@@ -59,18 +58,18 @@ pub struct Loaded {
     pub profiles: Vec<Read<ProfileFile>>,
     pub deviations: Vec<Read<DeviationsFile>>,
     pub manifests: Vec<Read<Manifest>>,
-    /// What suites include.
+    /// The files that suites include.
     pub fragments: Vec<Fragments>,
-    /// Client libraries of all workers that are known, whether or not they are to run.
+    /// The client libraries of all known workers, including those that are not selected.
     pub libraries: Libraries,
-    /// How many files were tried.
+    /// The number of files, including those that could not be parsed.
     pub files: usize,
-    /// What could not be read; `validate` finds the rest.
+    /// The problems found while loading. `validate` finds the rest.
     pub problems: Vec<Problem>,
 }
 
 impl Loaded {
-    /// Every scenario with its file, in the order of the files.
+    /// Every scenario with its file and its index in that file.
     pub fn scenarios(&self) -> impl Iterator<Item = (&Read<SuiteFile>, usize, &Scenario)> {
         self.suites.iter().flat_map(|suite| {
             let scenarios = suite.file.scenarios.iter().enumerate();
@@ -78,40 +77,36 @@ impl Loaded {
         })
     }
 
-    /// Every file that could be read, of whatever kind.
+    /// Every file that was parsed, of any kind.
     pub(crate) fn sources(&self) -> impl Iterator<Item = &Source> {
-        let suites = self.suites.iter().map(|read| &read.source);
-        let pins = self.pins.iter().map(|read| &read.source);
-        let profiles = self.profiles.iter().map(|read| &read.source);
-        let deviations = self.deviations.iter().map(|read| &read.source);
-        let manifests = self.manifests.iter().map(|read| &read.source);
-        suites.chain(pins).chain(profiles).chain(deviations).chain(manifests)
+        self.hashed_sources().chain(self.manifests.iter().map(|parsed| &parsed.source))
     }
 
-    /// SHA-256 over path and bytes of suites, fragments, pins, profiles and deviations, in the
-    /// order of their paths. Lengths go in front, so that no two sets of files can look alike.
+    fn hashed_sources(&self) -> impl Iterator<Item = &Source> {
+        let suites = self.suites.iter().map(|parsed| &parsed.source);
+        let pins = self.pins.iter().map(|parsed| &parsed.source);
+        let profiles = self.profiles.iter().map(|parsed| &parsed.source);
+        let deviations = self.deviations.iter().map(|parsed| &parsed.source);
+        suites.chain(pins).chain(profiles).chain(deviations)
+    }
+
+    /// The SHA-256 of the paths and texts of suites, fragments, pins, profiles and deviations, in
+    /// path order. Each is prefixed with its length, so that different files give different input.
     pub fn hash(&self) -> String {
-        let suites = self.suites.iter().map(|read| &read.source);
-        let pins = self.pins.iter().map(|read| &read.source);
-        let profiles = self.profiles.iter().map(|read| &read.source);
-        let deviations = self.deviations.iter().map(|read| &read.source);
-        let sources = suites.chain(pins).chain(profiles).chain(deviations);
-        let sources = sources.map(|s| [&s.relative, &s.text]);
-        let fragments = self.fragments.iter().map(|f| [&f.relative, &f.text]);
+        let sources = self.hashed_sources().map(|source| [&source.relative, &source.text]);
+        let fragments = self.fragments.iter().map(|file| [&file.relative, &file.text]);
         let mut files: Vec<[&String; 2]> = sources.chain(fragments).collect();
         files.sort();
         let mut hash = Sha256::new();
-        for file in files {
-            for part in file {
-                hash.update((part.len() as u64).to_le_bytes());
-                hash.update(part.as_bytes());
-            }
+        for part in files.into_iter().flatten() {
+            hash.update((part.len() as u64).to_le_bytes());
+            hash.update(part.as_bytes());
         }
         hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
     }
 }
 
-/// `property/scenario`.
+/// A scenario's full id: `property/scenario`.
 pub fn scenario_id(suite: &SuiteFile, scenario: &Scenario) -> String {
     format!("{}/{}", suite.property.value, scenario.id.value)
 }

@@ -4,15 +4,15 @@ use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::load::{display, unreadable};
+use super::load::{display_path, unreadable};
 use crate::suite::problem::{Problem, Words};
 use crate::suite::rule::Rule;
 
 /// Maximum directory depth below a given path.
 const MAX_DEPTH: usize = 16;
 
-/// A file to read.
-pub(super) struct Found {
+/// A file to read, or a directory to search.
+pub(super) struct FoundPath {
     pub(super) path: PathBuf,
     /// Its name in the suite hash.
     pub(super) relative: String,
@@ -22,82 +22,87 @@ pub(super) struct Found {
 
 #[derive(Default)]
 pub(super) struct Search {
-    pub(super) files: Vec<Found>,
+    pub(super) files: Vec<FoundPath>,
     pub(super) problems: Vec<Problem>,
     pub(super) notes: Vec<String>,
     visited: BTreeSet<PathBuf>,
-    /// Symlinked directories are read last, so that a file keeps its direct path.
-    links: VecDeque<(Found, usize)>,
+    /// Symlinked directories and their depths. They come last, so a file keeps its direct path.
+    symlinks: VecDeque<(FoundPath, usize)>,
 }
 
 pub(super) fn search<P: AsRef<Path>>(paths: &[P]) -> Search {
     let mut search = Search::default();
     for path in paths {
-        search.argument(path.as_ref());
+        search.visit_argument(path.as_ref());
     }
     let mut seen = BTreeSet::new();
-    search.files.retain(|Found { path, .. }| {
-        seen.insert(if path.is_file() { real(path) } else { path.clone() })
+    search.files.retain(|FoundPath { path, .. }| {
+        seen.insert(if path.is_file() { canonical_path(path) } else { path.clone() })
     });
     search.files.sort_by(|a, b| a.path.cmp(&b.path));
     search
 }
 
 impl Search {
-    fn argument(&mut self, path: &Path) {
+    fn visit_argument(&mut self, path: &Path) {
         if !path.is_dir() {
-            self.files.push(Found { path: path.to_owned(), relative: name(path), folder: None });
+            let relative = file_name(path);
+            self.files.push(FoundPath { path: path.to_owned(), relative, folder: None });
             return;
         }
-        let before = (self.files.len(), self.problems.len());
+        let counts_before = (self.files.len(), self.problems.len());
         self.visited.clear();
         let folder = Some(path.to_owned());
-        self.directory(&Found { path: path.to_owned(), relative: String::new(), folder }, 0);
-        while let Some((link, depth)) = self.links.pop_front() {
-            self.directory(&link, depth);
+        let root = FoundPath { path: path.to_owned(), relative: String::new(), folder };
+        self.visit_directory(&root, 0);
+        while let Some((symlink, depth)) = self.symlinks.pop_front() {
+            self.visit_directory(&symlink, depth);
         }
-        if (self.files.len(), self.problems.len()) == before {
-            let words = Words::new("no YAML files found in this directory");
-            self.problems.push(Problem::of_file(Rule::NoSuiteFile, &display(path), words));
+        if (self.files.len(), self.problems.len()) == counts_before {
+            let details = Words::new("no YAML files found in this directory");
+            self.problems.push(Problem::of_file(Rule::NoSuiteFile, &display_path(path), details));
         }
     }
 
-    fn directory(&mut self, parent: &Found, depth: usize) {
-        if !self.visited.insert(real(&parent.path)) {
+    fn visit_directory(&mut self, directory: &FoundPath, depth: usize) {
+        let path = &directory.path;
+        if !self.visited.insert(canonical_path(path)) {
             return;
         }
         if depth > MAX_DEPTH {
-            let words = Words::new(format!("directories are nested more than {MAX_DEPTH} deep"))
+            let details = Words::new(format!("directories are nested more than {MAX_DEPTH} deep"))
                 .help("move the directory up, or pass it directly".to_owned());
-            if contains_yaml(&parent.path) {
-                self.problems.push(Problem::of_file(Rule::TooLarge, &display(&parent.path), words));
+            if contains_yaml(path) {
+                self.problems.push(Problem::of_file(Rule::TooLarge, &display_path(path), details));
             }
             return;
         }
-        match entries(&parent.path) {
-            Ok(paths) => paths.into_iter().for_each(|path| self.entry(parent, path, depth + 1)),
-            Err(error) => self.problems.push(unreadable(&parent.path, &error)),
+        match sorted_entries(path) {
+            Ok(entries) => {
+                entries.into_iter().for_each(|entry| self.visit_entry(directory, entry, depth + 1));
+            }
+            Err(error) => self.problems.push(unreadable(path, &error)),
         }
     }
 
-    fn entry(&mut self, parent: &Found, path: PathBuf, depth: usize) {
-        let name = name(&path);
+    fn visit_entry(&mut self, parent: &FoundPath, path: PathBuf, depth: usize) {
+        let name = file_name(&path);
         let relative = Path::new(&parent.relative).join(&name).display().to_string();
-        let found = Found { path: path.clone(), relative, folder: parent.folder.clone() };
+        let entry = FoundPath { path: path.clone(), relative, folder: parent.folder.clone() };
         if name.starts_with('.') || name == "node_modules" {
             if name != ".git" && contains_yaml(&path) {
                 self.skip(&path, "hidden paths and node_modules are read only if passed directly");
             }
         } else if path.is_dir() {
             if !path.is_symlink() {
-                self.directory(&found, depth);
-            } else if real(&parent.path).starts_with(real(&path)) {
+                self.visit_directory(&entry, depth);
+            } else if canonical_path(&parent.path).starts_with(canonical_path(&path)) {
                 self.skip(&path, "the symlink points to a directory that contains it");
             } else {
-                self.links.push_back((Found { folder: Some(path), ..found }, depth));
+                self.symlinks.push_back((FoundPath { folder: Some(path), ..entry }, depth));
             }
         } else if is_yaml(&path) {
-            self.files.push(found);
+            self.files.push(entry);
         } else if !path.exists() {
             self.skip(&path, "the symlink's target does not exist");
         } else if is_yaml(&path.with_extension("")) {
@@ -106,16 +111,16 @@ impl Search {
     }
 
     fn skip(&mut self, path: &Path, reason: &str) {
-        self.notes.push(format!("skipped {}: {reason}", display(path).escape_debug()));
+        self.notes.push(format!("skipped {}: {reason}", display_path(path).escape_debug()));
     }
 }
 
 /// The nearest `pins.yaml` or `pins.yml`, in any letter case, beside or above a path.
 pub(crate) fn nearest_pins(path: &Path) -> Option<PathBuf> {
     let folder = if path.is_dir() { path } else { path.parent()? };
-    real(&Path::new(".").join(folder)).ancestors().find_map(|folder| {
-        let usual = Some(folder.join("pins.yaml")).filter(|path| path.is_file());
-        usual.or_else(|| entries(folder).ok()?.into_iter().find(|path| is_pins(path)))
+    canonical_path(&Path::new(".").join(folder)).ancestors().find_map(|folder| {
+        let exact = Some(folder.join("pins.yaml")).filter(|path| path.is_file());
+        exact.or_else(|| sorted_entries(folder).ok()?.into_iter().find(|path| is_pins(path)))
     })
 }
 
@@ -130,21 +135,22 @@ fn is_yaml(path: &Path) -> bool {
 }
 
 fn contains_yaml(path: &Path) -> bool {
-    let inside = |path: &PathBuf| is_yaml(path) || !path.is_symlink() && contains_yaml(path);
-    is_yaml(path) || entries(path).is_ok_and(|paths| paths.iter().any(inside))
+    let has_yaml = |path: &PathBuf| is_yaml(path) || !path.is_symlink() && contains_yaml(path);
+    is_yaml(path) || sorted_entries(path).is_ok_and(|paths| paths.iter().any(has_yaml))
 }
 
-fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
+fn sorted_entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let paths = std::fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path()));
     let mut paths = paths.collect::<io::Result<Vec<_>>>()?;
     paths.sort();
     Ok(paths)
 }
 
-fn name(path: &Path) -> String {
+fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-pub(super) fn real(path: &Path) -> PathBuf {
+/// The path without symlinks, or unchanged if it cannot be resolved.
+pub(super) fn canonical_path(path: &Path) -> PathBuf {
     std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
 }

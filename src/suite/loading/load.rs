@@ -1,6 +1,5 @@
-//! Finding suite files and reading each as what its `kind:` says.
-//! Paths of files and folders come in; typed files and every problem met on the way come out.
-//! It must never let one bad file hide another: all of them are tried.
+//! Reads the YAML files under the given paths, and parses each document according to its `kind`.
+//! A problem in one file does not stop the others from being read.
 
 use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
@@ -8,11 +7,13 @@ use std::path::{Path, PathBuf};
 use rayon::prelude::*;
 use serde::de::DeserializeOwned;
 
-use super::discover::{self, Found, Search, nearest_pins, real};
+use super::discover::{self, FoundPath, Search, canonical_path, nearest_pins};
 use super::documents::{self, MAX_PADDING};
 use super::option_values::respell_options;
 use crate::names::encoding::decode;
-use crate::suite::compose::{self, Draft, Library, Place};
+use crate::suite::compose::{
+    self, ExpandedSuite, FileLocation, IncludeCache, MappedText, RawDocument,
+};
 use crate::suite::model::SuiteFile;
 use crate::suite::parse;
 use crate::suite::problem::{Problem, Words, suggest};
@@ -20,39 +21,40 @@ use crate::suite::rule::Rule;
 use crate::suite::source::{Route, Source};
 use crate::suite::{Fragments, Loaded, Read};
 
-/// A suite is written by people; what is larger was given by mistake.
-const MAX_BYTES: u64 = 1024 * 1024;
+/// Suites are written by hand, so a larger file was probably passed by mistake.
+const MAX_FILE_BYTES: u64 = 1024 * 1024;
 
 pub(super) const KINDS: &[&str] =
     &["suite", "fragments", "pins", "profile", "deviations", "worker"];
 
-/// A YAML document of a file.
-struct Opened {
-    name: String,
-    /// What the suite hash covers: the whole file, unless it has several documents.
+/// One YAML document of a file.
+struct Document {
+    display: String,
     text: String,
-    document: String,
-    draft: Option<Draft>,
+    /// The text that the suite hash covers: the whole file, unless it has several documents.
+    hashed_text: String,
+    /// `None` if the text is invalid or too large.
+    raw: Option<RawDocument>,
 }
 
-/// A suite that is put together, and still has to be read as one.
-struct Composed {
-    suite: compose::Suite,
-    name: String,
+/// A suite that is expanded but not yet deserialised.
+struct PendingSuite {
+    expanded: ExpandedSuite,
+    display: String,
     relative: String,
-    text: String,
+    hashed_text: String,
 }
 
-/// What is shared by the files of one reading.
 #[derive(Default)]
-struct Reading {
-    library: Library,
-    suites: Vec<Composed>,
-    /// Fragments that stand in a folder of suites.
-    fragments: Vec<(Draft, PathBuf)>,
+struct Loader {
+    loaded: Loaded,
+    includes: IncludeCache,
+    pending_suites: Vec<PendingSuite>,
+    /// The fragments files that were found in a directory. A suite should include each of them.
+    fragments_files: Vec<(RawDocument, PathBuf)>,
 }
 
-/// Reads every `*.yaml` and `*.yml` among the paths and in the folders among them.
+/// Reads the given files, and every `*.yaml` and `*.yml` file under the given directories.
 pub fn load<P: AsRef<Path>>(paths: &[P]) -> Loaded {
     load_with_notes(paths).0
 }
@@ -60,40 +62,36 @@ pub fn load<P: AsRef<Path>>(paths: &[P]) -> Loaded {
 /// Also returns a note for each path that was skipped.
 pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (Loaded, Vec<String>) {
     let Search { files, problems, mut notes, .. } = discover::search(paths);
-    let mut loaded = Loaded { problems, files: files.len(), ..Loaded::default() };
-    let mut reading = Reading::default();
-    // To read a suite is to parse it three times, and only what it includes is shared.
-    let drafts: Vec<_> = files.par_iter().map(opened).collect();
-    for (file, documents) in files.iter().zip(drafts) {
-        let Ok(mut documents) = documents.map_err(|problem| loaded.problems.push(problem)) else {
-            continue;
-        };
-        notes.extend(skip_foreign(file, &mut documents));
-        loaded.files -= usize::from(documents.is_empty());
-        for document in documents {
-            if let Err(problems) = read(file, document, &mut reading, &mut loaded) {
-                tell(problems, &mut loaded);
+    let loaded = Loaded { problems, files: files.len(), ..Loaded::default() };
+    let mut loader = Loader { loaded, ..Loader::default() };
+    // A suite is parsed three times. Only its expansion shares state, so the rest runs in parallel.
+    let contents: Vec<_> = files.par_iter().map(read_documents).collect();
+    for (file, content) in files.iter().zip(contents) {
+        match content {
+            Ok(documents) if is_foreign(file, &documents) => {
+                let name = display_path(&file.path);
+                notes.push(format!("skipped {}: not an ackproof file", name.escape_debug()));
+                loader.loaded.files -= 1;
             }
+            Ok(documents) => documents.into_iter().for_each(|document| loader.add(file, document)),
+            Err(problem) => loader.loaded.problems.push(problem),
         }
     }
+
+    let Loader { mut loaded, includes, pending_suites, fragments_files } = loader;
     if let Some(path) = paths.first().filter(|_| loaded.files == 0 && loaded.problems.is_empty()) {
-        let words = Words::new("none of the YAML files in this directory is an ackproof file");
-        loaded.problems.push(Problem::of_file(Rule::NoSuiteFile, &display(path.as_ref()), words));
+        let details = Words::new("none of the YAML files in this directory is an ackproof file");
+        let name = display_path(path.as_ref());
+        loaded.problems.push(Problem::of_file(Rule::NoSuiteFile, &name, details));
     }
-    let Reading { library, suites, fragments } = reading;
-    for read in suites.into_par_iter().map(suite).collect::<Vec<_>>() {
-        match read {
-            Ok(suite) => loaded.suites.push(suite),
-            Err(problems) => tell(problems, &mut loaded),
-        }
+    add_suites(pending_suites.into_par_iter().map(deserialize_suite).collect(), &mut loaded);
+    for (document, path) in &fragments_files {
+        loaded.problems.extend(includes.check_used(document, path));
     }
-    let idle = fragments.iter().filter_map(|(draft, path)| library.idle(draft, path));
-    loaded.problems.extend(idle);
-    let fragments = library
-        .texts()
-        .map(|(relative, text)| Fragments { relative: relative.to_owned(), text: text.to_owned() });
-    loaded.fragments = fragments.collect();
-    loaded.manifests.iter().for_each(|read| loaded.libraries.learn(&read.file));
+    for (relative, text) in includes.texts() {
+        loaded.fragments.push(Fragments { relative: relative.to_owned(), text: text.to_owned() });
+    }
+    loaded.manifests.iter().for_each(|manifest| loaded.libraries.learn(&manifest.file));
     respell_options(&mut loaded);
     (loaded, notes)
 }
@@ -101,207 +99,200 @@ pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (Loaded, Vec<Strin
 /// Reads generated files, given as name and text. Each is one document without includes.
 #[cfg(feature = "servers")]
 pub(crate) fn load_texts(files: &[(&str, &str)]) -> Loaded {
-    let mut loaded = Loaded { files: files.len(), ..Loaded::default() };
-    let mut reading = Reading::default();
+    let loaded = Loaded { files: files.len(), ..Loaded::default() };
+    let mut loader = Loader { loaded, ..Loader::default() };
     for &(name, text) in files {
-        let found = Found { path: name.into(), relative: name.into(), folder: None };
-        let draft = Draft::new(name, text);
-        let opened = Opened { name: name.into(), text: text.into(), document: text.into(), draft };
-        if let Err(problems) = read(&found, opened, &mut reading, &mut loaded) {
-            tell(problems, &mut loaded);
-        }
+        let file = FoundPath { path: name.into(), relative: name.into(), folder: None };
+        loader.add(&file, Document::new(name, text, text));
     }
-    for read in reading.suites.into_iter().map(suite) {
-        match read {
-            Ok(suite) => loaded.suites.push(suite),
-            Err(problems) => tell(problems, &mut loaded),
-        }
-    }
+    let Loader { mut loaded, pending_suites, .. } = loader;
+    add_suites(pending_suites.into_iter().map(deserialize_suite).collect(), &mut loaded);
     loaded
 }
 
-/// What people read otherwise is often of another type as well.
-fn tell(mut problems: Vec<Problem>, loaded: &mut Loaded) {
-    problems.retain(|problem| !loaded.problems.iter().any(|told| explains(told, problem)));
-    loaded.problems.extend(problems);
-}
-
-/// Whether a problem follows from one that is told already.
-fn explains(told: &Problem, problem: &Problem) -> bool {
-    let is_misread = matches!(told.rule, Rule::Tag | Rule::OtherNotation);
-    is_misread && (&told.file, told.line) == (&problem.file, problem.line)
-}
-
-fn opened(found: &Found) -> Result<Vec<Opened>, Problem> {
-    let name = display(&found.path);
-    let whole = read_text(&found.path, &name)?;
-    let Some(documents) = documents::split(&whole) else {
-        let help = format!("split the file: their first line numbers may add up to {MAX_PADDING}");
-        let words = Words::new("too many YAML documents").help(help);
-        return Err(Problem::of_file(Rule::TooLarge, &name, words));
-    };
-    let is_single = documents.len() == 1;
-    let open = |document: String| Opened {
-        name: name.clone(),
-        text: if is_single { whole.clone() } else { document.clone() },
-        draft: Draft::new(&name, &document),
-        document,
-    };
-    Ok(documents.into_iter().map(open).collect())
-}
-
-/// Removes the documents of other tools and returns a note. A stray `---` must not hide a part of a
-/// suite, so a file is skipped as a whole or not at all, and never if it was passed by name.
-fn skip_foreign(found: &Found, all: &mut Vec<Opened>) -> Option<String> {
-    let is_foreign = |opened: &Opened| {
-        let kinds = |draft: &Draft| KINDS.iter().any(|kind| draft.is_kind(kind));
-        !opened.draft.as_ref().is_some_and(kinds) && documents::is_foreign(&opened.document)
-    };
-    if found.folder.is_none() || !all.iter().all(is_foreign) {
-        return None;
+impl Document {
+    fn new(display: &str, text: &str, hashed_text: &str) -> Self {
+        let raw = RawDocument::parse(display, text);
+        Self { display: display.into(), text: text.into(), hashed_text: hashed_text.into(), raw }
     }
-    all.clear();
-    Some(format!("skipped {}: not an ackproof file", display(&found.path).escape_debug()))
 }
 
-fn read(
-    found: &Found,
-    opened: Opened,
-    reading: &mut Reading,
-    loaded: &mut Loaded,
-) -> Result<(), Vec<Problem>> {
-    let one = |problem| vec![problem];
-    let Opened { name, text, document, draft } = opened;
-    let parsed = match draft {
-        // They are looked at where they are included.
-        Some(draft) if draft.is_kind("fragments") => {
-            if found.folder.is_some() {
-                reading.fragments.push((draft, found.path.clone()));
-            }
-            return Ok(());
+fn read_documents(file: &FoundPath) -> Result<Vec<Document>, Problem> {
+    let name = display_path(&file.path);
+    let file_text = read_text(&file.path, &name)?;
+    let Some(texts) = documents::split(&file_text) else {
+        let help = format!("split the file: their first line numbers may add up to {MAX_PADDING}");
+        let details = Words::new("too many YAML documents").help(help);
+        return Err(Problem::of_file(Rule::TooLarge, &name, details));
+    };
+    Ok(match texts.as_slice() {
+        [text] => vec![Document::new(&name, text, &file_text)],
+        _ => texts.iter().map(|text| Document::new(&name, text, text)).collect(),
+    })
+}
+
+/// Whether to skip a file of another tool. A stray `---` must not hide a part of a suite, so a file
+/// is skipped as a whole or not at all, and never if it was passed by name.
+fn is_foreign(file: &FoundPath, file_documents: &[Document]) -> bool {
+    let has_known_kind = |raw: &RawDocument| KINDS.iter().any(|kind| raw.is_kind(kind));
+    let is_foreign_document = |document: &Document| {
+        !document.raw.as_ref().is_some_and(has_known_kind) && documents::is_foreign(&document.text)
+    };
+    file.folder.is_some() && file_documents.iter().all(is_foreign_document)
+}
+
+impl Loader {
+    fn add(&mut self, file: &FoundPath, document: Document) {
+        if let Err(problems) = self.try_add(file, document) {
+            add_problems(problems, &mut self.loaded);
         }
-        Some(draft) => {
-            loaded.problems.extend(draft.misread());
-            if draft.is_kind("suite") {
-                composed(&draft, found, text, reading, loaded);
+    }
+
+    fn try_add(&mut self, file: &FoundPath, document: Document) -> Result<(), Vec<Problem>> {
+        let Document { display, text, hashed_text, raw } = document;
+        let relative = file.relative.clone();
+        let mapped = match raw {
+            // Fragments are checked when a suite includes them.
+            Some(raw) if raw.is_kind("fragments") => {
+                if file.folder.is_some() {
+                    self.fragments_files.push((raw, file.path.clone()));
+                }
                 return Ok(());
             }
-            compose::Composed::plain(&name, &document)
-        }
-        None => compose::unfilled(&name, &document),
-    };
-    let source = Source::of(parsed, name, found.relative.clone(), text).map_err(one)?.normalized();
-    let kind = Route::default().key("kind");
-    match source.scalar(&kind) {
-        Some("suite") => loaded.suites.push(typed(source)?),
-        Some("pins") => loaded.pins.push(typed(source)?),
-        Some("profile") => loaded.profiles.push(typed(source)?),
-        Some("deviations") => loaded.deviations.push(typed(source)?),
-        Some("worker") => loaded.manifests.push(typed(source)?),
-        Some(other) => {
-            let help = suggest(other, KINDS.iter().copied());
-            let message = format!("unknown kind `{other}`");
-            return Err(vec![source.problem_with_help(Rule::UnknownKind, &kind, message, help)]);
+            Some(raw) => {
+                self.loaded.problems.extend(raw.ambiguity_problems());
+                if raw.is_kind("suite") {
+                    if let Some(expanded) = self.expand(file, &raw) {
+                        let suite = PendingSuite { expanded, display, relative, hashed_text };
+                        self.pending_suites.push(suite);
+                    }
+                    return Ok(());
+                }
+                MappedText::unchanged(&display, &text)
+            }
+            None => compose::unexpanded(&display, &text),
+        };
+        let source = Source::from_mapped(mapped, display, relative, hashed_text);
+        add_by_kind(source.map_err(|problem| vec![problem])?.normalized(), &mut self.loaded)
+    }
+
+    fn expand(&mut self, file: &FoundPath, raw: &RawDocument) -> Option<ExpandedSuite> {
+        let root = include_root(file);
+        let location =
+            FileLocation { path: file.path.clone(), relative: file.relative.clone(), root };
+        compose::expand_suite(raw, &location, &mut self.includes, &mut self.loaded.problems)
+    }
+}
+
+fn add_by_kind(source: Source, loaded: &mut Loaded) -> Result<(), Vec<Problem>> {
+    let path = Route::default().key("kind");
+    match source.scalar(&path) {
+        Some("suite") => loaded.suites.push(deserialize(source)?),
+        Some("pins") => loaded.pins.push(deserialize(source)?),
+        Some("profile") => loaded.profiles.push(deserialize(source)?),
+        Some("deviations") => loaded.deviations.push(deserialize(source)?),
+        Some("worker") => loaded.manifests.push(deserialize(source)?),
+        Some(kind) => {
+            let message = format!("unknown kind `{kind}`");
+            let help = suggest(kind, KINDS.iter().copied());
+            return Err(vec![source.problem_with_help(Rule::UnknownKind, &path, message, help)]);
         }
         None => {
-            let help = Some(format!("add `kind:` with one of: {}", KINDS.join(", ")));
             let message = "missing top-level key `kind`";
-            return Err(vec![source.problem_with_help(Rule::MissingKind, &kind, message, help)]);
+            let help = Some(format!("add `kind:` with one of: {}", KINDS.join(", ")));
+            return Err(vec![source.problem_with_help(Rule::MissingKind, &path, message, help)]);
         }
     }
     Ok(())
 }
 
-/// A suite with its matrices, variables and includes; problems of these go to the others.
-fn composed(
-    draft: &Draft,
-    found: &Found,
-    text: String,
-    reading: &mut Reading,
-    loaded: &mut Loaded,
-) {
-    let (path, relative) = (found.path.clone(), found.relative.clone());
-    let place = Place { root: root(found), path, relative: relative.clone() };
-    let suite = compose::suite(draft, &place, &mut reading.library, &mut loaded.problems);
-    let composed =
-        suite.map(|suite| Composed { suite, name: display(&found.path), relative, text });
-    reading.suites.extend(composed);
+fn add_suites(results: Vec<Result<Read<SuiteFile>, Vec<Problem>>>, loaded: &mut Loaded) {
+    for result in results {
+        match result {
+            Ok(suite) => loaded.suites.push(suite),
+            Err(problems) => add_problems(problems, loaded),
+        }
+    }
 }
 
-fn suite(composed: Composed) -> Result<Read<SuiteFile>, Vec<Problem>> {
-    let Composed { suite, name, relative, text } = composed;
-    let source =
-        Source::of(suite.composed, name, relative, text).map_err(|problem| vec![problem])?;
-    let mut read: Read<SuiteFile> = typed(source.normalized())?;
-    for (scenario, combination) in read.file.scenarios.iter_mut().zip(suite.combinations) {
+/// Omits problems on a line that has a tag or an ambiguous number, which often cause a type error.
+fn add_problems(mut problems: Vec<Problem>, loaded: &mut Loaded) {
+    let explains = |earlier: &Problem, problem: &Problem| {
+        let is_ambiguity = matches!(earlier.rule, Rule::Tag | Rule::OtherNotation);
+        is_ambiguity && earlier.file == problem.file && earlier.line == problem.line
+    };
+    problems.retain(|problem| !loaded.problems.iter().any(|earlier| explains(earlier, problem)));
+    loaded.problems.extend(problems);
+}
+
+fn deserialize_suite(pending: PendingSuite) -> Result<Read<SuiteFile>, Vec<Problem>> {
+    let PendingSuite { expanded, display, relative, hashed_text } = pending;
+    let source = Source::from_mapped(expanded.mapped, display, relative, hashed_text)
+        .map_err(|problem| vec![problem])?;
+    let mut suite: Read<SuiteFile> = deserialize(source.normalized())?;
+    for (scenario, combination) in suite.file.scenarios.iter_mut().zip(expanded.combinations) {
         let Some(combination) = combination else { continue };
-        scenario.value.id.value.push_str(&combination.suffix);
+        scenario.value.id.value.push_str(&combination.id_suffix);
         scenario.value.combination = Some(combination);
     }
-    Ok(read)
+    Ok(suite)
 }
 
-/// The folder that a file's includes may not leave, however it was given: the nearest one with
-/// pins, else the one that was given, else its own.
-fn root(found: &Found) -> PathBuf {
-    let own = found.path.parent().unwrap_or(Path::new(""));
-    let own = if own.as_os_str().is_empty() { Path::new(".") } else { own };
-    let pins = nearest_pins(own);
-    let pinned = pins.as_deref().and_then(Path::parent);
-    let given = found.folder.as_deref().unwrap_or(own);
-    pinned.map_or_else(|| real(given), Path::to_owned)
-}
-
-fn typed<T: DeserializeOwned>(source: Source) -> Result<Read<T>, Vec<Problem>> {
+fn deserialize<T: DeserializeOwned>(source: Source) -> Result<Read<T>, Vec<Problem>> {
     let file = parse::typed(&source)?;
     Ok(Read { source, file })
 }
 
-/// The text of a file as a source; `relative` is its name in the suite hash.
-///
-/// # Errors
-/// When it cannot be read, is too large, not text, no YAML, or read otherwise by people.
-pub(crate) fn open(path: &Path, relative: &str) -> Result<Source, Vec<Problem>> {
-    let name = display(path);
-    let text = documents::single(read_text(path, &name).map_err(|problem| vec![problem])?);
-    let misread = Draft::new(&name, &text).map(|draft| draft.misread()).unwrap_or_default();
-    if !misread.is_empty() {
-        return Err(misread);
+/// The directory that a file's includes may not leave: the nearest one with a pins file, else the
+/// one that was passed, else the file's own.
+fn include_root(file: &FoundPath) -> PathBuf {
+    let parent = file.path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let parent = parent.unwrap_or(Path::new("."));
+    match nearest_pins(parent).as_deref().and_then(Path::parent) {
+        Some(pins_folder) => pins_folder.to_owned(),
+        None => canonical_path(file.folder.as_deref().unwrap_or(parent)),
     }
-    Source::new(name, relative.to_owned(), text)
-        .map(Source::normalized)
-        .map_err(|problem| vec![problem])
 }
 
-/// The text of a file that problems call `name`.
-///
-/// # Errors
-/// When it cannot be read, is too large, or cannot be decoded.
-pub(in crate::suite) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
+/// Reads and normalises one file without expanding it. `relative` is its name in the suite hash.
+pub(crate) fn open(path: &Path, relative: &str) -> Result<Source, Vec<Problem>> {
+    let name = display_path(path);
+    let text = documents::only_document(read_text(path, &name).map_err(|problem| vec![problem])?);
+    let raw = RawDocument::parse(&name, &text);
+    let problems = raw.map(|raw| raw.ambiguity_problems()).unwrap_or_default();
+    if !problems.is_empty() {
+        return Err(problems);
+    }
+    let source = Source::new(name, relative.to_owned(), text).map_err(|problem| vec![problem])?;
+    Ok(source.normalized())
+}
+
+/// Reads and decodes a file. A problem refers to it as `name`.
+pub(super) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
     let metadata = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
-    if metadata.len() > MAX_BYTES {
+    if metadata.len() > MAX_FILE_BYTES {
         let message = format!("file is too large: {} bytes", metadata.len());
         return Err(too_large(name, message));
     }
     if !metadata.is_file() {
         // A pipe waits for a writer, and a device may never end.
-        let words = Words::new("not a regular file")
+        let details = Words::new("not a regular file")
             .help("pass a regular YAML file or a directory".to_owned());
-        return Err(Problem::of_file(Rule::UnreadableFile, name, words));
+        return Err(Problem::of_file(Rule::UnreadableFile, name, details));
     }
     let mut bytes = Vec::new();
-    // Lengths can lie: files of the kernel have none, and others grow while they are read.
+    // The size can be wrong: kernel files report none, and others grow while they are read.
     std::fs::File::open(path)
-        .and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes))
+        .and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes))
         .map_err(|error| unreadable(path, &error))?;
-    if bytes.len() as u64 > MAX_BYTES {
+    if bytes.len() as u64 > MAX_FILE_BYTES {
         return Err(too_large(name, "file is too large".to_owned()));
     }
-    decode(&bytes).map_err(|why| Problem::of_file(Rule::NotUtf8, name, Words::new(why)))
+    decode(&bytes).map_err(|message| Problem::of_file(Rule::NotUtf8, name, Words::new(message)))
 }
 
 pub(super) fn unreadable(path: &Path, error: &std::io::Error) -> Problem {
-    let words = match error.kind() {
+    let details = match error.kind() {
         ErrorKind::NotFound => {
             let help = "check the path, or create a suite with `ackproof init FOLDER`";
             Words::new("no such file or directory").help(help.to_owned())
@@ -309,14 +300,14 @@ pub(super) fn unreadable(path: &Path, error: &std::io::Error) -> Problem {
         ErrorKind::PermissionDenied => Words::new("permission denied"),
         _ => Words::new(format!("read failed: {error}")),
     };
-    Problem::of_file(Rule::UnreadableFile, &display(path), words)
+    Problem::of_file(Rule::UnreadableFile, &display_path(path), details)
 }
 
 fn too_large(name: &str, message: String) -> Problem {
-    let help = format!("split the file: the limit is {MAX_BYTES} bytes");
+    let help = format!("split the file: the limit is {MAX_FILE_BYTES} bytes");
     Problem::of_file(Rule::TooLarge, name, Words::new(message).help(help))
 }
 
-pub(super) fn display(path: &Path) -> String {
+pub(super) fn display_path(path: &Path) -> String {
     path.strip_prefix("./").unwrap_or(path).display().to_string()
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-/// The name of a character, and its replacement.
+/// The name of a character, and how to fix it.
 fn describe(character: char) -> Option<(&'static str, &'static str)> {
     Some(match character {
         '\u{a0}' | '\u{202f}' => ("no-break space", "replace it with a regular space"),
@@ -15,22 +15,25 @@ fn describe(character: char) -> Option<(&'static str, &'static str)> {
     })
 }
 
-/// The position, name and fix of the first such character in a range.
-pub(super) fn within(text: &str, range: Range<usize>) -> Option<(usize, String, &'static str)> {
-    text.get(range.clone())?.char_indices().find_map(|(at, character)| {
+/// The offset, name and fix of a look-alike character.
+type Lookalike = (usize, String, &'static str);
+
+pub(super) fn find_in(text: &str, range: Range<usize>) -> Option<Lookalike> {
+    text.get(range.clone())?.char_indices().find_map(|(offset, character)| {
         let (name, fix) = describe(character)?;
-        Some((range.start + at, format!("{name} U+{:04X}", u32::from(character)), fix))
+        Some((range.start + offset, format!("{name} U+{:04X}", u32::from(character)), fix))
     })
 }
 
-/// The first one in the indentation or key of the line at `at` or of the line before it. The parser
+/// Searches the indentation and key of the line at `offset` and of the line before it. The parser
 /// often fails one line after the cause.
-pub(super) fn before_value(text: &str, at: usize) -> Option<(usize, String, &'static str)> {
-    let mut start = text.get(..at)?.rmatch_indices('\n').nth(1).map_or(0, |(at, _)| at + 1);
+pub(super) fn find_before_value(text: &str, offset: usize) -> Option<Lookalike> {
+    let line_break = text.get(..offset)?.rmatch_indices('\n').nth(1);
+    let mut start = line_break.map_or(0, |(newline, _)| newline + 1);
     for line in text[start..].split_inclusive('\n').take(2) {
-        let end = [": ", "#"].into_iter().filter_map(|end| line.find(end)).min();
-        if let Some(found) = within(text, start..start + end.unwrap_or(line.len())) {
-            return Some(found);
+        let key_end = [": ", "#"].into_iter().filter_map(|marker| line.find(marker)).min();
+        if let Some(lookalike) = find_in(text, start..start + key_end.unwrap_or(line.len())) {
+            return Some(lookalike);
         }
         start += line.len();
     }

@@ -1,105 +1,92 @@
-//! Going on behind what does not fit: its entry is blanked out, and the rest is read again.
-//! A source and the place of one mistake come in; the same text without that entry comes out.
-//! It must never move a byte: every later place is still the place in the file of its author.
+//! Error recovery for the typed parser. An invalid entry is overwritten with spaces, so that the
+//! next pass finds the next error and every byte keeps its offset.
 
 use std::ops::Range;
 
 use crate::suite::source::{Entry, Source};
 
-/// Readings of one file at most; who has more to mend begins with these.
-const MOST_READINGS: usize = 25;
-/// Bytes that are read again at most: large files with many mistakes are no work of a hand.
-const MOST_BYTES: usize = 2 * 1024 * 1024;
+/// Per file. Further errors are reported once the first ones are fixed.
+const MAX_REMOVALS: usize = 25;
+/// Bounds the time spent on a large file with many errors, which is unlikely to be hand-written.
+const MAX_REPARSED_BYTES: usize = 2 * 1024 * 1024;
 
-/// A text out of which entries have been taken.
-pub(in crate::suite) struct Mending<'a> {
+/// The text of a source, without the entries that had errors.
+pub(super) struct Recovery<'a> {
     source: &'a Source,
     text: String,
-    taken: Vec<Range<usize>>,
-    bytes: usize,
+    removed: Vec<Range<usize>>,
+    reparsed_bytes: usize,
 }
 
-/// What a mistake is to the ones before it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::suite) enum Mistake {
-    OfItsOwn,
-    /// Only there because something inside was taken out.
-    FollowsFromAnother,
-}
-
-impl<'a> Mending<'a> {
-    pub(in crate::suite) fn of(source: &'a Source) -> Self {
+impl<'a> Recovery<'a> {
+    pub(super) fn new(source: &'a Source) -> Self {
         let text = source.filled().to_owned();
-        Self { source, text, taken: Vec::new(), bytes: 0 }
+        Self { source, text, removed: Vec::new(), reparsed_bytes: 0 }
     }
 
-    pub(in crate::suite) fn text(&self) -> &str {
+    pub(super) fn text(&self) -> &str {
         &self.text
     }
 
-    /// Whether what begins at this byte is not there any more.
-    pub(in crate::suite) fn is_taken(&self, at: usize) -> bool {
-        self.taken.iter().any(|taken| taken.contains(&at))
+    pub(super) fn is_removed(&self, offset: usize) -> bool {
+        self.removed.iter().any(|removed| removed.contains(&offset))
     }
 
-    /// What was taken out at, or directly before, this byte.
-    pub(in crate::suite) fn taken_at(&self, at: usize) -> Option<&Range<usize>> {
-        self.taken.iter().rfind(|taken| taken.start <= at && at <= taken.end)
+    /// The latest removed range that contains an offset or ends at it.
+    pub(super) fn removal_at(&self, offset: usize) -> Option<&Range<usize>> {
+        self.removed.iter().rfind(|removed| removed.start <= offset && offset <= removed.end)
     }
 
-    /// What a mistake in this entry is to the ones before it.
-    pub(in crate::suite) fn kind(&self, entry: Option<&Entry>) -> Mistake {
-        let whole = entry.map_or(0..self.text.len(), |entry| self.extent(entry));
-        let inside = |taken: &Range<usize>| taken.start >= whole.start && taken.end <= whole.end;
-        match self.taken.iter().any(inside) {
-            true => Mistake::FollowsFromAnother,
-            false => Mistake::OfItsOwn,
-        }
+    /// Whether a part of an entry, or of the document for `None`, was removed. A new error in it is
+    /// then only a consequence of the removal.
+    pub(super) fn has_removal_in(&self, entry: Option<Entry>) -> bool {
+        let range = entry.map_or(0..self.text.len(), |entry| self.range_of(entry));
+        self.removed.iter().any(|removed| removed.start >= range.start && removed.end <= range.end)
     }
 
-    /// Takes the entry out; false when there is nothing to go on with.
+    /// Returns `false` if a limit is reached or nothing is left of the entry.
     #[must_use]
-    pub(in crate::suite) fn take(&mut self, entry: &Entry) -> bool {
-        let range = self.extent(entry);
-        self.bytes += self.text.len();
-        if self.taken.len() >= MOST_READINGS || self.bytes > MOST_BYTES {
+    pub(super) fn remove(&mut self, entry: Entry) -> bool {
+        let range = self.range_of(entry);
+        self.reparsed_bytes += self.text.len();
+        if self.removed.len() >= MAX_REMOVALS || self.reparsed_bytes > MAX_REPARSED_BYTES {
             return false;
         }
         let Some(part) = self.text.get(range.clone()) else { return false };
         if part.trim().is_empty() {
             return false;
         }
-        let blank: String =
+        let spaces: String =
             part.bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
-        self.text.replace_range(range.clone(), &blank);
-        self.taken.push(range);
+        self.text.replace_range(range.clone(), &spaces);
+        self.removed.push(range);
         true
     }
 
-    fn extent(&self, entry: &Entry) -> Range<usize> {
-        // The original text: what was taken before does not change where an entry ends.
+    fn range_of(&self, entry: Entry) -> Range<usize> {
+        // Earlier removals must not change where an entry ends, so this reads the original.
         let text = self.source.filled();
         match entry {
-            Entry::Block { start } => *start..end_of_block(text, *start),
-            Entry::Flow { start } => *start..end_of_flow(text, *start),
+            Entry::Block { start } => start..block_entry_end(text, start),
+            Entry::Flow { start } => start..flow_entry_end(text, start),
         }
     }
 }
 
-/// Where an entry of indented lines ends: before the first line that is not indented further.
-fn end_of_block(text: &str, start: usize) -> usize {
-    let line = text[..start].rfind('\n').map_or(0, |at| at + 1);
-    let indent = start - line;
-    let begins_item = |text: &str| text.starts_with("- ") || text.starts_with("-\n");
-    let is_item = begins_item(&text[start..]);
+/// A block entry ends before the first line that is not indented further.
+fn block_entry_end(text: &str, start: usize) -> usize {
+    let line_start = text[..start].rfind('\n').map_or(0, |newline| newline + 1);
+    let entry_indent = start - line_start;
+    let starts_item = |text: &str| text.starts_with("- ") || text.starts_with("-\n");
+    let is_item = starts_item(&text[start..]);
     let mut end = start;
-    for (number, line) in text[start..].split_inclusive('\n').enumerate() {
-        let words = line.trim_start_matches(' ');
-        let own = line.len() - words.len();
-        let is_empty = words.trim().is_empty() || words.starts_with('#');
-        // Items of a list may stand as far to the left as the key that holds them.
-        let is_held = !is_item && own == indent && begins_item(words);
-        if number > 0 && !is_empty && own <= indent && !is_held {
+    for (index, line) in text[start..].split_inclusive('\n').enumerate() {
+        let content = line.trim_start_matches(' ');
+        let indent = line.len() - content.len();
+        let is_empty = content.trim().is_empty() || content.starts_with('#');
+        // The items of a list may have the same indentation as its key.
+        let is_child_item = !is_item && indent == entry_indent && starts_item(content);
+        if index > 0 && !is_empty && indent <= entry_indent && !is_child_item {
             break;
         }
         end += line.len();
@@ -107,24 +94,24 @@ fn end_of_block(text: &str, start: usize) -> usize {
     end
 }
 
-/// Where an entry between brackets ends: behind its comma, or before the closing bracket.
-fn end_of_flow(text: &str, start: usize) -> usize {
+/// A flow entry ends after its comma, or before the closing bracket.
+fn flow_entry_end(text: &str, start: usize) -> usize {
     let mut depth = 0_usize;
     let mut quote = None;
-    let mut before = ' ';
-    for (at, c) in text[start..].char_indices() {
+    let mut previous = ' ';
+    for (offset, c) in text[start..].char_indices() {
         match (quote, c) {
             (Some(open), _) if open == c => quote = None,
             (Some(_), _) => {}
-            // Inside of a plain word it is an apostrophe.
-            (None, '"' | '\'') if " ,:[{\n".contains(before) => quote = Some(c),
+            // Inside an unquoted word, a quote is an ordinary character.
+            (None, '"' | '\'') if " ,:[{\n".contains(previous) => quote = Some(c),
             (None, '[' | '{') => depth += 1,
-            (None, ']' | '}') if depth == 0 => return start + at,
+            (None, ']' | '}') if depth == 0 => return start + offset,
             (None, ']' | '}') => depth -= 1,
-            (None, ',') if depth == 0 => return start + at + 1,
+            (None, ',') if depth == 0 => return start + offset + 1,
             _ => {}
         }
-        before = c;
+        previous = c;
     }
     text.len()
 }
@@ -137,28 +124,28 @@ mod tests {
     use super::*;
     use crate::suite::parse::typed;
 
-    fn without(text: &str, start: &str) -> String {
+    fn without(text: &str, key: &str) -> String {
         let source = Source::new("f".into(), "f".into(), text.into()).unwrap();
-        let mut mending = Mending::of(&source);
-        let place = source.around(text.find(start).unwrap());
-        assert!(mending.take(&place.entry.unwrap()));
-        assert_eq!(mending.text().len(), text.len());
-        mending.text().to_owned()
+        let mut recovery = Recovery::new(&source);
+        let enclosing = source.enclosing(text.find(key).unwrap());
+        assert!(recovery.remove(enclosing.entry.unwrap()));
+        assert_eq!(recovery.text().len(), text.len());
+        recovery.text().to_owned()
     }
 
     #[test]
-    fn an_entry_is_taken_out_and_the_others_stay() {
+    fn removing_a_block_entry_keeps_the_others() {
         let text =
             "a: 1\nb:\n  - c: 2\n    d: |\n      text\n\n    e: 3\n  - f: 4\ng:\n-\n  5\nh: 6\n";
-        let lines = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert_eq!(lines(&without(text, "d:")), "a: 1 b: - c: 2 e: 3 - f: 4 g: - 5 h: 6");
-        assert_eq!(lines(&without(text, "b:")), "a: 1 g: - 5 h: 6");
-        assert_eq!(lines(&without(text, "g:")), "a: 1 b: - c: 2 d: | text e: 3 - f: 4 h: 6");
-        assert_eq!(lines(&without(text, "h:")), "a: 1 b: - c: 2 d: | text e: 3 - f: 4 g: - 5");
+        let one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_eq!(one_line(&without(text, "d:")), "a: 1 b: - c: 2 e: 3 - f: 4 g: - 5 h: 6");
+        assert_eq!(one_line(&without(text, "b:")), "a: 1 g: - 5 h: 6");
+        assert_eq!(one_line(&without(text, "g:")), "a: 1 b: - c: 2 d: | text e: 3 - f: 4 h: 6");
+        assert_eq!(one_line(&without(text, "h:")), "a: 1 b: - c: 2 d: | text e: 3 - f: 4 g: - 5");
     }
 
     #[test]
-    fn an_entry_between_brackets_ends_at_its_comma_or_at_the_bracket() {
+    fn flow_entry_ends_at_its_comma_or_at_the_bracket() {
         let text = "a: {b: [1, 2], c: \"x, }\", d: it's, e: 'ü', f: 7}\n";
         assert_eq!(without(text, "b:").replace(' ', ""), "a:{c:\"x,}\",d:it's,e:'ü',f:7}\n");
         assert_eq!(without(text, "c:").replace(' ', ""), "a:{b:[1,2],d:it's,e:'ü',f:7}\n");
@@ -167,33 +154,32 @@ mod tests {
     }
 
     #[test]
-    fn what_follows_from_a_mistake_is_none_of_its_own() {
+    fn removal_affects_its_ancestors_but_not_its_siblings() {
         let text = "a:\n  b: {c: 1, d: 2}\ne: 3\n";
         let source = Source::new("f".into(), "f".into(), text.into()).unwrap();
-        let mut mending = Mending::of(&source);
-        let entry = |word: &str| source.around(text.find(word).unwrap()).entry;
-        assert_eq!(mending.kind(entry("a").as_ref()), Mistake::OfItsOwn);
-        assert!(mending.take(&entry("c").unwrap()));
-        assert!(!mending.take(&entry("c").unwrap()), "there is nothing left of it");
-        assert_eq!(mending.kind(entry("a").as_ref()), Mistake::FollowsFromAnother);
-        assert_eq!(mending.kind(entry("b").as_ref()), Mistake::FollowsFromAnother);
-        assert_eq!(mending.kind(entry("d").as_ref()), Mistake::OfItsOwn);
-        assert_eq!(mending.kind(entry("e").as_ref()), Mistake::OfItsOwn);
-        assert_eq!(mending.kind(None), Mistake::FollowsFromAnother);
+        let mut recovery = Recovery::new(&source);
+        let entry = |key: &str| source.enclosing(text.find(key).unwrap()).entry;
+        assert!(!recovery.has_removal_in(entry("a")));
+        assert!(recovery.remove(entry("c").unwrap()));
+        assert!(!recovery.remove(entry("c").unwrap()), "the entry is already removed");
+        assert!(recovery.has_removal_in(entry("a")));
+        assert!(recovery.has_removal_in(entry("b")));
+        assert!(!recovery.has_removal_in(entry("d")));
+        assert!(!recovery.has_removal_in(entry("e")));
+        assert!(recovery.has_removal_in(None));
     }
 
-    fn mistakes(text: String) -> usize {
+    fn count_problems(text: String) -> usize {
         let source = Source::new("f".into(), "f".into(), text).unwrap();
         typed::<BTreeMap<String, String>>(&source).unwrap_err().len()
     }
 
-    /// Who has more of them mends these first, and is then told of the next ones.
     #[test]
-    fn only_so_many_mistakes_are_looked_for() {
-        let wrong = |number: usize| (0..number).map(|n| format!("k{n}: []\n")).collect::<String>();
-        assert_eq!(mistakes(wrong(3)), 3);
-        assert_eq!(mistakes(wrong(2 * MOST_READINGS)), MOST_READINGS + 1);
-        let long = format!("long: {}\n", "a".repeat(MOST_BYTES / 4));
-        assert_eq!(mistakes(long + &wrong(20)), 4);
+    fn recovery_stops_at_its_limits() {
+        let invalid = |count: usize| (0..count).map(|n| format!("k{n}: []\n")).collect::<String>();
+        assert_eq!(count_problems(invalid(3)), 3);
+        assert_eq!(count_problems(invalid(2 * MAX_REMOVALS)), MAX_REMOVALS + 1);
+        let long = format!("long: {}\n", "a".repeat(MAX_REPARSED_BYTES / 4));
+        assert_eq!(count_problems(long + &invalid(20)), 4);
     }
 }

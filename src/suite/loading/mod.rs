@@ -6,7 +6,7 @@ pub(super) mod discover;
 mod documents;
 pub(super) mod load;
 mod lookalikes;
-pub(super) mod mend;
+mod mend;
 pub(crate) mod notation;
 pub(super) mod option_values;
 pub(crate) mod parse;

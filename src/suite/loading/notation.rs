@@ -11,16 +11,17 @@ pub(super) fn boolean(text: &str) -> Option<String> {
 }
 
 /// An integer in groups of three digits, such as `1_000`, without its separators.
-pub(super) fn ungrouped(text: &str) -> Option<String> {
+pub(super) fn without_digit_groups(text: &str) -> Option<String> {
     let (first, rest) = text.strip_prefix('-').unwrap_or(text).split_once('_')?;
     let is_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-    let starts = (1..=3).contains(&first.len()) && is_digits(first) && !first.starts_with('0');
+    let is_leading_group =
+        (1..=3).contains(&first.len()) && is_digits(first) && !first.starts_with('0');
     let is_grouped = rest.split('_').all(|part| part.len() == 3 && is_digits(part));
-    (starts && is_grouped).then(|| text.replace('_', ""))
+    (is_leading_group && is_grouped).then(|| text.replace('_', ""))
 }
 
 /// Milliseconds per unit, for a key such as `deadline_s` or `session.timeout.ms`.
-pub(super) fn unit_of(key: &str) -> Option<u64> {
+pub(super) fn unit_ms(key: &str) -> Option<u64> {
     match key.rsplit_once(['_', '.'])? {
         (_, "ms") => Some(1),
         (name, "s") if !name.ends_with("_per") => Some(1000),
@@ -29,9 +30,10 @@ pub(super) fn unit_of(key: &str) -> Option<u64> {
 }
 
 /// A duration as a whole number of units.
-pub(super) fn duration(text: &str, unit: Option<u64>) -> Option<String> {
-    let (unit, ms) = (unit?, text.parse::<Time>().ok()?.ms(None)?);
-    ms.is_multiple_of(unit).then(|| (ms / unit).to_string())
+pub(super) fn duration(text: &str, unit_ms: Option<u64>) -> Option<String> {
+    let unit_ms = unit_ms?;
+    let ms = text.parse::<Time>().ok()?.ms(None)?;
+    ms.is_multiple_of(unit_ms).then(|| (ms / unit_ms).to_string())
 }
 
 /// A version without its `v` prefix.

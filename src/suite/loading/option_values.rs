@@ -8,25 +8,23 @@ use crate::suite::library::Libraries;
 use crate::suite::options::ClientOptions;
 use crate::suite::{Loaded, options};
 
-type ByBroker = BTreeMap<BrokerKind, BTreeMap<String, String>>;
-type ByLibrary = BTreeMap<String, BTreeMap<String, Option<String>>>;
-
 /// Replaces each value that no known client accepts with an equivalent that one does.
 pub(crate) fn respell_options(loaded: &mut Loaded) {
     let libraries = &loaded.libraries;
-    for scenario in loaded.suites.iter_mut().flat_map(|read| &mut read.file.scenarios) {
+    for scenario in loaded.suites.iter_mut().flat_map(|suite| &mut suite.file.scenarios) {
         let scenario = &mut scenario.value;
-        for (name, spec) in &mut scenario.workers {
-            let spec = &mut spec.value;
-            worker(libraries, spec.role, &mut spec.options, &mut spec.client_options);
+        for (name, worker) in &mut scenario.workers {
+            let worker = &mut worker.value;
+            let role = worker.role;
+            respell_worker(libraries, role, &mut worker.options, &mut worker.client_options);
             for control in &mut scenario.controls {
-                if let Some(change) = control.value.change.workers.get_mut(name) {
-                    worker(libraries, spec.role, &mut change.options, &mut change.client_options);
-                }
+                let Some(change) = control.value.change.workers.get_mut(name) else { continue };
+                respell_worker(libraries, role, &mut change.options, &mut change.client_options);
             }
         }
         let topology = &mut scenario.topology;
-        let changes = scenario.controls.iter_mut().map(|own| &mut own.value.change.settings);
+        let controls = scenario.controls.iter_mut();
+        let changes = controls.map(|control| &mut control.value.change.settings);
         let settings = changes.chain([&mut topology.server, &mut topology.settings]);
         for value in settings.flat_map(BTreeMap::values_mut).flat_map(BTreeMap::values_mut) {
             if value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false") {
@@ -36,40 +34,45 @@ pub(crate) fn respell_options(loaded: &mut Loaded) {
     }
 }
 
-fn worker(libraries: &Libraries, role: Role, by_broker: &mut ByBroker, by_library: &mut ByLibrary) {
-    for (broker, given) in by_broker {
+fn respell_worker(
+    libraries: &Libraries,
+    role: Role,
+    options_by_broker: &mut BTreeMap<BrokerKind, BTreeMap<String, String>>,
+    options_by_library: &mut BTreeMap<String, BTreeMap<String, Option<String>>>,
+) {
+    for (broker, values) in options_by_broker {
         let clients = libraries.options(*broker).unwrap_or_default();
-        for (name, value) in given {
-            respell(&clients, *broker, role, name, value);
+        for (name, value) in values {
+            respell_value(&clients, *broker, role, name, value);
         }
     }
-    for (library, given) in by_library {
+    for (library, values) in options_by_library {
         let Some(library) = libraries.get(library) else { continue };
         let clients = library.told().unwrap_or_default();
-        for (name, value) in given {
+        for (name, value) in values {
             let Some(value) = value else { continue };
-            respell(&clients, library.broker, role, name, value);
+            respell_value(&clients, library.broker, role, name, value);
         }
     }
 }
 
-fn respell(
+fn respell_value(
     clients: &[&ClientOptions],
     broker: BrokerKind,
     role: Role,
     name: &str,
     value: &mut String,
 ) {
-    let own = options::own(name).map(|(values, _)| values);
+    let worker_values = options::own(name).map(|(values, _)| values);
     let is_accepted = |text: &str| {
-        let known = clients.iter().filter_map(|client| client.of(broker, role, name));
-        known.chain(own.as_ref()).any(|values| values.admit(text))
+        let client_values = clients.iter().filter_map(|client| client.of(broker, role, name));
+        client_values.chain(worker_values.as_ref()).any(|values| values.admit(text))
     };
     let spellings = [
         Some(value.clone()),
         Some(value.to_ascii_lowercase()),
         notation::boolean(value),
-        notation::duration(value, notation::unit_of(name)),
+        notation::duration(value, notation::unit_ms(name)),
     ];
     if let Some(accepted) = spellings.into_iter().flatten().find(|text| is_accepted(text)) {
         *value = accepted;

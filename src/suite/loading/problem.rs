@@ -1,6 +1,5 @@
-//! Problems of suite files, each with its place, a caret under the token, and what to do about it.
-//! A source, a byte range and two sentences come in; a located and rendered `Problem` comes out.
-//! It must never stop at the first one: whoever finds a problem adds it and goes on.
+//! Errors and warnings about input files, rendered like compiler diagnostics: the source line, a
+//! caret under the token, and a suggested fix. Also suggests corrections for misspelt words.
 
 use std::fmt;
 use std::ops::Range;
@@ -11,49 +10,47 @@ use serde::Serialize;
 use crate::suite::rule::{Rule, Severity};
 use crate::suite::source::is_unprintable;
 
-/// Something in a file or an expression that has to be changed before anything can run, or that
-/// should be where it is a warning.
+/// An error or a warning in a file or an expression. An error prevents the run.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Problem {
-    /// Path as it was given, or the name of the expression; empty where there is no text at all.
+    /// The path as given, or the name of the expression. Empty if there is no source text.
     pub file: String,
-    /// From 1; 0 where the problem is the file itself.
+    /// From 1. It is 0 for a problem with the whole file, as are `column` and `end`.
     pub line: usize,
-    /// In characters, from 1; 0 where the problem is the file itself.
+    /// In characters, from 1.
     pub column: usize,
-    /// The column behind the last character, on the same line; 0 where the problem is the file.
+    /// The column after the last character, on the same line.
     pub end: u32,
     pub rule: Rule,
     pub severity: Severity,
     pub message: String,
-    /// What to do about it, in one line.
+    /// The suggested fix, in one line.
     pub help: Box<str>,
-    /// What the contract says about it, where the rule comes from there.
+    /// Background, such as the clause of the delivery contract that the rule comes from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<Box<str>>,
-    /// Rule, message, place, source line with carets, and help, as shown to people; no final
-    /// newline.
+    /// The whole diagnostic as printed, without a final newline.
     #[serde(skip)]
     pub rendered: Box<str>,
 }
 
-/// Longer lines are not shown, only their place.
-const MAX_LINE: usize = 2_000;
-/// Characters of a message or a help at most.
-const MAX_MESSAGE: usize = 600;
-/// Known words that are listed, and characters of a word that could be meant for one of them.
-const MAX_KNOWN: usize = 30;
-const MAX_WORD: usize = 100;
+/// For a longer source line, only the position is shown.
+const MAX_LINE_BYTES: usize = 2_000;
+/// Applies to each message, help and note.
+const MAX_MESSAGE_CHARS: usize = 600;
+const MAX_LISTED_WORDS: usize = 30;
+/// A longer word gets no suggestion: its edit distance is expensive, and no known word is close.
+const MAX_WORD_BYTES: usize = 100;
 
-/// Problems of one scenario or file that are shown: nobody has written one with more by hand.
+/// The most problems that are reported for one scenario or file. No hand-written file has more.
 pub(in crate::suite) const MOST_PROBLEMS: usize = 1_000;
 
-/// What stands at the place of the first problem that is left out.
+/// The message that replaces the first problem beyond `MAX_PROBLEMS`.
 pub(in crate::suite) fn others() -> String {
     format!("more than {MOST_PROBLEMS} problems: the rest are omitted")
 }
 
-/// What a problem says: the message, and what stands below the source line.
+/// The message of a problem, and the help and note below its source line.
 #[derive(Debug, Clone, Default)]
 pub struct Words {
     message: String,
@@ -63,17 +60,15 @@ pub struct Words {
 }
 
 impl Words {
-    /// A message alone; the rule's own help stands below it.
     pub fn new(message: impl Into<String>) -> Self {
         Self { message: message.into(), ..Self::default() }
     }
 
-    /// With a help of its own, if there is one.
+    /// Replaces the rule's default help, unless it is `None`.
     pub fn help(self, help: impl Into<Option<String>>) -> Self {
         Self { help: help.into(), ..self }
     }
 
-    /// With what the contract says.
     pub fn note(self, note: impl Into<String>) -> Self {
         Self { note: Some(note.into()), ..self }
     }
@@ -87,8 +82,8 @@ impl Words {
         if self.is_warning { Severity::Warning } else { rule.severity() }
     }
 
-    /// Everything made visible, and the help of the rule where there is no other.
-    fn printable(self, rule: Rule) -> Self {
+    /// Applies the rule's default help, and makes every text printable.
+    fn finalize(self, rule: Rule) -> Self {
         Self {
             message: printable(&self.message),
             help: Some(printable(self.help.as_deref().unwrap_or(rule.help()))),
@@ -105,61 +100,67 @@ impl fmt::Display for Problem {
 }
 
 impl Problem {
-    /// A problem at a range of bytes of a text that has a name.
-    pub fn at(rule: Rule, file: &str, text: &str, range: Range<usize>, words: Words) -> Self {
-        Self::on_line(rule, file, text, &Lines::of(text), range, words)
+    /// A problem at a byte range of `text`, which is shown under the name `file`.
+    pub fn at(rule: Rule, file: &str, text: &str, range: Range<usize>, details: Words) -> Self {
+        Self::at_indexed(rule, file, text, &LineIndex::new(text), range, details)
     }
 
-    /// The same, of a text whose lines are known: a file can have many thousand problems.
-    pub(in crate::suite) fn on_line(
+    /// Like `at`, but reuses a line index, because a file can have thousands of problems.
+    pub(in crate::suite) fn at_indexed(
         rule: Rule,
         file: &str,
         text: &str,
-        lines: &Lines,
-        range: Range<usize>,
-        words: Words,
+        lines: &LineIndex,
+        mut range: Range<usize>,
+        details: Words,
     ) -> Self {
-        let words = words.printable(rule);
-        // What is missing at the end of a file is shown behind its last character.
-        let range = match text.trim_end_matches('\n').len() {
-            last if range.start >= text.len() => last..last,
-            _ => range,
-        };
-        let (line, own) = lines.around(range.start.min(text.len()));
-        let range = within(text, own.end, range);
-        let column = lines.characters(&text[own.start..range.start]) + 1;
-        let end = column + lines.characters(&text[range.clone()]);
+        let details = details.finalize(rule);
+        // A problem at the end of the file is shown after its last character.
+        if range.start >= text.len() {
+            let text_end = text.trim_end_matches('\n').len();
+            range = text_end..text_end;
+        }
+        let (line, line_range) = lines.line_at(range.start);
+        let range = clamp_to_line(text, line_range.end, range);
+        let column = lines.count_chars(&text[line_range.start..range.start]) + 1;
+        let end = column + lines.count_chars(&text[range.clone()]);
         let end = u32::try_from(end).unwrap_or(u32::MAX);
-        let group = title(rule, words.severity(rule), &words.message);
-        // Only the line itself is given to the renderer, which would look at all of a file.
-        let group = if own.len() > MAX_LINE {
-            group.element(Origin::path(file).line(line).char_column(column))
+        let title = title(rule, details.severity(rule), &details.message);
+        // The renderer gets only this line, because it would otherwise scan the whole file.
+        let group = if line_range.len() > MAX_LINE_BYTES {
+            title.element(Origin::path(file).line(line).char_column(column))
         } else {
-            let range = range.start - own.start..range.end - own.start;
-            let mark = AnnotationKind::Primary.span(range).label("");
-            let place = Snippet::source(&text[own]).line_start(line).path(file);
-            group.element(place.annotation(mark))
+            let range_in_line = range.start - line_range.start..range.end - line_range.start;
+            let carets = AnnotationKind::Primary.span(range_in_line).label("");
+            let snippet = Snippet::source(&text[line_range]).line_start(line).path(file);
+            title.element(snippet.annotation(carets))
         };
-        let rendered = render(group, &words);
-        Self { line, column, end, ..Self::made(rule, file, words, rendered) }
+        let rendered = render(group, &details);
+        Self { line, column, end, ..Self::without_position(rule, file, details, rendered) }
     }
 
-    /// A problem of a whole file, for example that it cannot be read.
-    pub fn of_file(rule: Rule, file: &str, words: Words) -> Self {
-        let words = words.printable(rule);
-        let message = &words.message;
+    /// A problem with a whole file, for example that it cannot be read.
+    pub fn of_file(rule: Rule, file: &str, details: Words) -> Self {
+        let details = details.finalize(rule);
+        let message = &details.message;
         let heading = if file.is_empty() { message.clone() } else { format!("{file}: {message}") };
-        let group = Group::with_title(title(rule, words.severity(rule), &heading));
-        let rendered = render(group, &words);
-        Self::made(rule, file, words, rendered)
+        let group = Group::with_title(title(rule, details.severity(rule), &heading));
+        let rendered = render(group, &details);
+        Self::without_position(rule, file, details, rendered)
     }
 
-    /// The same with one more note, for example where an alias brings it in.
+    /// A problem with a request, such as a command-line option, which has no source text.
+    pub fn of_request(rule: Rule, details: Words) -> Self {
+        Self::of_file(rule, "", details)
+    }
+
+    /// Appends a note to a problem that is already rendered.
     pub(in crate::suite) fn with_note(mut self, note: &str) -> Self {
         let note = printable(note);
-        // The renderer's own look: below the help, which every problem has.
-        let help = |line: &str| line.find("= help: ").filter(|at| line[..*at].trim().is_empty());
-        let indent = " ".repeat(self.rendered.lines().find_map(help).unwrap_or_default());
+        // Align the note with the help line, which every problem has.
+        let help_indent =
+            |line: &str| line.find("= help: ").filter(|start| line[..*start].trim().is_empty());
+        let indent = " ".repeat(self.rendered.lines().find_map(help_indent).unwrap_or_default());
         self.rendered = format!("{}\n{indent}= note: {note}", self.rendered).into();
         self.note = Some(match self.note {
             Some(earlier) => format!("{earlier}; {note}").into(),
@@ -168,36 +169,30 @@ impl Problem {
         self
     }
 
-    /// A problem of a request, which has no text to point at.
-    pub fn of_request(rule: Rule, words: Words) -> Self {
-        Self::of_file(rule, "", words)
-    }
-
-    fn made(rule: Rule, file: &str, words: Words, rendered: String) -> Self {
+    fn without_position(rule: Rule, file: &str, details: Words, rendered: String) -> Self {
         Self {
             file: file.to_owned(),
             line: 0,
             column: 0,
             end: 0,
             rule,
-            severity: words.severity(rule),
-            message: words.message,
-            help: words.help.unwrap_or_default().into(),
-            note: words.note.map(Into::into),
+            severity: details.severity(rule),
+            message: details.message,
+            help: details.help.unwrap_or_default().into(),
+            note: details.note.map(Into::into),
             rendered: rendered.into(),
         }
     }
 
-    /// Whether nothing can be run because of it.
     pub fn is_error(&self) -> bool {
         self.severity == Severity::Error
     }
 }
 
-/// The problems, if one of them is an error.
+/// Returns the warnings if there is no error.
 ///
 /// # Errors
-/// All of them, warnings too: whoever has to mend one wants to see the others.
+/// All problems, including the warnings, so that the user can fix them together.
 pub fn refuse_errors(problems: Vec<Problem>) -> Result<Vec<Problem>, Vec<Problem>> {
     if problems.iter().any(Problem::is_error) { Err(problems) } else { Ok(problems) }
 }
@@ -210,115 +205,108 @@ fn title(rule: Rule, severity: Severity, message: &str) -> Title<'_> {
     level.primary_title(message).id(rule.name())
 }
 
-/// Messages quote what was written; what cannot be printed is shown by its number, and of what is
-/// very long the beginning and the end.
+/// Messages quote user input, so this escapes unprintable characters and shortens a long text.
 fn printable(text: &str) -> String {
     let length = text.chars().count();
-    if length > MAX_MESSAGE {
-        let begin: String = text.chars().take(MAX_MESSAGE / 2).collect();
-        let end: String = text.chars().skip(length - MAX_MESSAGE / 4).collect();
-        return printable(&format!("{begin} … {end}"));
+    if length > MAX_MESSAGE_CHARS {
+        let head: String = text.chars().take(MAX_MESSAGE_CHARS / 2).collect();
+        let tail: String = text.chars().skip(length - MAX_MESSAGE_CHARS / 4).collect();
+        return printable(&format!("{head} … {tail}"));
     }
-    let show = |c: char| match is_unprintable(c) || matches!(c, '\n' | '\t') {
-        true => c.escape_default().to_string(),
-        false => c.to_string(),
+    let escape = |c: char| {
+        let needs_escape = is_unprintable(c) || matches!(c, '\n' | '\t');
+        if needs_escape { c.escape_default().to_string() } else { c.to_string() }
     };
-    text.chars().map(show).collect()
+    text.chars().map(escape).collect()
 }
 
-fn render<'a>(group: Group<'a>, words: &'a Words) -> String {
-    let mut group = group;
-    if let Some(help) = &words.help {
+fn render<'a>(mut group: Group<'a>, details: &'a Words) -> String {
+    if let Some(help) = &details.help {
         group = group.element(Level::HELP.message(help));
     }
-    if let Some(note) = &words.note {
+    if let Some(note) = &details.note {
         group = group.element(Level::NOTE.message(note));
     }
-    // Lines end with a blank where an empty label stands; goldens and editors dislike that.
+    // An empty label leaves a trailing space, which editors would strip from golden files.
     let rendered = Renderer::plain().render(&[group]);
     let rendered = rendered.lines().map(str::trim_end).collect::<Vec<_>>().join("\n");
-    // The renderer knows controls below a blank only; above them is one that terminals obey, too.
+    // The renderer replaces only control characters below U+0020, but terminals obey others too.
     rendered.replace(is_unprintable, "\u{FFFD}")
 }
 
-/// The range moved into the text, onto character boundaries, and not over the end of its line.
-fn within(text: &str, end_of_line: usize, range: Range<usize>) -> Range<usize> {
-    let floor = |at: usize| {
-        let mut at = at.min(text.len());
-        while !text.is_char_boundary(at) {
-            at -= 1;
-        }
-        at
-    };
-    let start = floor(range.start);
-    let end = floor(range.end.max(start)).min(end_of_line).max(start);
+/// Moves a range onto character boundaries within its line. An empty one gets the next character.
+fn clamp_to_line(text: &str, line_end: usize, range: Range<usize>) -> Range<usize> {
+    let start = text.floor_char_boundary(range.start);
+    let end = text.floor_char_boundary(range.end).min(line_end);
     if end > start {
         return start..end;
     }
-    let next = text[start..].chars().next().filter(|c| *c != '\n').map_or(0, char::len_utf8);
-    start..start + next
+    let next_char = text[start..].chars().next().filter(|c| *c != '\n');
+    start..start + next_char.map_or(0, char::len_utf8)
 }
 
-/// Where the lines of a text begin.
+/// The offsets at which the lines of a text start.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::suite) struct Lines {
+pub(in crate::suite) struct LineIndex {
     starts: Vec<usize>,
-    length: usize,
+    text_length: usize,
     is_ascii: bool,
 }
 
-impl Lines {
-    pub(in crate::suite) fn of(text: &str) -> Self {
-        let newlines = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
-        let starts = [0].into_iter().chain(newlines.map(|(at, _)| at + 1)).collect();
-        Self { starts, length: text.len(), is_ascii: text.is_ascii() }
+impl LineIndex {
+    pub(in crate::suite) fn new(text: &str) -> Self {
+        let mut starts = vec![0];
+        starts.extend(text.match_indices('\n').map(|(newline, _)| newline + 1));
+        Self { starts, text_length: text.len(), is_ascii: text.is_ascii() }
     }
 
-    /// Number (from 1) and bytes, without its end, of the line around a byte.
-    pub(in crate::suite) fn around(&self, at: usize) -> (usize, Range<usize>) {
-        let number = self.starts.partition_point(|start| *start <= at);
+    /// The number, from 1, and the range, without its newline, of the line at an offset.
+    pub(in crate::suite) fn line_at(&self, offset: usize) -> (usize, Range<usize>) {
+        let number = self.starts.partition_point(|start| *start <= offset);
         let start = self.starts.get(number.saturating_sub(1)).copied().unwrap_or_default();
-        let end = self.starts.get(number).map_or(self.length, |next| next - 1);
+        let end = self.starts.get(number).map_or(self.text_length, |next| next - 1);
         (number, start..end)
     }
 
-    fn characters(&self, part: &str) -> usize {
+    fn count_chars(&self, part: &str) -> usize {
         if self.is_ascii { part.len() } else { part.chars().count() }
     }
 }
 
 /// The known word that was probably meant.
 pub fn near<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let lower = word.to_lowercase().replace('_', "-");
-    // Distances of long texts are expensive, and near to nothing.
-    let candidates = known.into_iter().filter(|_| word.len() <= MAX_WORD);
-    let distances = candidates.map(|candidate| {
-        let plain = candidate.to_lowercase().replace('_', "-");
-        (strsim::damerau_levenshtein(&lower, &plain), candidate)
+    if word.len() > MAX_WORD_BYTES {
+        return None;
+    }
+    let normalize = |text: &str| text.to_lowercase().replace('_', "-");
+    let word = normalize(word);
+    let matches = known.into_iter().filter_map(|candidate| {
+        let distance = strsim::damerau_levenshtein(&word, &normalize(candidate));
+        let is_close = distance * 3 <= candidate.chars().count().max(3);
+        is_close.then_some((distance, candidate))
     });
-    let near = distances.filter(|(distance, one)| *distance * 3 <= one.chars().count().max(3));
-    near.min().map(|(_, candidate)| candidate)
+    matches.min().map(|(_, candidate)| candidate)
 }
 
-/// Whether a word is a known one with a slip of the finger or two. Names of one family, which end
-/// in other words, are not.
+/// Whether a word is one or two edits away from a known word. Related names that only share a
+/// prefix are not typos.
 pub fn is_slip<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> bool {
-    let mut known = known.into_iter().filter(|_| word.len() <= MAX_WORD);
-    known.any(|one| matches!(strsim::damerau_levenshtein(word, one), 1..=2))
+    let is_close = |candidate: &str| matches!(strsim::damerau_levenshtein(word, candidate), 1..=2);
+    word.len() <= MAX_WORD_BYTES && known.into_iter().any(is_close)
 }
 
-/// "did you mean" for a word that is near a known one, else the list of the known ones.
+/// A help text for an unknown word: "did you mean", or else the list of known words.
 pub fn suggest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<String> {
     let known: Vec<&str> = known.into_iter().collect();
-    match (near(word, known.iter().copied()), known.is_empty()) {
-        (Some(candidate), _) => Some(format!("did you mean `{candidate}`?")),
-        (None, false) => {
-            let rest = if known.len() > MAX_KNOWN { ", …" } else { "" };
-            let known = &known[..known.len().min(MAX_KNOWN)];
-            Some(format!("expected one of: {}{rest}", known.join(", ")))
-        }
-        (None, true) => None,
+    if known.is_empty() {
+        return None;
     }
+    if let Some(candidate) = near(word, known.iter().copied()) {
+        return Some(format!("did you mean `{candidate}`?"));
+    }
+    let listed = &known[..known.len().min(MAX_LISTED_WORDS)];
+    let ellipsis = if known.len() > MAX_LISTED_WORDS { ", …" } else { "" };
+    Some(format!("expected one of: {}{ellipsis}", listed.join(", ")))
 }
 
 #[cfg(test)]
@@ -326,7 +314,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_near_word_is_suggested_and_a_far_one_lists_all() {
+    fn suggests_a_close_word_or_lists_all() {
         let known = ["effects", "deliveries"];
         assert_eq!(suggest("efects", known).as_deref(), Some("did you mean `effects`?"));
         assert_eq!(
@@ -337,14 +325,14 @@ mod tests {
     }
 
     #[test]
-    fn ranges_outside_of_the_text_or_inside_a_character_do_no_harm() {
+    fn invalid_ranges_and_long_lines_are_rendered() {
         let text = "a: ü\nb";
         for range in [0..1, 3..4, 4..5, 6..7, 99..120, 5..5] {
             let problem = Problem::at(Rule::BadName, "f", text, range, Words::new("m"));
             assert!(problem.rendered.contains("error[bad-name]: m"), "{}", problem.rendered);
         }
-        let far = format!("{}x", "long ".repeat(1000));
-        let problem = Problem::at(Rule::BadName, "f", &far, 5000..5001, Words::new(&far));
+        let long = format!("{}x", "long ".repeat(1000));
+        let problem = Problem::at(Rule::BadName, "f", &long, 5000..5001, Words::new(&long));
         assert!(problem.rendered.contains("--> f:1:5001"), "{problem}");
         assert!(problem.rendered.len() < 1000 && problem.message.ends_with("long x"), "{problem}");
         let problem = Problem::at(Rule::BadName, "f", text, 6..7, Words::new("m"));

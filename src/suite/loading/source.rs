@@ -1,5 +1,5 @@
-//! One YAML text with the place of every key and value in it, found by route.
-//! Text comes in; a tree of spans comes out, in which `Route`s lead to byte ranges.
+//! A YAML file as an untyped tree that keeps the position of every key and value. Validation uses
+//! it to report a problem at a path such as `scenarios[0].id`.
 
 mod around;
 mod normalize;
@@ -12,25 +12,25 @@ use std::ops::Range;
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
 
-use crate::suite::compose::Composed;
+use crate::suite::compose::MappedText;
 use crate::suite::parse;
 use crate::suite::problem::{MOST_PROBLEMS, Problem, Words};
 use crate::suite::rule::Rule;
 
-pub(in crate::suite) use around::{Around, Entry, Lacking};
+pub(in crate::suite) use around::{Enclosing, Entry, IncompleteMapping};
 
-/// A file's text and where everything stands in it.
+/// The text of a YAML file, with the position of every key and value.
 #[derive(Debug, Clone)]
 pub struct Source {
-    /// As the user gave it: what problems show.
+    /// The path that problems show, as the user gave it.
     pub display: String,
-    /// Below the folder that was given, with `/`: what the suite hash covers.
+    /// The name in the suite hash: the path below the given directory, separated by `/`.
     pub relative: String,
     pub text: String,
-    /// What was parsed: the text itself, or what it stands for.
-    composed: Composed,
+    /// The text that was parsed. All ranges in `tree` refer to it.
+    mapped: MappedText,
     tree: Node,
-    /// Whether the tree has spellings or defaults that the composed text lacks.
+    /// Whether the tree has spellings or defaults that the parsed text lacks.
     is_rewritten: bool,
     /// A built-in file that is used with the user's pins, and that the user cannot edit.
     pub(crate) is_built_in: bool,
@@ -38,10 +38,10 @@ pub struct Source {
 
 #[derive(Debug, Clone)]
 struct Node {
-    /// Where it is defined, in the composed text.
+    /// The range of its definition.
     span: Range<usize>,
-    /// Where an alias or a merge key brings it in.
-    used: Option<usize>,
+    /// The position of the alias or merge key that refers to the definition.
+    alias_offset: Option<usize>,
     shape: Shape,
     /// The scalar differs from the text at `span`.
     is_respelled: bool,
@@ -56,136 +56,132 @@ enum Shape {
     Scalar(String),
 }
 
-/// The way to a node: keys and positions from the root of the document.
+/// The keys and list indexes that lead from the root of a document to a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Route(Vec<Step>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Step {
+    /// The value under a key.
     Key(String),
     Item(usize),
-    /// The key itself, not what it holds; always last.
+    /// The key itself. Always the last step.
     Name(String),
 }
 
 impl Route {
-    /// What the key holds.
+    /// The path of the value under a key.
     pub fn key(&self, key: &str) -> Self {
-        self.with(Step::Key(key.to_owned()))
+        self.join(Step::Key(key.to_owned()))
     }
 
-    /// The n-th of a list, from 0.
+    /// The path of a list item, counted from 0.
     pub fn item(&self, index: usize) -> Self {
-        self.with(Step::Item(index))
+        self.join(Step::Item(index))
     }
 
-    /// The key itself.
+    /// The path of a key itself, instead of its value.
     pub fn name(&self, key: &str) -> Self {
-        self.with(Step::Name(key.to_owned()))
+        self.join(Step::Name(key.to_owned()))
     }
 
-    fn with(&self, step: Step) -> Self {
+    fn join(&self, step: Step) -> Self {
         let mut steps = self.0.clone();
         steps.push(step);
         Self(steps)
     }
 }
 
+/// One step of the path that a visitor receives.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum At<'a> {
+    Key(&'a str),
+    Item(usize),
+    /// A scalar value. Always the last step.
+    Word(&'a str),
+}
+
 impl Source {
-    /// Reads the text into a tree.
+    /// Parses a text without expanding it.
     ///
     /// # Errors
-    /// A located problem when it is no YAML, has a key twice, or expands beyond the budget.
+    /// If the text is invalid YAML, has a duplicate key, or exceeds the parser's limits.
     pub fn new(display: String, relative: String, text: String) -> Result<Self, Problem> {
-        let composed = Composed::plain(&display, &text);
-        Self::of(composed, display, relative, text)
+        let mapped = MappedText::unchanged(&display, &text);
+        Self::from_mapped(mapped, display, relative, text)
     }
 
-    /// Reads what a text stands for into a tree.
-    pub(in crate::suite) fn of(
-        composed: Composed,
+    /// Parses `mapped`, which was derived from the file's `text`.
+    pub(in crate::suite) fn from_mapped(
+        mapped: MappedText,
         display: String,
         relative: String,
         text: String,
     ) -> Result<Self, Problem> {
-        match serde_saphyr::from_str_with_options::<Node>(composed.text(), parse::options()) {
-            Ok(tree) => Ok(Self {
-                display,
-                relative,
-                text,
-                composed,
-                tree,
-                is_rewritten: false,
-                is_built_in: false,
-            }),
-            Err(error) => Err(parse::problem(&composed, &error)),
-        }
+        let tree = serde_saphyr::from_str_with_options::<Node>(mapped.text(), parse::options())
+            .map_err(|error| parse::to_problem(&mapped, &error))?;
+        Ok(Self { display, relative, text, mapped, tree, is_rewritten: false, is_built_in: false })
     }
 
-    /// What is parsed.
-    pub(in crate::suite) fn composed(&self) -> &Composed {
-        &self.composed
+    pub(in crate::suite) fn mapped(&self) -> &MappedText {
+        &self.mapped
     }
 
-    /// The text with its fragments and variables filled in: what was parsed.
+    /// The text that was parsed, with includes and variables expanded.
     pub fn filled(&self) -> &str {
-        self.composed.text()
+        self.mapped.text()
     }
 
-    /// A problem at the end of a route.
-    pub fn problem(&self, rule: Rule, route: &Route, message: impl Into<String>) -> Problem {
-        self.said(rule, route, Words::new(message))
+    pub fn problem(&self, rule: Rule, path: &Route, message: impl Into<String>) -> Problem {
+        self.said(rule, path, Words::new(message))
     }
 
-    /// A problem at the end of a route, with what to do about it.
     pub fn problem_with_help(
         &self,
         rule: Rule,
-        route: &Route,
+        path: &Route,
         message: impl Into<String>,
         help: Option<String>,
     ) -> Problem {
-        self.said(rule, route, Words::new(message).help(help))
+        self.said(rule, path, Words::new(message).help(help))
     }
 
-    /// A problem at the end of a route, in whatever words.
-    pub(crate) fn said(&self, rule: Rule, route: &Route, words: Words) -> Problem {
-        let (range, used) = self.locate(route);
-        let problem = self.composed.problem(rule, range, used, words);
-        match self.default_note(route) {
+    pub(crate) fn said(&self, rule: Rule, path: &Route, details: Words) -> Problem {
+        let (range, alias_offset) = self.locate(path);
+        let problem = self.mapped.problem(rule, range, alias_offset, details);
+        match self.default_note(path) {
             Some(note) => problem.with_note(&note),
             None => problem,
         }
     }
 
-    /// File and line of the end of a route.
-    pub(crate) fn place(&self, route: &Route) -> String {
-        self.composed.line(self.locate(route).0.start)
+    /// The `file:line` of a path.
+    pub(crate) fn place(&self, path: &Route) -> String {
+        self.mapped.file_and_line(self.locate(path).0.start).unwrap_or_default()
     }
 
-    /// A problem for each text, key or value, with a character that no reader would see.
+    /// A problem for each key or value with an unprintable character, up to `MAX_PROBLEMS`.
     pub(crate) fn unprintable(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
-        self.tree.texts(&mut |text, place| {
-            // A file with so many is no text, and nobody reads on.
+        self.tree.visit_strings(&mut |text, range| {
             if problems.len() >= MOST_PROBLEMS {
                 return;
             }
             if let Some(character) = text.chars().find(|c| is_unprintable(*c)) {
-                let shown = character.escape_unicode();
-                let words = Words::new(format!("unprintable character {shown}"));
-                let place = token(self.composed.text(), place);
-                problems.push(self.composed.problem(Rule::Unprintable, place, None, words));
+                let escaped = character.escape_unicode();
+                let details = Words::new(format!("unprintable character {escaped}"));
+                let range = trim_range(self.mapped.text(), range);
+                problems.push(self.mapped.problem(Rule::Unprintable, range, None, details));
             }
         });
         problems
     }
 
-    /// The scalar at the end of a route, as it is written.
-    pub fn scalar(&self, route: &Route) -> Option<&str> {
+    /// The scalar at a path.
+    pub fn scalar(&self, path: &Route) -> Option<&str> {
         let mut node = &self.tree;
-        for step in &route.0 {
-            node = node.step(step)?.1;
+        for step in &path.0 {
+            node = node.child(step)?.1;
         }
         match &node.shape {
             Shape::Scalar(text) => Some(text),
@@ -193,108 +189,93 @@ impl Source {
         }
     }
 
-    /// The token at the end of a route: a scalar itself, of anything larger its key, and of what is
-    /// not there the nearest thing around it.
-    fn locate(&self, route: &Route) -> (Range<usize>, Option<usize>) {
-        let text = self.composed.text();
+    /// Visits every key and scalar with its path, which ends in that key or scalar, and its range
+    /// in the expanded text. The range of a key includes its value.
+    pub fn visit<'a>(&'a self, visit: &mut impl FnMut(&[At<'a>], Range<usize>)) {
+        self.tree.visit(&mut Vec::new(), visit);
+    }
+
+    /// The token to underline for a path, and the offset of an alias that refers to it. A
+    /// collection is shown at its key, and a missing node at its nearest ancestor.
+    fn locate(&self, path: &Route) -> (Range<usize>, Option<usize>) {
+        let text = self.mapped.text();
         let mut node = &self.tree;
-        let mut nearest = (node.first_token(text), node.used);
-        for step in &route.0 {
-            let Some((key, next)) = node.step(step) else { return nearest };
-            match (step, key, &next.shape) {
-                (Step::Name(_), Some(key), _) => return (span(key.defined), used(key)),
-                (_, _, Shape::Scalar(_)) => nearest = (token(text, next.span.clone()), next.used),
-                (_, Some(key), _) => nearest = (span(key.defined), used(key)),
-                (_, None, _) => nearest = (next.first_token(text), next.used),
-            }
-            node = next;
+        let mut nearest = (node.first_token(text), node.alias_offset);
+        for step in &path.0 {
+            let Some((key, child)) = node.child(step) else { return nearest };
+            nearest = match (step, key, &child.shape) {
+                (Step::Name(_), Some(key), _) => return (span(key.defined), alias_offset(key)),
+                (_, _, Shape::Scalar(_)) | (_, None, _) => {
+                    (child.first_token(text), child.alias_offset)
+                }
+                (_, Some(key), _) => (span(key.defined), alias_offset(key)),
+            };
+            node = child;
         }
         nearest
     }
 }
 
-/// A step of the way from the root of a document to a thing in it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum At<'a> {
-    Key(&'a str),
-    Item(usize),
-    /// What stands there as a value; always last.
-    Word(&'a str),
-}
-
-impl Source {
-    /// Visits every key and every scalar with the way that leads to it (and ends with it), and with
-    /// the bytes of the filled text from its beginning to the end of what stands behind it.
-    pub fn visit<'a>(&'a self, visit: &mut impl FnMut(&[At<'a>], Range<usize>)) {
-        self.tree.visit(&mut Vec::new(), visit);
-    }
-}
-
 impl Node {
-    /// Where the last thing in it ends: the span of a block ends at its beginning.
+    /// The end of its last descendant. The span of a block collection covers only its start.
     fn end(&self) -> usize {
-        let below = match &self.shape {
+        let children_end = match &self.shape {
             Shape::Map(entries) => entries.iter().map(|(_, node)| node.end()).max(),
             Shape::List(items) => items.iter().map(Node::end).max(),
             Shape::Scalar(_) => None,
         };
-        below.unwrap_or_default().max(self.span.end)
+        children_end.unwrap_or_default().max(self.span.end)
     }
 
-    fn visit<'a>(&'a self, way: &mut Vec<At<'a>>, visit: &mut impl FnMut(&[At<'a>], Range<usize>)) {
+    fn visit<'a>(
+        &'a self,
+        path: &mut Vec<At<'a>>,
+        visit: &mut impl FnMut(&[At<'a>], Range<usize>),
+    ) {
         match &self.shape {
             Shape::Map(entries) => {
                 for (key, node) in entries.iter().filter(|(_, node)| !node.is_default) {
-                    way.push(At::Key(&key.value));
-                    let key = span(key.defined);
-                    visit(way, key.start..node.end().max(key.end));
-                    node.visit(way, visit);
-                    way.pop();
+                    path.push(At::Key(&key.value));
+                    let key_range = span(key.defined);
+                    visit(path, key_range.start..node.end().max(key_range.end));
+                    node.visit(path, visit);
+                    path.pop();
                 }
             }
             Shape::List(items) => {
                 for (index, node) in items.iter().enumerate() {
-                    way.push(At::Item(index));
-                    node.visit(way, visit);
-                    way.pop();
+                    path.push(At::Item(index));
+                    node.visit(path, visit);
+                    path.pop();
                 }
             }
             Shape::Scalar(text) => {
-                way.push(At::Word(text));
-                visit(way, self.span.clone());
-                way.pop();
+                path.push(At::Word(text));
+                visit(path, self.span.clone());
+                path.pop();
             }
         }
     }
-}
 
-/// Control characters, and those that turn the direction of writing: they make a terminal or a
-/// reviewer see something else than what is there.
-pub(in crate::suite) fn is_unprintable(c: char) -> bool {
-    let is_layout = matches!(c, '\n' | '\t');
-    let turns = matches!(c, '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}');
-    turns || c.is_control() && !is_layout
-}
-
-impl Node {
-    fn texts(&self, visit: &mut impl FnMut(&str, Range<usize>)) {
+    fn visit_strings(&self, visit: &mut impl FnMut(&str, Range<usize>)) {
         match &self.shape {
             Shape::Map(entries) => {
                 for (key, node) in entries {
                     visit(&key.value, span(key.defined));
-                    node.texts(visit);
+                    node.visit_strings(visit);
                 }
             }
-            Shape::List(items) => items.iter().for_each(|item| item.texts(visit)),
+            Shape::List(items) => items.iter().for_each(|item| item.visit_strings(visit)),
             Shape::Scalar(text) => visit(text, self.span.clone()),
         }
     }
 
-    fn step(&self, step: &Step) -> Option<(Option<&Spanned<String>>, &Node)> {
+    /// The node that a step leads to, with its key if this node is a mapping.
+    fn child(&self, step: &Step) -> Option<(Option<&Spanned<String>>, &Node)> {
         match (&self.shape, step) {
-            (Shape::Map(entries), Step::Key(key) | Step::Name(key)) => {
-                let (found, node) = entries.iter().find(|(name, _)| name.value == *key)?;
-                Some((Some(found), node))
+            (Shape::Map(entries), Step::Key(name) | Step::Name(name)) => {
+                let (key, node) = entries.iter().find(|(key, _)| key.value == *name)?;
+                Some((Some(key), node))
             }
             (Shape::List(items), Step::Item(index)) => Some((None, items.get(*index)?)),
             _ => None,
@@ -309,25 +290,32 @@ impl Node {
             Shape::List(items) => {
                 items.first().map_or(self.span.clone(), |item| item.first_token(text))
             }
-            Shape::Scalar(_) => token(text, self.span.clone()),
+            Shape::Scalar(_) => trim_range(text, self.span.clone()),
         }
     }
 }
 
-/// Bytes of a location; a text that is read from memory always has them.
+/// Control characters and bidirectional overrides can disguise a text in a terminal or a review.
+pub(in crate::suite) fn is_unprintable(c: char) -> bool {
+    let is_layout = matches!(c, '\n' | '\t');
+    let changes_direction = matches!(c, '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}');
+    changes_direction || c.is_control() && !is_layout
+}
+
+/// The byte range of a location. Nodes that were parsed from a string always have one.
 pub(in crate::suite) fn span(location: serde_saphyr::Location) -> Range<usize> {
     let bytes = |n: Option<u64>| n.and_then(|n| usize::try_from(n).ok()).unwrap_or_default();
     let start = bytes(location.span().byte_offset());
     start..start + bytes(location.span().byte_len())
 }
 
-/// Where an alias or a merge key stands that brings this in.
-fn used<T>(spanned: &Spanned<T>) -> Option<usize> {
+/// The position of the alias or merge key through which a value was reached.
+fn alias_offset<T>(spanned: &Spanned<T>) -> Option<usize> {
     (spanned.referenced != spanned.defined).then(|| span(spanned.referenced).start)
 }
 
-/// The range without white space at its end; block texts otherwise reach into the next line.
-fn token(text: &str, range: Range<usize>) -> Range<usize> {
+/// Removes trailing whitespace, because a block scalar's range reaches into the next line.
+fn trim_range(text: &str, range: Range<usize>) -> Range<usize> {
     match text.get(range.clone()) {
         Some(part) => range.start..range.start + part.trim_end().len(),
         None => range,
@@ -337,10 +325,9 @@ fn token(text: &str, range: Range<usize>) -> Range<usize> {
 impl<'de> Deserialize<'de> for Node {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let spanned = Spanned::<Shape>::deserialize(deserializer)?;
-        let used = used(&spanned);
         Ok(Self {
             span: span(spanned.defined),
-            used,
+            alias_offset: alias_offset(&spanned),
             shape: spanned.value,
             is_respelled: false,
             is_default: false,
@@ -420,33 +407,33 @@ mod tests {
     const TEXT: &str = "kind: suite\nlist:\n  - id: ä-1\n    flow: {kill: {worker: \"c\", n: 7}}\n\
                         empty: []\n";
 
-    fn at(route: &Route) -> &'static str {
+    fn token_at(path: &Route) -> &'static str {
         let source = Source::new("f".into(), "f".into(), TEXT.into()).unwrap();
-        &TEXT[source.locate(route).0]
+        &TEXT[source.locate(path).0]
     }
 
     #[test]
-    fn routes_lead_to_tokens() {
+    fn paths_lead_to_tokens() {
         let root = Route::default();
         let item = root.key("list").item(0);
-        assert_eq!(at(&root.key("kind")), "suite");
-        assert_eq!(at(&root.name("kind")), "kind");
-        assert_eq!(at(&item.key("id")), "ä-1");
-        assert_eq!(at(&item.key("flow").key("kill").key("worker")), "\"c\"");
-        assert_eq!(at(&item.key("flow").key("kill").key("n")), "7");
-        assert_eq!(at(&item.key("flow").key("kill")), "kill");
+        assert_eq!(token_at(&root.key("kind")), "suite");
+        assert_eq!(token_at(&root.name("kind")), "kind");
+        assert_eq!(token_at(&item.key("id")), "ä-1");
+        assert_eq!(token_at(&item.key("flow").key("kill").key("worker")), "\"c\"");
+        assert_eq!(token_at(&item.key("flow").key("kill").key("n")), "7");
+        assert_eq!(token_at(&item.key("flow").key("kill")), "kill");
     }
 
     #[test]
-    fn what_is_not_there_is_shown_at_what_is_around_it() {
+    fn missing_node_is_shown_at_its_nearest_ancestor() {
         let root = Route::default();
-        assert_eq!(at(&root.key("nothing").key("at all")), "kind");
-        assert_eq!(at(&root.key("list").item(7)), "list");
-        assert_eq!(at(&root.key("list").item(0)), "id");
+        assert_eq!(token_at(&root.key("nothing").key("at all")), "kind");
+        assert_eq!(token_at(&root.key("list").item(7)), "list");
+        assert_eq!(token_at(&root.key("list").item(0)), "id");
     }
 
     #[test]
-    fn a_key_that_stands_twice_is_a_located_problem() {
+    fn duplicate_key_is_reported_with_its_position() {
         let problem = Source::new("f".into(), "f".into(), "a: 1\na: 2\n".into()).unwrap_err();
         assert_eq!((problem.line, problem.column), (2, 1), "{problem}");
     }

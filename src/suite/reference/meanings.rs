@@ -1,8 +1,7 @@
-//! What the words mean that no Rust type lists: clauses, capabilities, patterns.
-//! It takes nothing and gives one sentence a word, for the schema and for `ackproof explain`.
-//! It must never know a word that `vocabulary` does not list, nor leave one of them out.
+//! One-sentence descriptions of clauses, capabilities and patterns, for the schemas and `ackproof
+//! explain`. These have no Rust type to carry doc comments. Each list must match `vocabulary`.
 
-/// Clauses of the delivery contract, as sentences.
+/// The clauses of the delivery contract.
 pub const CLAUSES: &[(&str, &str)] = &[
     ("PRD-1", "A send call that has returned guarantees only that the client queued the message."),
     ("PRD-2", "After a send timeout or lost producer ACK, the outcome is unknown, not failed."),
@@ -109,7 +108,7 @@ pub const CLAUSES: &[(&str, &str)] = &[
     ("SNP-3", "A daily reconciliation detects and corrects drift."),
 ];
 
-/// What a client can do or lacks, as sentences.
+/// The capabilities that a client can declare.
 pub const CAPABILITIES: &[(&str, &str)] = &[
     ("ack_receipt", "The client receives a broker response that confirms each ACK."),
     ("ack_timeout", "The client requests redelivery of messages not acknowledged in time."),
@@ -159,7 +158,7 @@ pub const CAPABILITIES: &[(&str, &str)] = &[
     ("streamed_workload", "The producer takes its workload in chunks, and can be paced."),
 ];
 
-/// Patterns of the reference workers, as sentences (`docs/worker-protocol.md` has the steps).
+/// The patterns of the reference workers. `docs/worker-protocol.md` has their steps.
 pub const PATTERNS: &[(&str, &str)] = &[
     ("inbox", "Commits the effect and the inbox row in one transaction, then acknowledges."),
     ("inbox-before", "Faulty: commits the inbox row before the effect."),
@@ -230,16 +229,15 @@ mod tests {
     use super::*;
     use crate::suite::vocabulary;
 
-    fn words<T>(table: &[(&'static str, T)]) -> Vec<&'static str> {
-        table.iter().map(|(word, _)| *word).collect()
+    fn names<T>(table: &[(&'static str, T)]) -> Vec<&'static str> {
+        table.iter().map(|(name, _)| *name).collect()
     }
 
-    /// A new word needs its line here, and a word that is gone must not be explained.
     #[test]
-    fn every_word_has_its_sentence_and_no_other_has_one() {
-        assert_eq!(words(CLAUSES), vocabulary::CLAUSES);
-        assert_eq!(words(CAPABILITIES), words(vocabulary::CAPABILITIES));
-        let patterns: Vec<&str> = vocabulary::patterns().map(|(word, _)| word).collect();
-        assert_eq!(words(PATTERNS), patterns);
+    fn descriptions_match_the_vocabulary() {
+        assert_eq!(names(CLAUSES), vocabulary::CLAUSES);
+        assert_eq!(names(CAPABILITIES), names(vocabulary::CAPABILITIES));
+        let patterns: Vec<&str> = vocabulary::patterns().map(|(name, _)| name).collect();
+        assert_eq!(names(PATTERNS), patterns);
     }
 }

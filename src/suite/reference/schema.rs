@@ -1,6 +1,5 @@
-//! JSON Schemas of the YAML files, for editors and other programs, derived from the Spec types.
-//! A kind of file comes in; its schema (draft 2020-12), with all doc comments, comes out.
-//! It must never hold a text or a rule of its own: what is not in the types is not in the schema.
+//! Derives the JSON Schemas (draft 2020-12) of the YAML files from their Rust types, for editors
+//! and other tools. Descriptions and rules belong on those types, so that the two cannot disagree.
 
 use std::borrow::Cow;
 use std::marker::PhantomData;
@@ -12,16 +11,16 @@ use crate::checks::{AlwaysOn, CheckSpec};
 use crate::names::ID_PATTERN;
 use crate::suite::compose::FragmentsFile;
 use crate::suite::deviations::DeviationsFile;
-use crate::suite::loading::defaults::OPTIONAL;
+use crate::suite::loading::defaults::DEFAULTED_KEYS;
 use crate::suite::manifest::Manifest;
 use crate::suite::meanings::{CAPABILITIES, CLAUSES, PATTERNS};
 use crate::suite::model::SuiteFile;
 use crate::suite::pins::{PinsFile, ProfileFile};
 
-/// Regular expression of an address, for schemas; `vocabulary::is_url` is the rule.
+/// For schemas only. Validation uses `vocabulary::is_url`.
 pub(crate) const URL_PATTERN: &str = r"^https?://\S+$";
 
-/// What a YAML file can be, as its key `kind` says.
+/// The type of a YAML file, as given by its key `kind`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileKind {
     Suite,
@@ -33,11 +32,10 @@ pub enum FileKind {
 }
 
 impl FileKind {
-    /// All of them.
     pub const ALL: [Self; 6] =
         [Self::Suite, Self::Fragments, Self::Pins, Self::Profile, Self::Deviations, Self::Worker];
 
-    /// What stands behind `kind:`.
+    /// The value of `kind`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Suite => "suite",
@@ -50,17 +48,18 @@ impl FileKind {
     }
 }
 
-/// The schema of a kind of file, as it is written: variables may stand for values.
+/// The schema of a file as it is written. In a suite, a variable may replace any value.
 pub fn schema(kind: FileKind) -> Value {
     let mut schema = filled(kind);
     schema["title"] = json!(format!("ackproof {}", kind.name()));
     if kind == FileKind::Suite {
-        schema["$defs"].as_object_mut().into_iter().flat_map(Map::values_mut).for_each(variables);
+        let definitions = schema["$defs"].as_object_mut().into_iter().flat_map(Map::values_mut);
+        definitions.for_each(allow_variables);
     }
     schema
 }
 
-/// The schema of a kind of file once variables are filled in.
+/// The schema of a file after its variables are expanded.
 pub fn filled(kind: FileKind) -> Value {
     match kind {
         FileKind::Suite => with_defaults(schema_of::<SuiteFile>()),
@@ -74,7 +73,7 @@ pub fn filled(kind: FileKind) -> Value {
 
 /// Makes the keys optional that the loader fills in.
 fn with_defaults(mut schema: Value) -> Value {
-    for (name, keys) in OPTIONAL {
+    for (name, keys) in DEFAULTED_KEYS {
         let required = schema.pointer_mut(&format!("/$defs/{name}/required"));
         if let Some(Value::Array(required)) = required {
             required.retain(|key| !keys.contains(&key.as_str().unwrap_or_default()));
@@ -83,34 +82,48 @@ fn with_defaults(mut schema: Value) -> Value {
     schema
 }
 
-/// What stands in a value that has a variable in it.
-const VARIABLE: &str = "\\$\\{[^}]*\\}";
+/// Follows a `$ref`. Returns the definition's name, if there is one, and its schema.
+pub(in crate::suite) fn resolve_ref<'a>(
+    root: &'a Value,
+    schema: &'a Value,
+) -> (Option<&'a str>, &'a Value) {
+    let name = schema["$ref"].as_str().and_then(|path| path.strip_prefix("#/$defs/"));
+    (name, name.map_or(schema, |name| &root["$defs"][name]))
+}
 
-/// Lets a variable stand for every value below a definition.
-fn variables(node: &mut Value) {
+/// The schemas of the values in a mapping whose keys the author chooses.
+pub(in crate::suite) fn free_key_schemas(schema: &Value) -> impl Iterator<Item = &Value> {
+    let patterns = schema["patternProperties"].as_object().into_iter().flat_map(Map::values);
+    patterns.chain([&schema["additionalProperties"]]).filter(|value| value.is_object())
+}
+
+/// Matches a string that contains a `${name}`.
+const VARIABLE_PATTERN: &str = "\\$\\{[^}]*\\}";
+
+fn allow_variables(node: &mut Value) {
     if let Some(variants) = node.get_mut("oneOf").and_then(Value::as_array_mut)
         && variants.iter().any(|variant| variant.get("const").is_some())
     {
-        variants.push(json!({"type": "string", "pattern": VARIABLE}));
+        variants.push(json!({"type": "string", "pattern": VARIABLE_PATTERN}));
     }
     if let Some(kind) = node.get("type").cloned() {
         if kind == "integer" || kind == "boolean" {
-            // Bounds are for numbers, a pattern is for texts: they do not meet.
+            // Bounds apply only to numbers and a pattern only to strings, so both can be set.
             node["type"] = json!([kind, "string"]);
-            node["pattern"] = json!(VARIABLE);
+            node["pattern"] = json!(VARIABLE_PATTERN);
         } else if let Some(pattern) = node.get("pattern").and_then(Value::as_str) {
-            node["pattern"] = json!(format!("{pattern}|{VARIABLE}"));
+            node["pattern"] = json!(format!("{pattern}|{VARIABLE_PATTERN}"));
         }
     }
     match node {
-        Value::Object(map) => map.values_mut().for_each(variables),
-        Value::Array(items) => items.iter_mut().for_each(variables),
+        Value::Object(map) => map.values_mut().for_each(allow_variables),
+        Value::Array(items) => items.iter_mut().for_each(allow_variables),
         _ => {}
     }
 }
 
-/// The schema of a type, in the form of all schemas here: sentences in one line, and a key that may
-/// be left out is left out, not `null`.
+/// The schema of a type, in ackproof's style: each description is one line, and an optional key
+/// may be omitted but not `null`.
 pub fn schema_of<T: JsonSchema>() -> Value {
     let mut value = SchemaGenerator::default().into_root_schema_for::<T>().to_value();
     tidy(&mut value);
@@ -120,7 +133,7 @@ pub fn schema_of<T: JsonSchema>() -> Value {
 fn tidy(value: &mut Value) {
     match value {
         Value::Object(map) => {
-            tidy_one(map);
+            tidy_object(map);
             map.values_mut().for_each(tidy);
         }
         Value::Array(items) => items.iter_mut().for_each(tidy),
@@ -128,21 +141,20 @@ fn tidy(value: &mut Value) {
     }
 }
 
-fn tidy_one(map: &mut Map<String, Value>) {
-    // A word that has something behind it, `kill: {…}`: its text stands at the key, where people
-    // and editors look for it.
-    if let (Some(text), Some(Value::Object(properties))) =
-        (map.get("description").cloned(), map.get("properties").cloned())
+fn tidy_object(map: &mut Map<String, Value>) {
+    // Editors look for the description of a variant such as `kill: {…}` at its key.
+    if let Some(description) = map.get("description").cloned()
+        && let Some(Value::Object(properties)) = map.get("properties").cloned()
         && let [key] = properties.keys().collect::<Vec<_>>().as_slice()
         && map.get("required") == Some(&json!([key]))
         && properties[*key].get("description").is_none()
     {
-        map["properties"][*key]["description"] = text;
+        map["properties"][*key]["description"] = description;
     }
     if let Some(Value::String(text)) = map.get_mut("description") {
         *text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     }
-    // The widths of Rust's numbers say nothing to anybody else.
+    // Formats such as `uint32` mean nothing to other tools.
     if map.get("format").is_some_and(|format| format.is_string()) {
         map.remove("format");
     }
@@ -155,9 +167,9 @@ fn tidy_one(map: &mut Map<String, Value>) {
             map["type"] = only.clone();
         }
     }
-    if let Some(Value::Array(any)) = map.get_mut("anyOf") {
-        any.retain(|one| one != &json!({"type": "null"}));
-        if let [Value::Object(only)] = any.as_slice() {
+    if let Some(Value::Array(choices)) = map.get_mut("anyOf") {
+        choices.retain(|choice| choice != &json!({"type": "null"}));
+        if let [Value::Object(only)] = choices.as_slice() {
             let only = only.clone();
             map.remove("anyOf");
             for (key, value) in only {
@@ -167,7 +179,8 @@ fn tidy_one(map: &mut Map<String, Value>) {
     }
 }
 
-macro_rules! text_schemas {
+/// Defines marker types for `#[schemars(with = …)]`, whose schemas are written in place.
+macro_rules! inline_schemas {
     ($($(#[$doc:meta])* $name:ident: $schema:expr;)+) => {$(
         $(#[$doc])*
         #[derive(Debug)]
@@ -188,36 +201,36 @@ macro_rules! text_schemas {
         }
     )+};
 }
-text_schemas! {
-    /// A name that the author of a suite gives.
+inline_schemas! {
+    /// A name that the author of a suite chooses.
     Id: json_schema!({
         "title": "name (a-z, 0-9, dashes and underscores)",
         "type": "string",
         "pattern": ID_PATTERN,
     });
-    /// A name that stands in ids and that somebody else has given.
+    /// An external name that appears in cell ids, such as that of a client library.
     Word: json_schema!({
         "title": "identifier (A-Z, a-z, 0-9, dots, dashes and underscores)",
         "type": "string",
         "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,59}$",
     });
-    /// A piece of a suite, whatever it is.
-    Piece: json_schema!({"title": "YAML fragment"});
-    /// Whatever stands for a text where every value is one.
+    /// Any YAML value.
+    AnyFragment: json_schema!({"title": "YAML fragment"});
+    /// A scalar of any type, which is read as a string.
     Scalar: json_schema!({
         "title": "string, number or boolean",
         "type": ["string", "number", "boolean"],
     });
-    /// What stands in the place of another such value: another one, or nothing.
+    /// An override of an option: a scalar, or `null` to remove the option.
     Instead: json_schema!({
         "title": "string, number or boolean; null removes the option",
         "anyOf": [{"type": ["string", "number", "boolean"]}, {"const": null}],
     });
 }
 
-macro_rules! word_schemas {
-    ($($(#[$doc:meta])* $name:ident: $title:literal, $words:expr;)+) => {$(
-        $(#[$doc])*
+/// Defines marker types for `#[schemars(with = …)]` that accept one of several keywords.
+macro_rules! keyword_schemas {
+    ($($name:ident: $description:literal, $variants:expr;)+) => {$(
         #[derive(Debug)]
         pub(crate) enum $name {}
 
@@ -227,52 +240,46 @@ macro_rules! word_schemas {
             }
 
             fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-                let words: Vec<Value> = $words(generator);
-                json_schema!({"description": $title, "oneOf": words})
+                let variants: Vec<Value> = $variants(generator);
+                json_schema!({"description": $description, "oneOf": variants})
             }
         }
     )+};
 }
-word_schemas! {
-    /// A clause of the delivery contract.
-    ClauseId: "A clause of the delivery contract.", |_| listed(CLAUSES);
-    /// Something that a client can do.
-    CapabilityName: "A client capability.", |_| listed(CAPABILITIES);
-    /// A pattern of a reference worker.
-    PatternName: "The pattern that a worker uses to process events.", |_| listed(PATTERNS);
-    /// The wire name of a check.
+keyword_schemas! {
+    ClauseId: "A clause of the delivery contract.", |_| keywords(CLAUSES);
+    CapabilityName: "A client capability.", |_| keywords(CAPABILITIES);
+    PatternName: "The pattern that a worker uses to process events.", |_| keywords(PATTERNS);
     CheckName: "One of the scenario's checks.", check_names;
-    /// The wire name of a check, or of a rule that always applies.
     RuleName: "One of the scenario's checks, or an always-on check.", rule_names;
 }
 
-fn listed(words: &[(&str, &str)]) -> Vec<Value> {
-    let word = |(name, text): &(&str, &str)| word(name, Some(&json!(text)));
-    words.iter().map(word).collect()
+fn keywords(descriptions: &[(&str, &str)]) -> Vec<Value> {
+    descriptions.iter().map(|(name, text)| keyword(name, Some(&json!(text)))).collect()
 }
 
-fn word(name: &str, text: Option<&Value>) -> Value {
-    json!({"type": "string", "const": name, "description": text})
+fn keyword(name: &str, description: Option<&Value>) -> Value {
+    json!({"type": "string", "const": name, "description": description})
 }
 
-/// The keys of `CheckSpec`, with what stands at its variants.
+/// The keys of `CheckSpec`, with the descriptions of its variants.
 fn check_names(generator: &mut SchemaGenerator) -> Vec<Value> {
     let spec = CheckSpec::json_schema(generator).to_value();
     let variants = spec["oneOf"].as_array().into_iter().flatten();
     let names = variants.filter_map(|variant| {
         let name = variant["properties"].as_object()?.keys().next()?.clone();
-        Some(word(&name, variant.get("description")))
+        Some(keyword(&name, variant.get("description")))
     });
     names.collect()
 }
 
 fn rule_names(generator: &mut SchemaGenerator) -> Vec<Value> {
-    let always = AlwaysOn::json_schema(generator).to_value();
-    let always = always["oneOf"].as_array().cloned().unwrap_or_default();
-    check_names(generator).into_iter().chain(always).collect()
+    let schema = AlwaysOn::json_schema(generator).to_value();
+    let always_on = schema["oneOf"].as_array().cloned().unwrap_or_default();
+    check_names(generator).into_iter().chain(always_on).collect()
 }
 
-/// A map whose keys are the words of a closed enum; each word's own text stands at its key.
+/// The schema of a map whose keys are the variants of an enum, each with its description.
 #[derive(Debug)]
 pub(crate) struct Keyed<K, V>(PhantomData<(K, V)>);
 

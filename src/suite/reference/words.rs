@@ -1,72 +1,72 @@
-//! Every word of the language with its meaning and its places, read from the schemas.
-//! A schema comes in; words (keys and values) with meaning, type, default and places come out.
-//! It must never have a text of its own: whoever misses one writes it at the type.
+//! An index of every key and keyword value in the JSON Schemas, with its description, type, default
+//! and paths. It has no descriptions of its own: add a missing one as a doc comment on the type.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::checks::AlwaysOn;
-use crate::suite::schema::{FileKind, filled};
+use crate::suite::schema::{FileKind, filled, free_key_schemas, resolve_ref};
 use crate::suite::source::At;
 
-/// A word in one meaning.
+/// One meaning of a key or a keyword value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Word {
     pub word: String,
+    /// The heading under which `ackproof explain` lists it.
     pub group: &'static str,
     pub meaning: String,
-    /// What stands behind the word, if it is a key.
+    /// The value that it takes, if it is a key.
     pub holds: Option<Holds>,
-    /// Where it may stand, in all kinds of files.
+    /// The paths at which it is allowed, in all kinds of files.
     pub places: Vec<Place>,
 }
 
-/// What stands behind a key.
+/// Describes the value of a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holds {
-    /// In words: `whole number, 1 to 64`.
+    /// The type in prose, such as `integer, 1 to 64`.
     pub kind: String,
-    /// As YAML, where the key may be left out.
+    /// As YAML.
     pub default: Option<String>,
-    /// Whether the key may be left out.
     pub presence: Presence,
 }
 
-/// Whether a key has to be there.
+/// Whether a key is required.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
     Required,
     Optional,
-    /// One of several keys, exactly one of which has to be there.
+    /// One of several keys, of which exactly one is required.
     OneOf,
 }
 
-/// Where a word may stand.
+/// A path at which a keyword is allowed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
-    /// Kind of the file, or name of the document.
+    /// The file's `kind`, or the name of another document.
     pub file: String,
     pub steps: Vec<Step>,
 }
 
-/// A step of the way to a place.
+/// One step of a path in a schema.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
     Key(String),
     /// A key that the author chooses.
     Name,
+    /// Any item of a list.
     Item,
-    /// The word itself, as a value.
+    /// The keyword itself, as a value.
     Word(String),
 }
 
 impl Place {
-    /// Whether the way in a document leads to this place.
-    pub fn is(&self, way: &[At]) -> bool {
-        self.steps.len() == way.len()
-            && self.steps.iter().zip(way).all(|steps| match steps {
+    /// Whether a path in a document matches this one.
+    pub fn is(&self, path: &[At]) -> bool {
+        self.steps.len() == path.len()
+            && self.steps.iter().zip(path).all(|steps| match steps {
                 (Step::Key(wanted), At::Key(key)) => wanted == key,
                 (Step::Word(wanted), At::Word(word)) => wanted == word,
                 (Step::Name, At::Key(_)) | (Step::Item, At::Item(_)) => true,
@@ -74,7 +74,7 @@ impl Place {
             })
     }
 
-    /// `scenarios[].workers.NAME.role: consumer`.
+    /// The path as shown to users: `scenarios[].workers.NAME.role: consumer`.
     pub fn text(&self) -> String {
         let mut text = String::new();
         for step in &self.steps {
@@ -88,9 +88,15 @@ impl Place {
         }
         text
     }
+
+    /// Whether this is the path of a keyword value of `key`, alone or in a list.
+    fn is_value_of(&self, key: &Self) -> bool {
+        let rest = self.steps.strip_prefix(key.steps.as_slice());
+        self.file == key.file && matches!(rest, Some([Step::Word(_)] | [Step::Item, Step::Word(_)]))
+    }
 }
 
-/// Groups of words by the type that lists them; the words of other types are in `OTHER_WORDS`.
+/// The group for the keywords of each schema definition. The rest are in `KEYS` or `OTHER_VALUES`.
 const GROUPS: &[(&str, &str)] = &[
     ("CheckSpec", "checks"),
     ("CheckName", "checks"),
@@ -120,310 +126,274 @@ const GROUPS: &[(&str, &str)] = &[
     ("Term", "glossary"),
 ];
 const ALWAYS_ON: &str = "always-on checks";
-/// Keys of files.
+/// The group of ordinary keys.
 pub const KEYS: &str = "keys";
-const OTHER_WORDS: &str = "other values";
+const OTHER_VALUES: &str = "other values";
 
 /// Faults that parse but have no implementation. They are never listed or suggested.
 pub(crate) const UNIMPLEMENTED: &[&str] = &["skew"];
 
-/// The words of several schemas, in the order in which they are met.
+/// A type's description lists at most this many values. `ackproof explain` shows them all.
+const MAX_LISTED_VALUES: usize = 12;
+
+/// The keywords of several schemas, in schema order.
 #[derive(Debug, Clone, Default)]
 pub struct Words(Vec<Word>);
 
-/// The words of all YAML files.
+/// The keywords of every kind of YAML file.
 pub fn of_files() -> &'static Words {
-    static WORDS: LazyLock<Words> = LazyLock::new(|| {
-        let mut words = Words::default();
-        FileKind::ALL.iter().for_each(|kind| words.add(kind.name(), &filled(*kind)));
-        words
+    static INDEX: LazyLock<Words> = LazyLock::new(|| {
+        let mut index = Words::default();
+        FileKind::ALL.iter().for_each(|kind| index.add(kind.name(), &filled(*kind)));
+        index
     });
-    &WORDS
+    &INDEX
 }
 
 impl Words {
-    /// Keys of the mapping to which a way in a file of this kind leads.
-    pub(in crate::suite) fn keys(&self, file: &str, way: &[At]) -> Vec<(&str, Presence)> {
-        let own = self.0.iter().filter_map(|word| {
-            let holds = word.holds.as_ref()?;
-            let way: Vec<At> = way.iter().cloned().chain([At::Key(&word.word)]).collect();
-            let is_here = |place: &Place| place.file == file && place.is(&way);
-            word.places.iter().any(is_here).then_some((word.word.as_str(), holds.presence))
-        });
-        own.collect()
+    /// The keys of the mapping at a path in a kind of file.
+    pub(in crate::suite) fn keys_at(&self, file: &str, path: &[At]) -> Vec<(&str, Presence)> {
+        let mut keys = Vec::new();
+        for keyword in &self.0 {
+            let Some(value) = &keyword.holds else { continue };
+            let key_path: Vec<At> = path.iter().cloned().chain([At::Key(&keyword.word)]).collect();
+            if keyword.places.iter().any(|place| place.file == file && place.is(&key_path)) {
+                keys.push((keyword.word.as_str(), value.presence));
+            }
+        }
+        keys
     }
 
-    /// Adds the words of a schema; `file` says what has it.
+    /// Adds the keywords of a schema. `file` names the document that the schema describes.
     pub fn add(&mut self, file: &str, schema: &Value) {
-        let walk = Walk { file, root: schema };
-        walk.node(schema, &mut Vec::new(), &mut self.0);
+        let mut walker = SchemaWalker { file, root: schema, path: Vec::new(), index: &mut self.0 };
+        walker.visit(schema);
     }
 
-    /// All of them.
     pub fn all(&self) -> &[Word] {
         &self.0
     }
 
-    /// The words, one of which stands behind a key, in the order of the language.
+    /// The keyword values that a key accepts, in schema order.
     pub fn behind(&self, key: &Word) -> Vec<&Word> {
-        let is_behind = |held: &Place, own: &Place| {
-            let rest = held.steps.strip_prefix(own.steps.as_slice());
-            let rest = rest.map(|rest| rest.strip_prefix(&[Step::Item]).unwrap_or(rest));
-            held.file == own.file && matches!(rest, Some([Step::Word(_)]))
-        };
-        let is_one = |word: &&Word| {
-            key.places.iter().any(|own| word.places.iter().any(|held| is_behind(held, own)))
-        };
-        self.0.iter().filter(is_one).collect()
+        let is_under_key = |path: &Place| key.places.iter().any(|parent| path.is_value_of(parent));
+        self.0.iter().filter(|keyword| keyword.places.iter().any(is_under_key)).collect()
     }
 
-    /// All meanings of a word; dashes, underscores, letter case and a plural do not matter unless
-    /// both spellings are words.
+    /// All meanings of a word. Without an exact match, separators, case and plurals are ignored.
     pub fn meanings(&self, word: &str) -> Vec<&Word> {
-        let exact: Vec<&Word> = self.0.iter().filter(|known| known.word == word).collect();
+        let exact: Vec<&Word> = self.0.iter().filter(|keyword| keyword.word == word).collect();
         if !exact.is_empty() {
             return exact;
         }
-        self.0.iter().filter(|known| plain(&known.word) == plain(word)).collect()
+        self.0.iter().filter(|keyword| normalize(&keyword.word) == normalize(word)).collect()
     }
 
-    /// Known words that are like an unknown one, the nearest first, three at most.
+    /// Up to three keywords that resemble a word, the closest first.
     pub fn near(&self, word: &str) -> Vec<&str> {
-        let word = plain(word);
-        let mut near: BTreeMap<(usize, &str), ()> = BTreeMap::new();
-        for known in &self.0 {
-            let other = plain(&known.word);
-            let distance = strsim::damerau_levenshtein(&word, &other);
-            let is_part = word.len() > 2 && other.contains(&word);
-            if is_part || distance * 3 <= other.chars().count().max(3) {
-                near.insert((distance, &known.word), ());
+        let word = normalize(word);
+        let mut by_distance = BTreeSet::new();
+        for keyword in &self.0 {
+            let candidate = normalize(&keyword.word);
+            let distance = strsim::damerau_levenshtein(&word, &candidate);
+            let is_substring = word.len() > 2 && candidate.contains(&word);
+            if is_substring || distance * 3 <= candidate.chars().count().max(3) {
+                by_distance.insert((distance, keyword.word.as_str()));
             }
         }
-        near.into_keys().map(|(_, word)| word).take(3).collect()
+        by_distance.into_iter().map(|(_, word)| word).take(3).collect()
     }
 
-    /// Groups with their words, each word once, in the order in which they are met.
+    /// Each group with its distinct keywords, in schema order.
     pub fn groups(&self) -> Vec<(&'static str, Vec<&Word>)> {
         let listed = GROUPS.iter().map(|(_, group)| *group);
         let mut groups: Vec<(&'static str, Vec<&Word>)> = Vec::new();
-        for group in [KEYS].into_iter().chain(listed).chain([OTHER_WORDS]) {
-            if groups.iter().any(|(known, _)| *known == group) {
+        for group in [KEYS].into_iter().chain(listed).chain([OTHER_VALUES]) {
+            if groups.iter().any(|(earlier, _)| *earlier == group) {
                 continue;
             }
-            let mut words: Vec<&Word> = Vec::new();
-            for word in self.0.iter().filter(|word| word.group == group) {
-                if !words.iter().any(|known| known.word == word.word) {
-                    words.push(word);
+            let mut members: Vec<&Word> = Vec::new();
+            for keyword in self.0.iter().filter(|keyword| keyword.group == group) {
+                if !members.iter().any(|member| member.word == keyword.word) {
+                    members.push(keyword);
                 }
             }
-            groups.push((group, words));
+            groups.push((group, members));
         }
         groups
     }
 }
 
-fn plain(word: &str) -> String {
+fn normalize(word: &str) -> String {
     let word = word.to_lowercase().replace(['_', ' '], "-");
-    word.strip_suffix('s').map_or(word.clone(), str::to_owned)
+    word.strip_suffix('s').unwrap_or(&word).to_owned()
 }
 
-/// One schema under way.
-struct Walk<'a> {
+/// Adds the keywords of one schema to the index.
+struct SchemaWalker<'a> {
     file: &'a str,
     root: &'a Value,
+    /// The path of the schema node that is being visited.
+    path: Vec<Step>,
+    index: &'a mut Vec<Word>,
 }
 
-impl Walk<'_> {
-    /// The definition behind a reference, with its name.
-    fn resolved<'b>(&'b self, node: &'b Value) -> (Option<&'b str>, &'b Value) {
-        let name = node["$ref"].as_str().and_then(|path| path.strip_prefix("#/$defs/"));
-        match name {
-            Some(name) => (Some(name), &self.root["$defs"][name]),
-            None => (None, node),
-        }
-    }
-
-    fn node(&self, node: &Value, way: &mut Vec<Step>, words: &mut Vec<Word>) {
-        let (name, node) = self.resolved(node);
-        let listed = GROUPS.iter().find(|(of, _)| Some(*of) == name).map(|(_, group)| *group);
-        for variant in node["oneOf"].as_array().into_iter().flatten() {
+impl SchemaWalker<'_> {
+    fn visit(&mut self, schema: &Value) {
+        let (name, schema) = resolve_ref(self.root, schema);
+        let listed = GROUPS.iter().find(|(definition, _)| Some(*definition) == name);
+        let key_group = listed.map_or(KEYS, |(_, group)| *group);
+        let value_group = listed.map_or(OTHER_VALUES, |(_, group)| *group);
+        for variant in schema["oneOf"].as_array().into_iter().flatten() {
             if let Some(word) = variant["const"].as_str() {
-                let meaning = text(&variant["description"]);
-                let group = listed.unwrap_or(OTHER_WORDS);
-                let group = match group {
-                    // Some lists have both.
-                    "checks" if is_always_on(word) => ALWAYS_ON,
-                    group => group,
-                };
-                self.met(Step::Word(word.to_owned()), group, meaning, None, way, words);
+                // Some definitions mix ordinary checks with always-on checks.
+                let is_always_on = value_group == "checks" && is_always_on_check(word);
+                let group = if is_always_on { ALWAYS_ON } else { value_group };
+                self.record(Step::Word(word.to_owned()), group, &variant["description"], None);
             } else {
-                let group = listed.unwrap_or(KEYS);
-                self.keys(variant, (group, Presence::OneOf), way, words);
+                self.visit_keys(variant, key_group, Presence::OneOf);
             }
         }
-        for word in node["enum"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-            // Without a text: whoever walks the words will see it.
-            let step = Step::Word(word.to_owned());
-            self.met(step, listed.unwrap_or(OTHER_WORDS), String::new(), None, way, words);
+        for word in schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+            // These lack a description. Recording them makes the omission visible.
+            self.record(Step::Word(word.to_owned()), value_group, &Value::Null, None);
         }
-        self.keys(node, (KEYS, Presence::Optional), way, words);
-        let patterns = node["patternProperties"].as_object().into_iter().flat_map(Map::values);
-        for named in patterns.chain([&node["additionalProperties"]]).filter(|v| v.is_object()) {
-            way.push(Step::Name);
-            self.node(named, way, words);
-            way.pop();
+        self.visit_keys(schema, KEYS, Presence::Optional);
+        for value_schema in free_key_schemas(schema) {
+            self.visit_child(Step::Name, value_schema);
         }
-        if node["items"].is_object() {
-            way.push(Step::Item);
-            self.node(&node["items"], way, words);
-            way.pop();
+        if schema["items"].is_object() {
+            self.visit_child(Step::Item, &schema["items"]);
         }
     }
 
-    fn keys(
-        &self,
-        node: &Value,
-        (group, presence): (&'static str, Presence),
-        way: &mut Vec<Step>,
-        words: &mut Vec<Word>,
-    ) {
-        for (key, value) in node["properties"].as_object().into_iter().flatten() {
+    fn visit_child(&mut self, step: Step, schema: &Value) {
+        self.path.push(step);
+        self.visit(schema);
+        self.path.pop();
+    }
+
+    fn visit_keys(&mut self, schema: &Value, group: &'static str, presence: Presence) {
+        for (key, property) in schema["properties"].as_object().into_iter().flatten() {
             if UNIMPLEMENTED.contains(&key.as_str()) {
                 continue;
             }
-            let is_required = has(&node["required"], key);
-            let holds = Holds {
-                kind: self.kind(value),
-                default: value.get("default").map(as_yaml),
+            let value = Holds {
+                kind: describe_type(self.root, property),
+                default: property.get("default").map(to_yaml),
                 presence: match presence {
-                    Presence::Optional if is_required => Presence::Required,
-                    other => other,
+                    Presence::Optional if is_required(schema, key) => Presence::Required,
+                    _ => presence,
                 },
             };
-            let (_, behind) = self.resolved(value);
-            let own = value.get("description").unwrap_or(&behind["description"]);
-            self.met(Step::Key(key.clone()), group, text(own), Some(holds), way, words);
-            way.push(Step::Key(key.clone()));
-            self.node(value, way, words);
-            way.pop();
+            let (_, definition) = resolve_ref(self.root, property);
+            let description = property.get("description").unwrap_or(&definition["description"]);
+            self.record(Step::Key(key.clone()), group, description, Some(value));
+            self.visit_child(Step::Key(key.clone()), property);
         }
     }
 
-    /// Adds a word, or a place to the same word in the same meaning.
-    fn met(
-        &self,
+    /// Adds a keyword, or adds a path to the keyword that has the same meaning.
+    fn record(
+        &mut self,
         step: Step,
         group: &'static str,
-        meaning: String,
+        description: &Value,
         holds: Option<Holds>,
-        way: &[Step],
-        words: &mut Vec<Word>,
     ) {
-        let (Step::Key(word) | Step::Word(word)) = &step else { return };
-        let word = word.clone();
-        let steps = way.iter().cloned().chain([step]).collect();
+        let (Step::Key(word) | Step::Word(word)) = step.clone() else { return };
+        let meaning = description.as_str().unwrap_or_default().to_owned();
+        let steps = self.path.iter().cloned().chain([step]).collect();
         let place = Place { file: self.file.to_owned(), steps };
-        // A check is a key where it is asked for, and a mere word where a control names it.
+        // A check is a key in `checks`, but a plain value where a control names it.
         let is_same = |known: &&mut Word| {
             (known.group, &known.word, &known.meaning) == (group, &word, &meaning)
                 && (known.holds == holds || known.holds.is_none() || holds.is_none())
         };
-        match words.iter_mut().find(is_same) {
+        match self.index.iter_mut().find(is_same) {
             Some(known) => {
                 known.holds = known.holds.take().or(holds);
                 known.places.push(place);
             }
-            None => words.push(Word { word, group, meaning, holds, places: vec![place] }),
-        }
-    }
-
-    /// What a schema takes, in words.
-    fn kind(&self, node: &Value) -> String {
-        let (_, node) = self.resolved(node);
-        if let Some(variants) = node["oneOf"].as_array() {
-            return one_of(variants.iter().filter_map(word_of).collect());
-        }
-        if let Some(title) = node["title"].as_str() {
-            return title.to_owned();
-        }
-        let types = match &node["type"] {
-            Value::Array(several) => several.iter().filter_map(Value::as_str).collect(),
-            one => one.as_str().into_iter().collect::<Vec<_>>(),
-        };
-        match types.as_slice() {
-            ["integer"] => format!("integer{}", range(node)),
-            ["boolean"] => "`true` or `false`".to_owned(),
-            ["array"] => format!("list of: {}", self.kind(&node["items"])),
-            ["object"] => self.mapping(node),
-            ["string"] if node["pattern"] == crate::names::ID_PATTERN => {
-                "name (a-z, 0-9, dashes and underscores)".to_owned()
-            }
-            _ => "string".to_owned(),
-        }
-    }
-
-    fn mapping(&self, node: &Value) -> String {
-        if let Some(properties) = node["properties"].as_object() {
-            let mark = |key: &String| match has(&node["required"], key) {
-                true => key.clone(),
-                false => format!("[{key}]"),
-            };
-            let keys: Vec<String> = properties.keys().map(mark).collect();
-            return format!("mapping with {}", keys.join(", "));
-        }
-        let patterns = node["patternProperties"].as_object().into_iter().flat_map(Map::values);
-        let mut named = patterns.chain([&node["additionalProperties"]]).filter(|v| v.is_object());
-        match named.next() {
-            Some(value) => format!("mapping of names to: {}", self.kind(value)),
-            None => "empty mapping: `{}`".to_owned(),
+            None => self.index.push(Word { word, group, meaning, holds, places: vec![place] }),
         }
     }
 }
 
-fn is_always_on(word: &str) -> bool {
-    AlwaysOn::ALL.iter().any(|rule| rule.name() == word)
+fn is_always_on_check(word: &str) -> bool {
+    AlwaysOn::ALL.iter().any(|check| check.name() == word)
 }
 
-/// The word of a variant: a constant, or its only key.
-fn word_of(variant: &Value) -> Option<String> {
-    let constant = variant["const"].as_str().map(str::to_owned);
-    let key = || {
-        let key = variant["properties"].as_object()?.keys().next()?;
-        (!UNIMPLEMENTED.contains(&key.as_str())).then(|| format!("{key}: …"))
+fn describe_type(root: &Value, schema: &Value) -> String {
+    let (_, schema) = resolve_ref(root, schema);
+    if let Some(variants) = schema["oneOf"].as_array() {
+        return describe_choices(variants.iter().filter_map(describe_variant).collect());
+    }
+    if let Some(title) = schema["title"].as_str() {
+        return title.to_owned();
+    }
+    let types: Vec<&str> = match &schema["type"] {
+        Value::Array(names) => names.iter().filter_map(Value::as_str).collect(),
+        name => name.as_str().into_iter().collect(),
     };
-    constant.or_else(key)
-}
-
-/// Longer lists are cut: `ackproof explain` has them.
-const MOST_LISTED: usize = 12;
-
-fn one_of(mut words: Vec<String>) -> String {
-    let left_out = words.len().saturating_sub(MOST_LISTED);
-    words.truncate(MOST_LISTED);
-    let more = if left_out > 0 { format!(", and {left_out} more") } else { String::new() };
-    match words.as_slice() {
-        [only] => format!("`{only}`"),
-        _ => format!("one of: {}{more}", words.join(", ")),
+    match types.as_slice() {
+        ["integer"] => format!("integer{}", describe_bounds(schema)),
+        ["boolean"] => "`true` or `false`".to_owned(),
+        ["array"] => format!("list of: {}", describe_type(root, &schema["items"])),
+        ["object"] => describe_mapping(root, schema),
+        ["string"] if schema["pattern"] == crate::names::ID_PATTERN => {
+            "name (a-z, 0-9, dashes and underscores)".to_owned()
+        }
+        _ => "string".to_owned(),
     }
 }
 
-fn range(node: &Value) -> String {
-    match (node["minimum"].as_u64().filter(|n| *n > 0), node["maximum"].as_u64()) {
-        (Some(least), Some(most)) => format!(", {least} to {most}"),
-        (Some(least), None) => format!(", {least} or more"),
-        (None, Some(most)) => format!(", 0 to {most}"),
+fn describe_mapping(root: &Value, schema: &Value) -> String {
+    if let Some(properties) = schema["properties"].as_object() {
+        let label = |key: &String| {
+            if is_required(schema, key) { key.clone() } else { format!("[{key}]") }
+        };
+        let keys: Vec<String> = properties.keys().map(label).collect();
+        return format!("mapping with {}", keys.join(", "));
+    }
+    match free_key_schemas(schema).next() {
+        Some(value) => format!("mapping of names to: {}", describe_type(root, value)),
+        None => "empty mapping: `{}`".to_owned(),
+    }
+}
+
+/// A variant's constant, or its only key.
+fn describe_variant(variant: &Value) -> Option<String> {
+    if let Some(constant) = variant["const"].as_str() {
+        return Some(constant.to_owned());
+    }
+    let key = variant["properties"].as_object()?.keys().next()?;
+    (!UNIMPLEMENTED.contains(&key.as_str())).then(|| format!("{key}: …"))
+}
+
+fn describe_choices(mut choices: Vec<String>) -> String {
+    let omitted = choices.len().saturating_sub(MAX_LISTED_VALUES);
+    choices.truncate(MAX_LISTED_VALUES);
+    let more = if omitted > 0 { format!(", and {omitted} more") } else { String::new() };
+    match choices.as_slice() {
+        [only] => format!("`{only}`"),
+        _ => format!("one of: {}{more}", choices.join(", ")),
+    }
+}
+
+fn describe_bounds(schema: &Value) -> String {
+    match (schema["minimum"].as_u64().filter(|min| *min > 0), schema["maximum"].as_u64()) {
+        (Some(min), Some(max)) => format!(", {min} to {max}"),
+        (Some(min), None) => format!(", {min} or more"),
+        (None, Some(max)) => format!(", 0 to {max}"),
         (None, None) => String::new(),
     }
 }
 
-fn has(list: &Value, word: &str) -> bool {
-    list.as_array().is_some_and(|list| list.iter().any(|one| one == word))
+fn is_required(schema: &Value, key: &str) -> bool {
+    schema["required"].as_array().is_some_and(|required| required.iter().any(|name| name == key))
 }
 
-fn as_yaml(value: &Value) -> String {
+fn to_yaml(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }

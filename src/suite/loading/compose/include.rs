@@ -1,6 +1,5 @@
-//! Fragments: files of named pieces that suites include and use by anchor.
-//! A draft and where it lies come in; the fragments that it needs come out, each once, in order.
-//! It must never read outside of the suites' folder, nor a file twice into one text.
+//! Resolves the `include` list of a suite. It reads each fragments file once, checks anchors across
+//! the files, and writes the files into the expanded text.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,17 +12,17 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::outline::{Content, Node};
-use super::places::Composed;
-use super::{Draft, Sink, unfilled, variables};
-use crate::suite::load::read_text;
+use super::places::MappedText;
+use super::{RawDocument, Reporter, unexpanded, variables};
+use crate::suite::loading::discover::canonical_path;
 use crate::suite::loading::documents;
+use crate::suite::loading::load::read_text;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::schema::Piece;
+use crate::suite::schema::AnyFragment;
 use crate::suite::source::Source;
 
-/// Fragments that include fragments, one behind the other.
-const MAX_OPEN: usize = 8;
+const MAX_INCLUDE_DEPTH: usize = 8;
 
 /// A file of reusable YAML fragments that suites include.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -36,7 +35,7 @@ pub struct FragmentsFile {
     #[schemars(with = "Vec<String>")]
     pub include: Vec<IgnoredAny>,
     /// Fragments by name. Each needs a YAML anchor with the same name.
-    #[schemars(with = "BTreeMap<String, Piece>")]
+    #[schemars(with = "BTreeMap<String, AnyFragment>")]
     pub fragments: BTreeMap<String, IgnoredAny>,
 }
 
@@ -48,389 +47,382 @@ pub enum FragmentsKind {
     Fragments,
 }
 
-/// Where a file lies.
 #[derive(Debug, Clone)]
-pub(in crate::suite) struct Place {
+pub(in crate::suite) struct FileLocation {
     pub(in crate::suite) path: PathBuf,
-    /// Its name in the suite hash.
+    /// The file's name in the suite hash.
     pub(in crate::suite) relative: String,
-    /// The folder that includes may not leave, without links in its path.
+    /// The canonical path of the directory that the file's includes may not leave.
     pub(in crate::suite) root: PathBuf,
 }
 
-/// Every fragments file that was read, by its path without links.
+/// The fragments files that have been read, by canonical path.
 #[derive(Debug, Default)]
-pub(in crate::suite) struct Library {
-    files: BTreeMap<PathBuf, Option<Arc<Fragment>>>,
-    included: BTreeSet<PathBuf>,
-    /// Files that are being read: one of them again is a circle.
-    open: Vec<(PathBuf, String)>,
+pub(in crate::suite) struct IncludeCache {
+    /// `None` for a file that was rejected.
+    files: BTreeMap<PathBuf, Option<Arc<IncludedFile>>>,
+    requested: BTreeSet<PathBuf>,
+    /// The path and display name of each file that is being read, to detect cycles.
+    stack: Vec<(PathBuf, String)>,
 }
 
 #[derive(Debug)]
-pub(in crate::suite) struct Fragment {
-    draft: Draft,
-    place: Place,
-    needs: Included,
+pub(super) struct IncludedFile {
+    document: RawDocument,
+    location: FileLocation,
+    /// The files that it includes, directly or indirectly.
+    dependencies: Vec<Arc<IncludedFile>>,
 }
 
-/// Fragments in the order in which they are written.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Included(Vec<Arc<Fragment>>);
-
-impl Library {
-    /// The files that were read: name in the suite hash, text.
+impl IncludeCache {
+    /// Each file's name in the suite hash, and its text.
     pub(in crate::suite) fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
         let files = self.files.values().flatten();
-        files.map(|file| (file.place.relative.as_str(), file.draft.origin.text.as_str()))
+        files.map(|file| (file.location.relative.as_str(), file.document.file.text.as_str()))
     }
 
-    /// A problem for a fragments file that was found in a folder, and that no suite includes.
-    pub(in crate::suite) fn idle(&self, draft: &Draft, path: &Path) -> Option<Problem> {
-        let is_idle = !self.included.contains(&canonical(path));
-        let kind = draft.outline.root.get("kind").filter(|_| is_idle)?;
-        let help = "include the file in a suite that uses it, or delete it".to_owned();
-        Some(draft.origin.problem(
-            Rule::UnusedInclude,
-            &kind.range,
-            "no suite includes these fragments",
-            Some(help),
-        ))
+    /// Returns a problem if no suite includes this fragments file.
+    pub(in crate::suite) fn check_used(
+        &self,
+        document: &RawDocument,
+        path: &Path,
+    ) -> Option<Problem> {
+        if self.requested.contains(&canonical_path(path)) {
+            return None;
+        }
+        let kind = document.outline.root.get("kind")?;
+        let message = "no suite includes these fragments";
+        let help = "include the file in a suite that uses it, or delete it";
+        Some(document.file.problem(Rule::UnusedInclude, &kind.range, message, Some(help)))
+    }
+
+    /// `item` is the range of the path in the including file.
+    fn get_or_read(
+        &mut self,
+        location: FileLocation,
+        display: String,
+        item: &Range<usize>,
+        reporter: &mut Reporter<'_>,
+    ) -> Option<Arc<IncludedFile>> {
+        let path = canonical_path(&location.path);
+        self.requested.insert(path.clone());
+        if let Some(first) = self.stack.iter().position(|(open_path, _)| *open_path == path) {
+            let cycle: Vec<_> = self.stack[first..].iter().map(|(_, name)| name.as_str()).collect();
+            let message = format!("include cycle: {} -> {display}", cycle.join(" -> "));
+            reporter.reject(Rule::IncludeCircle, item, &message, None);
+            return None;
+        }
+        if let Some(cached) = self.files.get(&path) {
+            if cached.is_none() {
+                reporter.rejections += 1;
+            }
+            return cached.clone();
+        }
+        if self.stack.len() >= MAX_INCLUDE_DEPTH {
+            let message = "includes are nested too deeply";
+            let help = format!("nest at most {MAX_INCLUDE_DEPTH} files");
+            reporter.reject(Rule::IncludeDepth, item, message, Some(&help));
+            return None;
+        }
+        self.stack.push((path.clone(), display.clone()));
+        let file = self.read(location, &display, item, reporter).map(Arc::new);
+        self.stack.pop();
+        if file.is_none() {
+            reporter.rejections += 1;
+        }
+        self.files.insert(path, file.clone());
+        file
     }
 
     fn read(
         &mut self,
-        place: Place,
-        display: String,
-        item: &Range<usize>,
-        sink: &mut Sink<'_>,
-    ) -> Option<Arc<Fragment>> {
-        let path = canonical(&place.path);
-        self.included.insert(path.clone());
-        if let Some(at) = self.open.iter().position(|(open, _)| *open == path) {
-            let way: Vec<&str> = self.open[at..].iter().map(|(_, name)| name.as_str()).collect();
-            let message = format!("include cycle: {} -> {display}", way.join(" -> "));
-            sink.refuse(Rule::IncludeCircle, item, message, None);
-            return None;
-        }
-        if let Some(known) = self.files.get(&path) {
-            if known.is_none() {
-                sink.refused += 1;
-            }
-            return known.clone();
-        }
-        if self.open.len() >= MAX_OPEN {
-            let help = format!("nest at most {MAX_OPEN} files");
-            sink.refuse(Rule::IncludeDepth, item, "includes are nested too deeply", Some(help));
-            return None;
-        }
-        self.open.push((path.clone(), display.clone()));
-        let fragment = self.fragment(place, &display, item, sink).map(Arc::new);
-        self.open.pop();
-        if fragment.is_none() {
-            sink.refused += 1;
-        }
-        self.files.insert(path, fragment.clone());
-        fragment
-    }
-
-    fn fragment(
-        &mut self,
-        place: Place,
+        location: FileLocation,
         display: &str,
         item: &Range<usize>,
-        sink: &mut Sink<'_>,
-    ) -> Option<Fragment> {
-        let text = read_text(&place.path, display).map_err(|p| sink.problems.push(p)).ok()?;
-        let text = documents::single(text);
-        let Some(draft) = Draft::new(display, &text) else {
-            let composed = unfilled(display, &text);
-            let strict = Source::of(composed, display.to_owned(), place.relative.clone(), text);
-            sink.problems.extend(strict.err());
+        reporter: &mut Reporter<'_>,
+    ) -> Option<IncludedFile> {
+        let text = read_text(&location.path, display);
+        let text = text.map_err(|problem| reporter.problems.push(problem)).ok()?;
+        let text = documents::only_document(text);
+        let Some(document) = RawDocument::parse(display, &text) else {
+            let mapped = unexpanded(display, &text);
+            let source = Source::from_mapped(mapped, display.to_owned(), location.relative, text);
+            reporter.problems.extend(source.err());
             return None;
         };
-        if !draft.is_kind("fragments") {
-            let help = "include only files with `kind: fragments`".to_owned();
-            sink.refuse(
-                Rule::NoFragments,
-                item,
-                format!("{display} is not a fragments file"),
-                Some(help),
-            );
+        if !document.is_kind("fragments") {
+            let message = format!("{display} is not a fragments file");
+            let help = "include only files with `kind: fragments`";
+            reporter.reject(Rule::NoFragments, item, &message, Some(help));
             return None;
         }
-        sink.problems.extend(draft.misread());
-        let is_sound = {
-            let mut own = Sink::new(&draft.origin, sink.problems);
-            examine(&draft, &mut own);
-            own.refused == 0
-        };
-        let needs = included(&draft, &place, self, sink.problems)?;
-        is_sound.then_some(Fragment { draft, place, needs })
+        reporter.problems.extend(document.ambiguity_problems());
+        let is_valid = check_fragments(&document, reporter.problems);
+        let dependencies = load_includes(&document, &location, self, reporter.problems)?;
+        is_valid.then_some(IncludedFile { document, location, dependencies })
     }
 }
 
-impl Fragment {
-    /// Names of all anchors of the file and of what it includes.
-    fn anchors(&self) -> impl Iterator<Item = &str> {
-        let files = self.needs.0.iter().map(|fragment| &fragment.draft).chain([&self.draft]);
-        files.flat_map(|draft| draft.outline.anchors.iter().map(|anchor| anchor.text.as_str()))
+impl IncludedFile {
+    /// The anchors of this file and of its dependencies.
+    fn anchor_names(&self) -> impl Iterator<Item = &str> {
+        let documents = self.dependencies.iter().map(|file| &file.document).chain([&self.document]);
+        let anchors = documents.flat_map(|document| &document.outline.anchors);
+        anchors.map(|anchor| anchor.text.as_str())
     }
 }
 
-/// What must be right in a fragments file beside what the strict reader asks for.
-fn examine(draft: &Draft, sink: &mut Sink<'_>) {
-    let root = &draft.outline.root;
-    variables::refuse_all(root, sink);
-    let pieces = root.get("fragments");
-    if pieces.is_none_or(|pieces| pieces.entries().is_empty()) {
-        let place = root.entry("fragments").map_or(0..0, |(key, _)| key.range.clone());
-        let help = Some("add a fragment: `fragments: {name: &name …}`".to_owned());
-        sink.refuse(Rule::BadFragments, &place, "the file defines no fragments", help);
+/// Whether a fragments file obeys the rules that the strict parser does not check.
+fn check_fragments(document: &RawDocument, problems: &mut Vec<Problem>) -> bool {
+    let mut reporter = Reporter::new(&document.file, problems);
+    let root = &document.outline.root;
+    variables::reject_placeholders(root, &mut reporter);
+    let fragments = root.get("fragments").map(Node::entries).unwrap_or_default();
+    if fragments.is_empty() {
+        let range = root.entry("fragments").map_or(0..0, |(key, _)| key.range.clone());
+        let help = "add a fragment: `fragments: {name: &name …}`";
+        reporter.reject(Rule::BadFragments, &range, "the file defines no fragments", Some(help));
     }
-    for (key, value) in pieces.map(Node::entries).unwrap_or_default() {
+    for (key, value) in fragments {
         let name = key.scalar().unwrap_or_default();
         if value.anchor.as_deref() != Some(name) {
-            let help = Some(format!("write `{name}: &{name}`"));
-            sink.refuse(
-                Rule::BadFragments,
-                &key.range,
-                format!("fragment `{name}` needs an anchor with the same name"),
-                help,
-            );
+            let message = format!("fragment `{name}` needs an anchor with the same name");
+            let help = format!("write `{name}: &{name}`");
+            reporter.reject(Rule::BadFragments, &key.range, &message, Some(&help));
         }
     }
+    reporter.rejections == 0
 }
 
-/// The fragments that a file needs, or nothing if a problem stands in the way.
-pub(super) fn included(
-    draft: &Draft,
-    place: &Place,
-    library: &mut Library,
+/// The files that a document needs, each once and after its dependencies. Returns `None` if a
+/// problem prevents the expansion.
+pub(super) fn load_includes(
+    document: &RawDocument,
+    location: &FileLocation,
+    cache: &mut IncludeCache,
     problems: &mut Vec<Problem>,
-) -> Option<Included> {
-    let mut sink = Sink::new(&draft.origin, problems);
-    let mut all = Included::default();
+) -> Option<Vec<Arc<IncludedFile>>> {
+    let mut reporter = Reporter::new(&document.file, problems);
+    let mut included: Vec<Arc<IncludedFile>> = Vec::new();
     let mut direct = Vec::new();
-    for (item, path) in items(draft, &mut sink) {
-        let Some((place, display)) = resolve(draft, place, path, item, &mut sink) else { continue };
-        let Some(fragment) = library.read(place, display, &item.range, &mut sink) else { continue };
-        for needed in fragment.needs.0.iter().chain([&fragment]) {
-            if !all.0.iter().any(|known| Arc::ptr_eq(known, needed)) {
-                all.0.push(Arc::clone(needed));
+    for (item, path) in listed_paths(document, &mut reporter) {
+        let Some((target, display)) = resolve(location, path, item, &mut reporter) else {
+            continue;
+        };
+        let Some(file) = cache.get_or_read(target, display, item, &mut reporter) else { continue };
+        for needed in file.dependencies.iter().chain([&file]) {
+            if !included.iter().any(|earlier| Arc::ptr_eq(earlier, needed)) {
+                included.push(Arc::clone(needed));
             }
         }
-        direct.push((item, fragment));
+        direct.push((item, file));
     }
-    // With a file missing, every alias into it would be one more problem.
-    if sink.refused == 0 {
-        names(draft, &all, &direct, &mut sink);
+    // If a file is missing, every alias into it would be one more problem.
+    if reporter.rejections == 0 {
+        check_anchors(document, &included, &mut reporter);
     }
-    (sink.refused == 0).then_some(all)
+    // A rejected alias may be a misspelt use of a file that looks unused.
+    if reporter.rejections == 0 {
+        for (item, file) in direct {
+            if !uses_anchor_of(document, &file) {
+                let help = "use one of its fragments as `*name`, or remove the include";
+                reporter.report(Rule::UnusedInclude, item, "unused include", Some(help));
+            }
+        }
+    }
+    (reporter.rejections == 0).then_some(included)
 }
 
-/// The paths below `include`.
-fn items<'d>(draft: &'d Draft, sink: &mut Sink<'_>) -> Vec<(&'d Node, &'d str)> {
-    let root = &draft.outline.root;
+/// The range and the text of each path under `include`.
+fn listed_paths<'d>(
+    document: &'d RawDocument,
+    reporter: &mut Reporter<'_>,
+) -> Vec<(&'d Range<usize>, &'d str)> {
+    let root = &document.outline.root;
     let Some((key, list)) = root.entry("include") else { return Vec::new() };
-    let position =
-        |name: &str| root.entries().iter().position(|(key, _)| key.scalar() == Some(name));
     let is_block = matches!(root.content, Content::Map(StructureStyle::Block, _));
-    let is_first = position("scenarios").or(position("fragments")) > position("include");
-    if !is_block || !is_first {
-        let help = "put it on its own line, before `scenarios` or `fragments`".to_owned();
-        sink.refuse(
-            Rule::BadInclude,
-            &key.range,
-            "`include` must be at the top of the file",
-            Some(help),
-        );
+    let body_index = root.entry_index("scenarios").or(root.entry_index("fragments"));
+    let precedes_body = body_index > root.entry_index("include");
+    if !is_block || !precedes_body {
+        let message = "`include` must be at the top of the file";
+        let help = "put it on its own line, before `scenarios` or `fragments`";
+        reporter.reject(Rule::BadInclude, &key.range, message, Some(help));
     }
-    let paths = list.items().unwrap_or_default();
-    if paths.is_empty() {
-        let help = "use a list, such as `include: [../fragments/workers.yaml]`".to_owned();
-        sink.refuse(Rule::BadInclude, &key.range, "expected a list of files", Some(help));
+    let items = list.items().unwrap_or_default();
+    if items.is_empty() {
+        let help = "use a list, such as `include: [../fragments/workers.yaml]`";
+        reporter.reject(Rule::BadInclude, &key.range, "expected a list of files", Some(help));
     }
-    let path = |item: &'d Node| {
-        let path = item.scalar();
-        if path.is_none() {
-            sink.refuse(Rule::BadInclude, &item.range, "expected a file path", None);
+    let mut paths = Vec::new();
+    for item in items {
+        match item.scalar() {
+            Some(path) => paths.push((&item.range, path)),
+            None => reporter.reject(Rule::BadInclude, &item.range, "expected a file path", None),
         }
-        Some((item, path?))
-    };
-    paths.iter().filter_map(path).collect()
+    }
+    paths
 }
 
-/// Where an included file lies, and how it is shown.
+/// The location and display name of an included file, which must be inside the suite directory.
 fn resolve(
-    draft: &Draft,
-    place: &Place,
+    includer: &FileLocation,
     path: &str,
-    item: &Node,
-    sink: &mut Sink<'_>,
-) -> Option<(Place, String)> {
+    item: &Range<usize>,
+    reporter: &mut Reporter<'_>,
+) -> Option<(FileLocation, String)> {
+    let path_help = "use a path relative to the including file";
     if path.is_empty() || Path::new(path).is_absolute() {
-        let help = "use a path relative to the including file".to_owned();
-        sink.refuse(Rule::BadInclude, &item.range, "expected a relative path", Some(help));
+        reporter.reject(Rule::BadInclude, item, "expected a relative path", Some(path_help));
         return None;
     }
-    let folder = place.path.parent().unwrap_or(Path::new(""));
-    let target = folder.join(path);
-    let display = beside(&draft.origin.display, path);
-    let Ok(found) = std::fs::canonicalize(&target) else {
+    let target = includer.path.parent().unwrap_or(Path::new("")).join(path);
+    let display = join_to_parent(&reporter.file.display, path);
+    let Ok(canonical) = std::fs::canonicalize(&target) else {
         let message = format!("included file not found: {display}");
-        let help = "use a path relative to the including file".to_owned();
-        sink.refuse(Rule::MissingInclude, &item.range, message, Some(help));
+        reporter.reject(Rule::MissingInclude, item, &message, Some(path_help));
         return None;
     };
-    if !found.is_file() {
+    if !canonical.is_file() {
         let message = format!("{display} is not a file");
-        let help = "list each file in the directory separately".to_owned();
-        sink.refuse(Rule::MissingInclude, &item.range, message, Some(help));
+        let help = "list each file in the directory separately";
+        reporter.reject(Rule::MissingInclude, item, &message, Some(help));
         return None;
     }
-    if !found.starts_with(&place.root) {
+    if !canonical.starts_with(&includer.root) {
+        let message = "the included file is outside the suite directory";
         let help = "keep includes under the directory that has `pins.yaml`, or the one you passed";
-        sink.refuse(
-            Rule::IncludeOutside,
-            &item.range,
-            "the included file is outside the suite directory",
-            Some(help.to_owned()),
-        );
+        reporter.reject(Rule::IncludeOutside, item, message, Some(help));
         return None;
     }
-    let relative = beside(&place.relative, path);
-    Some((Place { path: target, relative, root: place.root.clone() }, display))
+    let relative = join_to_parent(&includer.relative, path);
+    Some((FileLocation { path: target, relative, root: includer.root.clone() }, display))
 }
 
-/// A path relative to the folder of a file, without detours.
-fn beside(file: &str, path: &str) -> String {
-    let mut parts = PathBuf::new();
+/// Joins `path` to the directory of `file`, and removes `.` and `..` where possible.
+fn join_to_parent(file: &str, path: &str) -> String {
+    let mut joined = PathBuf::new();
     let folder = Path::new(file).parent().unwrap_or(Path::new(""));
-    for part in folder.join(path).components() {
-        match part {
+    for component in folder.join(path).components() {
+        let ends_in_name = matches!(joined.components().next_back(), Some(Component::Normal(_)));
+        match component {
             Component::CurDir => {}
-            Component::ParentDir
-                if matches!(parts.components().next_back(), Some(Component::Normal(_))) =>
-            {
-                parts.pop();
+            Component::ParentDir if ends_in_name => {
+                joined.pop();
             }
-            other => parts.push(other),
+            _ => joined.push(component),
         }
     }
-    parts.display().to_string()
+    joined.display().to_string()
 }
 
-fn canonical(path: &Path) -> PathBuf {
-    std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
-}
-
-/// Anchors and aliases across the files: nothing unknown, nothing twice, nothing for nothing.
-fn names(draft: &Draft, all: &Included, direct: &[(&Node, Arc<Fragment>)], sink: &mut Sink<'_>) {
-    let outline = &draft.outline;
-    let mut owners: BTreeMap<&str, &Draft> = BTreeMap::new();
-    for fragment in &all.0 {
-        for anchor in &fragment.draft.outline.anchors {
-            let Some(other) = owners.insert(&anchor.text, &fragment.draft) else { continue };
-            if !std::ptr::eq(other, &fragment.draft) {
-                let origin = &fragment.draft.origin;
-                let help = Some(format!("rename it here or in {}", other.origin.display));
+/// Rejects anchors that two files define, and aliases whose anchor no file defines.
+fn check_anchors(
+    document: &RawDocument,
+    included: &[Arc<IncludedFile>],
+    reporter: &mut Reporter<'_>,
+) {
+    let mut owners: BTreeMap<&str, &RawDocument> = BTreeMap::new();
+    for owner in included.iter().map(|file| &file.document) {
+        for anchor in &owner.outline.anchors {
+            let Some(earlier) = owners.insert(&anchor.text, owner) else { continue };
+            if !std::ptr::eq(earlier, owner) {
                 let message = format!("anchor `{}` is defined in two included files", anchor.text);
-                let problem = origin.problem(Rule::SameAnchor, &anchor.range, message, help);
-                sink.problems.push(problem);
-                sink.refused += 1;
+                let help = format!("rename it here or in {}", earlier.file.display);
+                let problem =
+                    owner.file.problem(Rule::SameAnchor, &anchor.range, &message, Some(&help));
+                reporter.problems.push(problem);
+                reporter.rejections += 1;
             }
         }
     }
+    let outline = &document.outline;
     for anchor in &outline.anchors {
         if let Some(owner) = owners.get(anchor.text.as_str()) {
             let message = format!("anchor `{}` shadows an included anchor", anchor.text);
-            let help = Some(format!("rename it here or in {}", owner.origin.display));
-            sink.refuse(Rule::SameAnchor, &anchor.range, message, help);
+            let help = format!("rename it here or in {}", owner.file.display);
+            reporter.reject(Rule::SameAnchor, &anchor.range, &message, Some(&help));
         }
     }
-    let unresolved = || outline.aliases.iter().filter(|alias| alias.anchor.is_none());
-    for alias in unresolved() {
+    for alias in outline.aliases.iter().filter(|alias| alias.anchor.is_none()) {
         let name = alias.name.text.as_str();
         if !owners.contains_key(name) {
-            let own = outline.anchors.iter().map(|anchor| anchor.text.as_str());
-            let help = suggest(name, owners.keys().copied().chain(own));
-            let help = help.or(Some("define the anchor `&name` before its aliases".to_owned()));
-            sink.refuse(
-                Rule::UnknownAnchor,
-                &alias.name.range,
-                format!("unknown anchor `{name}`"),
-                help,
-            );
-        }
-    }
-    // A name that was refused may have been meant for one of a file that seems to be unused.
-    let direct = if sink.refused == 0 { direct } else { &[] };
-    for (item, fragment) in direct {
-        let anchors: BTreeSet<&str> = fragment.anchors().collect();
-        if !unresolved().any(|alias| anchors.contains(alias.name.text.as_str())) {
-            let help = "use one of its fragments as `*name`, or remove the include".to_owned();
-            sink.say(Rule::UnusedInclude, &item.range, "unused include", Some(help));
+            let message = format!("unknown anchor `{name}`");
+            let local_anchors = outline.anchors.iter().map(|anchor| anchor.text.as_str());
+            let help = suggest(name, owners.keys().copied().chain(local_anchors));
+            let help = help.as_deref().unwrap_or("define the anchor `&name` before its aliases");
+            reporter.reject(Rule::UnknownAnchor, &alias.name.range, &message, Some(help));
         }
     }
 }
 
-/// From behind `include:` to the next key, if the file includes anything.
-pub(super) fn gap(root: &Node, text: &str) -> Option<Range<usize>> {
-    let entries = root.entries();
-    let at = entries.iter().position(|(key, _)| key.scalar() == Some("include"))?;
-    let (key, list) = entries.get(at)?;
+fn uses_anchor_of(document: &RawDocument, file: &IncludedFile) -> bool {
+    let anchors: BTreeSet<&str> = file.anchor_names().collect();
+    let mut external = document.outline.aliases.iter().filter(|alias| alias.anchor.is_none());
+    external.any(|alias| anchors.contains(alias.name.text.as_str()))
+}
+
+/// The range from after `include:` to the line of the next key, which keeps its indentation.
+pub(super) fn path_list_range(document: &RawDocument) -> Option<Range<usize>> {
+    let root = &document.outline.root;
+    let text = &document.file.text;
+    let index = root.entry_index("include")?;
+    let (key, list) = root.entries().get(index)?;
     let colon = key.range.end + text.get(key.range.end..list.range.start)?.find(':')?;
-    let (next, _) = entries.get(at + 1)?;
-    // The indentation of the next key stays with it.
-    let line = text.get(..next.range.start)?.rfind('\n')? + 1;
-    Some(colon + 1..line)
+    let (next_key, _) = root.entries().get(index + 1)?;
+    let next_line = text.get(..next_key.range.start)?.rfind('\n')? + 1;
+    Some(colon + 1..next_line)
 }
 
-impl Included {
-    /// Writes the files as a list below the key `include` of `file`.
-    pub(super) fn write(&self, composed: &mut Composed, file: &Draft) {
-        let root = &file.outline.root;
-        let (Some((key, _)), text) = (root.entry("include"), &file.origin.text) else { return };
-        let line = text[..key.range.start].rfind('\n').map_or(0, |newline| newline + 1);
-        let indent = " ".repeat(key.range.start - line);
-        let glue = |composed: &mut Composed, text: &str| {
-            composed.glue(&file.origin, key.range.clone(), text);
-        };
-        glue(composed, "\n");
-        for fragment in &self.0 {
-            glue(composed, &format!("{indent}-\n"));
-            let Draft { origin, outline } = &fragment.draft;
-            let hidden = gap(&outline.root, &origin.text);
-            let mut at = 0;
-            for line in origin.text.split_inclusive('\n') {
-                let range = at..at + line.len();
-                at = range.end;
-                if !line.trim().is_empty() {
-                    glue(composed, &format!("{indent}  "));
-                }
-                fragment.line(composed, range, hidden.as_ref());
-                if !line.ends_with('\n') {
-                    glue(composed, "\n");
-                }
+/// Writes the included files as a list under the `include` key of `suite`.
+pub(super) fn write_files(
+    files: &[Arc<IncludedFile>],
+    mapped: &mut MappedText,
+    suite: &RawDocument,
+) {
+    let Some((key, _)) = suite.outline.root.entry("include") else { return };
+    let before_key = &suite.file.text[..key.range.start];
+    let line_start = before_key.rfind('\n').map_or(0, |newline| newline + 1);
+    let indent = " ".repeat(key.range.start - line_start);
+    let push_generated = |mapped: &mut MappedText, text: &str| {
+        mapped.push_generated(&suite.file, key.range.clone(), text);
+    };
+    push_generated(mapped, "\n");
+    for file in files {
+        push_generated(mapped, &format!("{indent}-\n"));
+        let path_list = path_list_range(&file.document);
+        let mut offset = 0;
+        for line in file.document.file.text.split_inclusive('\n') {
+            if !line.trim().is_empty() {
+                push_generated(mapped, &format!("{indent}  "));
             }
+            file.write_line(mapped, offset..offset + line.len(), path_list.as_ref());
+            if !line.ends_with('\n') {
+                push_generated(mapped, "\n");
+            }
+            offset += line.len();
         }
     }
 }
 
-impl Fragment {
-    /// One line; of what it includes only that there was something.
-    fn line(&self, composed: &mut Composed, line: Range<usize>, hidden: Option<&Range<usize>>) {
-        let origin = &self.draft.origin;
-        let Some(hidden) = hidden.filter(|h| h.start < line.end && h.end > line.start) else {
-            composed.verbatim(origin, line);
+impl IncludedFile {
+    /// Copies one line. The file's `include` list becomes `[]`, as those files are already written.
+    fn write_line(
+        &self,
+        mapped: &mut MappedText,
+        line: Range<usize>,
+        path_list: Option<&Range<usize>>,
+    ) {
+        let file = &self.document.file;
+        let overlapping = path_list.filter(|list| list.start < line.end && list.end > line.start);
+        let Some(path_list) = overlapping else {
+            mapped.push_verbatim(file, line);
             return;
         };
-        if hidden.start > line.start {
-            composed.verbatim(origin, line.start..hidden.start);
-            composed.glue(origin, hidden.clone(), " []");
+        if path_list.start > line.start {
+            mapped.push_verbatim(file, line.start..path_list.start);
+            mapped.push_generated(file, path_list.clone(), " []");
         }
-        composed.glue(origin, hidden.clone(), "\n");
+        mapped.push_generated(file, path_list.clone(), "\n");
     }
 }
 
@@ -439,7 +431,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_beside_a_file_have_no_detours() {
+    fn joined_paths_are_normalised() {
         for (file, path, expected) in [
             ("suites/a/x.yaml", "../f/w.yaml", "suites/f/w.yaml"),
             ("x.yaml", "./w.yaml", "w.yaml"),
@@ -447,7 +439,7 @@ mod tests {
             ("../a/x.yaml", "../../w.yaml", "../../w.yaml"),
             ("/a/b/x.yaml", "../w.yaml", "/a/w.yaml"),
         ] {
-            assert_eq!(beside(file, path), expected, "{file} {path}");
+            assert_eq!(join_to_parent(file, path), expected, "{file} {path}");
         }
     }
 }

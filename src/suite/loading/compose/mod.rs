@@ -1,6 +1,5 @@
-//! Suite files as they are parsed: matrices multiplied, variables filled in, fragments included.
-//! A file's text comes in; one text comes out that the strict reader takes, with the way back.
-//! It must never show a place in the composed text: people only know the files that they wrote.
+//! Expands a suite file's includes, variables and matrices into plain YAML for the strict parser.
+//! The expansion works on text and keeps a source map, so problems point to the author's files.
 
 mod include;
 mod misread;
@@ -14,193 +13,184 @@ use std::sync::Arc;
 
 use granit_parser::StructureStyle;
 
-pub(in crate::suite) use include::{Library, Place};
+use include::IncludedFile;
+pub(in crate::suite) use include::{FileLocation, IncludeCache};
 use outline::{Content, Node, Outline};
-pub(in crate::suite) use places::{Composed, Origin, Token};
-use variables::{Blank, Filled};
+use places::OriginalFile;
+pub(in crate::suite) use places::{MappedText, TokenMapping};
+use variables::{Placeholder, ScenarioTemplate};
 
 use crate::suite::problem::{MOST_PROBLEMS, Problem, others};
 use crate::suite::rule::Rule;
 
 pub use include::FragmentsFile;
 
-/// Bytes of a composed text at most.
-pub(in crate::suite) const MAX_COMPOSED: usize = 4 * 1024 * 1024;
+pub(in crate::suite) const MAX_EXPANDED_BYTES: usize = 4 * 1024 * 1024;
 
-/// What one scenario of a plan holds, of the several that its file stands for.
+/// The variable values of one scenario that was generated from a scenario in a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Combination {
-    /// Position of the scenario in its file.
+    /// The index of the original scenario in its file.
     pub(in crate::suite) of: usize,
-    /// What the axes add to the id.
-    pub(in crate::suite) suffix: String,
-    /// The axes in the order of the file, with their values.
-    pub(in crate::suite) axes: Vec<(String, String)>,
+    /// The text that the axes append to the scenario's id.
+    pub(super) id_suffix: String,
+    /// The matrix axes in file order, with their values.
+    axes: Vec<(String, String)>,
     /// Every variable and axis that the scenario uses, with its value.
     pub values: BTreeMap<String, String>,
 }
 
 impl Combination {
-    /// `partitions: 1, type: shared`, for notes.
+    /// The axes as shown in a problem's note: `partitions: 1, type: shared`.
     pub(in crate::suite) fn axes_text(&self) -> String {
         let axes = self.axes.iter().map(|(name, value)| format!("{name}: {value}"));
         axes.collect::<Vec<_>>().join(", ")
     }
 }
 
-/// A suite file, ready for the strict reader.
 #[derive(Debug)]
-pub(in crate::suite) struct Suite {
-    pub(in crate::suite) composed: Composed,
-    /// By position in the composed text; none where a scenario has no variables.
+pub(in crate::suite) struct ExpandedSuite {
+    pub(in crate::suite) mapped: MappedText,
+    /// One for each scenario of the expanded text. `None` if that scenario has no variables.
     pub(in crate::suite) combinations: Vec<Option<Combination>>,
 }
 
-/// A text whose kind is known, before anything is filled in.
+/// A YAML document before expansion.
 #[derive(Debug)]
-pub(in crate::suite) struct Draft {
-    origin: Arc<Origin>,
+pub(in crate::suite) struct RawDocument {
+    file: Arc<OriginalFile>,
     outline: Outline,
 }
 
-impl Draft {
-    /// Nothing for what is no YAML, or more than a suite may hold: the strict reader says why.
-    pub(in crate::suite) fn new(display: &str, text: &str) -> Option<Self> {
-        let outline = outline::outline(&outline::masked(text))?;
-        let origin = Origin::new(display, text);
-        Some(Self { origin: Arc::new(origin), outline })
+impl RawDocument {
+    /// Returns `None` for invalid or oversized YAML. The strict parser then reports the reason.
+    pub(in crate::suite) fn parse(display: &str, text: &str) -> Option<Self> {
+        let outline = outline::parse(&outline::mask_variables(text))?;
+        Some(Self { file: Arc::new(OriginalFile::new(display, text)), outline })
     }
 
-    /// Whether the file has this `kind`, in any letter case.
+    /// Whether the document has this `kind`, in any letter case.
     pub(in crate::suite) fn is_kind(&self, kind: &str) -> bool {
-        let own = self.outline.root.get("kind").and_then(Node::scalar);
-        own.is_some_and(|own| own.eq_ignore_ascii_case(kind))
+        let declared = self.outline.root.get("kind").and_then(Node::scalar);
+        declared.is_some_and(|declared| declared.eq_ignore_ascii_case(kind))
     }
 }
 
-/// A text as the strict reader shall see it when nothing could be filled in.
-pub(in crate::suite) fn unfilled(display: &str, text: &str) -> Composed {
-    Composed::masked(display, text, outline::masked(text))
+/// Prepares a text that cannot be expanded for the strict parser, by masking its variables.
+pub(in crate::suite) fn unexpanded(display: &str, text: &str) -> MappedText {
+    MappedText::masked(display, text, outline::mask_variables(text))
 }
 
-/// Where problems of one file go.
-pub(in crate::suite) struct Sink<'a> {
-    origin: &'a Arc<Origin>,
+/// Collects the problems of one file during expansion.
+struct Reporter<'a> {
+    file: &'a Arc<OriginalFile>,
     problems: &'a mut Vec<Problem>,
-    /// Problems after which the file cannot be put together.
-    refused: usize,
-    /// Problems in all, also those that are left out.
-    said: usize,
+    /// The number of problems that prevent expansion.
+    rejections: usize,
+    /// The number of problems, including those omitted beyond `MAX_PROBLEMS`.
+    reported: usize,
 }
 
-impl<'a> Sink<'a> {
-    fn new(origin: &'a Arc<Origin>, problems: &'a mut Vec<Problem>) -> Self {
-        Self { origin, problems, refused: 0, said: 0 }
+impl<'a> Reporter<'a> {
+    fn new(file: &'a Arc<OriginalFile>, problems: &'a mut Vec<Problem>) -> Self {
+        Self { file, problems, rejections: 0, reported: 0 }
     }
 
-    fn refuse(
-        &mut self,
-        rule: Rule,
-        range: &Range<usize>,
-        message: impl Into<String>,
-        help: Option<String>,
-    ) {
-        self.refused += 1;
-        self.say(rule, range, message, help);
+    /// Reports a problem that prevents expansion.
+    fn reject(&mut self, rule: Rule, range: &Range<usize>, message: &str, help: Option<&str>) {
+        self.rejections += 1;
+        self.report(rule, range, message, help);
     }
 
-    fn say(
-        &mut self,
-        rule: Rule,
-        range: &Range<usize>,
-        message: impl Into<String>,
-        help: Option<String>,
-    ) {
-        self.said += 1;
-        match self.said.checked_sub(MOST_PROBLEMS) {
-            None | Some(0) => self.problems.push(self.origin.problem(rule, range, message, help)),
-            Some(1) => {
-                self.problems.push(self.origin.problem(Rule::TooLarge, range, others(), None));
-            }
-            Some(_) => {}
+    fn report(&mut self, rule: Rule, range: &Range<usize>, message: &str, help: Option<&str>) {
+        if self.reported < MOST_PROBLEMS {
+            self.problems.push(self.file.problem(rule, range, message, help));
+        } else if self.reported == MOST_PROBLEMS {
+            self.problems.push(self.file.problem(Rule::TooLarge, range, &others(), None));
         }
+        self.reported += 1;
     }
 }
 
-/// Puts a suite file together, or nothing if a problem stands in the way.
-pub(in crate::suite) fn suite(
-    draft: &Draft,
-    place: &Place,
-    library: &mut Library,
+/// Returns `None` if a problem prevents the expansion.
+pub(in crate::suite) fn expand_suite(
+    document: &RawDocument,
+    location: &FileLocation,
+    cache: &mut IncludeCache,
     problems: &mut Vec<Problem>,
-) -> Option<Suite> {
-    let Draft { origin, outline } = draft;
-    let included = include::included(draft, place, library, problems);
-    let mut sink = Sink::new(origin, problems);
-    let of_file = variables::variables(&outline.root, &mut sink);
-    let scenarios = outline.root.get("scenarios");
-    let items = scenarios.and_then(Node::items).unwrap_or_default();
-    let mut used = BTreeSet::new();
-    let filled: Vec<Filled> = items
-        .iter()
-        .enumerate()
-        .map(|(position, item)| variables::scenario(item, position, &of_file, &mut used, &mut sink))
-        .collect();
-    if sink.refused == 0 {
-        variables::unused(&of_file, &used, "variable", &mut sink);
+) -> Option<ExpandedSuite> {
+    let RawDocument { file, outline } = document;
+    let included = include::load_includes(document, location, cache, problems);
+    let mut reporter = Reporter::new(file, problems);
+
+    let file_variables = variables::read_variables(&outline.root, &mut reporter);
+    let scenario_list = outline.root.get("scenarios");
+    let scenarios = scenario_list.and_then(Node::items).unwrap_or_default();
+    let mut used_names = BTreeSet::new();
+    let mut templates = Vec::new();
+    for (index, node) in scenarios.iter().enumerate() {
+        let template =
+            variables::read_scenario(node, index, &file_variables, &mut used_names, &mut reporter);
+        templates.push(template);
+    }
+    if reporter.rejections == 0 {
+        variables::report_unused(&file_variables, &used_names, "variable", &mut reporter);
     }
     for (key, value) in outline.root.entries() {
         if !matches!(key.scalar(), Some("scenarios" | "vars")) {
-            variables::refuse_all(value, &mut sink);
+            variables::reject_placeholders(value, &mut reporter);
         }
     }
-    let glues = copies(items, &filled, scenarios, &mut sink);
-    aliases_into_copies(outline, items, &filled, &mut sink);
-    if sink.refused > 0 {
+
+    let is_block_list = scenario_list
+        .is_some_and(|list| matches!(list.content, Content::List(StructureStyle::Block, _)));
+    let mut separators = Vec::new();
+    for template in &templates {
+        separators.push(copy_separator(template, is_block_list, &mut reporter));
+    }
+    reject_aliases_into_matrices(outline, &templates, &mut reporter);
+    if reporter.rejections > 0 {
         return None;
     }
-    let mut writer = Writer { composed: Composed::new(), cursor: 0, sink };
-    writer.include(draft, &included?);
+
+    let mut writer = Writer { mapped: MappedText::new(), cursor: 0, reporter };
+    writer.write_includes(document, &included?);
     let mut combinations = Vec::new();
-    for ((item, filled), glue) in items.iter().zip(filled).zip(glues) {
-        writer.scenario(item, &filled, &glue);
-        let is_filled = filled.combinations.iter().any(|c| !c.values.is_empty());
-        combinations.extend(filled.combinations.into_iter().map(|c| is_filled.then_some(c)));
+    for (template, separator) in templates.into_iter().zip(separators) {
+        writer.write_scenario(&template, &separator);
+        let generated = template.combinations;
+        let has_variables = generated.iter().any(|combination| !combination.values.is_empty());
+        for combination in generated {
+            combinations.push(has_variables.then_some(combination));
+        }
     }
-    let Writer { mut composed, cursor, sink } = writer;
-    composed.verbatim(origin, cursor..origin.text.len());
-    (sink.refused == 0).then_some(Suite { composed, combinations })
+    let Writer { mut mapped, cursor, reporter } = writer;
+    mapped.push_verbatim(file, cursor..file.text.len());
+    (reporter.rejections == 0).then_some(ExpandedSuite { mapped, combinations })
 }
 
-/// What stands between the copies of each scenario: a line break, its indentation, a dash.
-fn copies(
-    items: &[Node],
-    filled: &[Filled],
-    scenarios: Option<&Node>,
-    sink: &mut Sink<'_>,
-) -> Vec<String> {
-    let is_block =
-        scenarios.is_some_and(|s| matches!(s.content, Content::List(StructureStyle::Block, _)));
-    let glue = |(item, filled): (&Node, &Filled)| {
-        let matrix = filled.matrix.as_ref()?;
-        let before = &sink.origin.text[..item.range.start];
-        let dash = last_dash(before).filter(|_| is_block);
-        let Some(dash) = dash else {
-            let help = "write the scenario as a block list item: `- id: …`".to_owned();
-            let message =
-                "a scenario with a matrix must start with a dash followed by its first key";
-            sink.refuse(Rule::MisplacedMatrix, matrix, message, Some(help));
-            return None;
-        };
-        let line = before[..dash].rfind('\n').map_or(0, |newline| newline + 1);
-        let blank = before[line..dash].chars().count();
-        Some(format!("\n{}{}", " ".repeat(blank), &before[dash..]))
+/// The text between the copies of a matrix scenario: a line break, the indentation and a dash.
+fn copy_separator(
+    template: &ScenarioTemplate,
+    is_block_list: bool,
+    reporter: &mut Reporter<'_>,
+) -> String {
+    let Some(matrix_key) = &template.matrix_key else { return String::new() };
+    let file = reporter.file;
+    let before = &file.text[..template.range.start];
+    let Some(dash) = trailing_dash(before).filter(|_| is_block_list) else {
+        let message = "a scenario with a matrix must start with a dash followed by its first key";
+        let help = "write the scenario as a block list item: `- id: …`";
+        reporter.reject(Rule::MisplacedMatrix, matrix_key, message, Some(help));
+        return String::new();
     };
-    items.iter().zip(filled).map(glue).map(Option::unwrap_or_default).collect()
+    let line_start = before[..dash].rfind('\n').map_or(0, |newline| newline + 1);
+    let indent = before[line_start..dash].chars().count();
+    format!("\n{}{}", " ".repeat(indent), &before[dash..])
 }
 
 /// The position of the dash that ends a text, ignoring comments and empty lines.
-fn last_dash(text: &str) -> Option<usize> {
+fn trailing_dash(text: &str) -> Option<usize> {
     let mut start = text.len();
     for line in text.split_inclusive('\n').rev() {
         start -= line.len();
@@ -212,92 +202,91 @@ fn last_dash(text: &str) -> Option<usize> {
     None
 }
 
-/// A part of a scenario that becomes several cannot stand for one thing elsewhere.
-fn aliases_into_copies(outline: &Outline, items: &[Node], filled: &[Filled], sink: &mut Sink<'_>) {
+/// An anchor in a matrix scenario exists once per copy, so an alias from outside is ambiguous.
+fn reject_aliases_into_matrices(
+    outline: &Outline,
+    templates: &[ScenarioTemplate],
+    reporter: &mut Reporter<'_>,
+) {
     for alias in &outline.aliases {
         let Some(anchor) = &alias.anchor else { continue };
-        let inside = |item: &Node, place: &Range<usize>| {
-            (item.range.start..item.range.end).contains(&place.start)
-        };
-        let mut all = items.iter().zip(filled).filter(|(_, filled)| filled.matrix.is_some());
-        if all.any(|(item, _)| inside(item, anchor) && !inside(item, &alias.name.range)) {
+        let points_into_matrix = templates.iter().any(|template| {
+            template.matrix_key.is_some()
+                && template.range.contains(&anchor.start)
+                && !template.range.contains(&alias.name.range.start)
+        });
+        if points_into_matrix {
             let message =
                 format!("anchor `{}` is inside a scenario with a matrix", alias.name.text);
             let help = "move it into a fragment: its value can differ in each combination";
-            sink.refuse(Rule::AliasIntoMatrix, &alias.name.range, message, Some(help.to_owned()));
+            reporter.reject(Rule::AliasIntoMatrix, &alias.name.range, &message, Some(help));
         }
     }
 }
 
-/// Writes the composed text from the beginning of the file to its end.
+/// Writes the expanded text in one pass over the file.
 struct Writer<'a> {
-    composed: Composed,
-    /// What of the file is written.
+    mapped: MappedText,
+    /// The offset up to which the file has been written.
     cursor: usize,
-    sink: Sink<'a>,
+    reporter: Reporter<'a>,
 }
 
 impl Writer<'_> {
-    /// The file up to its includes, and these.
-    fn include(&mut self, draft: &Draft, included: &include::Included) {
-        let Some(gap) = include::gap(&draft.outline.root, &draft.origin.text) else { return };
-        self.composed.verbatim(self.sink.origin, self.cursor..gap.start);
-        included.write(&mut self.composed, draft);
-        let include = draft.outline.root.entry("include");
-        if let Some((key, _)) = include.filter(|_| self.composed.text().len() > MAX_COMPOSED) {
-            let help = Some(format!("the limit is {MAX_COMPOSED} bytes"));
-            self.sink.refuse(
-                Rule::TooLarge,
-                &key.range,
-                "the included files are too large in total",
-                help,
-            );
+    /// Copies the file up to `include:`, then writes the included files in place of their paths.
+    fn write_includes(&mut self, document: &RawDocument, included: &[Arc<IncludedFile>]) {
+        let Some(path_list) = include::path_list_range(document) else { return };
+        self.mapped.push_verbatim(self.reporter.file, self.cursor..path_list.start);
+        include::write_files(included, &mut self.mapped, document);
+        if self.mapped.text().len() > MAX_EXPANDED_BYTES
+            && let Some((key, _)) = document.outline.root.entry("include")
+        {
+            self.reject_too_large(&key.range, "the included files are too large in total");
         }
-        self.cursor = gap.end;
+        self.cursor = path_list.end;
     }
 
-    /// The file up to a scenario, and this in all of its combinations.
-    fn scenario(&mut self, item: &Node, filled: &Filled, glue: &str) {
-        let origin = self.sink.origin;
-        let text = origin.text.get(item.range.clone()).unwrap_or_default();
-        let end = item.range.start + text.trim_end().len();
-        self.composed.verbatim(origin, self.cursor..item.range.start);
-        for (index, combination) in filled.combinations.iter().enumerate() {
+    /// Copies the file up to a scenario, then writes the scenario once for each combination.
+    fn write_scenario(&mut self, template: &ScenarioTemplate, separator: &str) {
+        let file = self.reporter.file;
+        let start = template.range.start;
+        let text = file.text.get(template.range.clone()).unwrap_or_default();
+        let end = start + text.trim_end().len();
+        let matrix_range = template.matrix_key.as_ref().unwrap_or(&template.range);
+        self.mapped.push_verbatim(file, self.cursor..start);
+        for (index, combination) in template.combinations.iter().enumerate() {
             if index > 0 {
-                let place = filled.matrix.clone().unwrap_or_else(|| item.range.clone());
-                self.composed.glue(origin, place, glue);
+                self.mapped.push_generated(file, matrix_range.clone(), separator);
             }
-            let mut cursor = item.range.start;
-            for blank in &filled.blanks {
-                self.composed.verbatim(origin, cursor..blank.range.start);
-                self.blank(blank, combination);
-                cursor = blank.range.end;
+            let mut cursor = start;
+            for placeholder in &template.placeholders {
+                self.mapped.push_verbatim(file, cursor..placeholder.range.start);
+                self.write_placeholder(placeholder, combination);
+                cursor = placeholder.range.end;
             }
-            self.composed.verbatim(origin, cursor..end);
-            if self.composed.text().len() > MAX_COMPOSED {
-                let place = filled.matrix.clone().unwrap_or_else(|| item.range.clone());
-                let message = "the expanded matrix is too large";
-                self.sink.refuse(
-                    Rule::TooLarge,
-                    &place,
-                    message,
-                    Some(format!("the limit is {MAX_COMPOSED} bytes")),
-                );
+            self.mapped.push_verbatim(file, cursor..end);
+            if self.mapped.text().len() > MAX_EXPANDED_BYTES {
+                self.reject_too_large(matrix_range, "the expanded matrix is too large");
                 break;
             }
         }
         self.cursor = end;
     }
 
-    fn blank(&mut self, blank: &Blank, combination: &Combination) {
-        let Some(text) = blank.filled(combination) else {
-            blank.refuse(combination, &mut self.sink);
+    fn write_placeholder(&mut self, placeholder: &Placeholder, combination: &Combination) {
+        let Some(text) = placeholder.replacement(combination) else {
+            placeholder.reject_unquoted(combination, &mut self.reporter);
             return;
         };
-        let said = match &blank.name {
+        let note = match &placeholder.name {
             Some(name) => format!("`${{{name}}}` is `{text}` here"),
             None => "`$${` is `${` here".to_owned(),
         };
-        self.composed.value(self.sink.origin, blank.range.clone(), &text, said);
+        self.mapped.push_value(self.reporter.file, placeholder.range.clone(), &text, note);
+    }
+
+    fn reject_too_large(&mut self, range: &Range<usize>, message: &str) {
+        let help = format!("the limit is {MAX_EXPANDED_BYTES} bytes");
+        self.reporter.reject(Rule::TooLarge, range, message, Some(&help));
     }
 }

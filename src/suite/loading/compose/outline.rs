@@ -1,39 +1,35 @@
-//! The outline of a YAML text before anything is filled in: nodes, styles, anchors, aliases.
-//! A text with masked variables comes in; nodes with exact ranges come out, or nothing.
-//! It must never judge: what it cannot read is left to the strict reader, which says why.
+//! Parses unexpanded YAML into a tree with exact byte ranges, scalar styles, anchors and aliases.
+//! Invalid text has no outline: the strict parser reports its errors.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use granit_parser::{Event, Options, Parser, ScalarStyle, StructureStyle};
+use granit_parser::{Event, Parser, ScalarStyle, StructureStyle};
 
-/// As the strict reader: more than this is refused there.
-const MAX_NODES: usize = 50_000;
-const MAX_DEPTH: usize = 32;
+use crate::suite::parse::{MAX_DEPTH, MAX_NODES};
 
-/// A text and what stands where in it.
 #[derive(Debug)]
 pub(super) struct Outline {
     pub(super) root: Node,
-    pub(super) anchors: Vec<Name>,
+    pub(super) anchors: Vec<AnchorName>,
     pub(super) aliases: Vec<Alias>,
-    /// Where nodes with a tag begin.
+    /// The start of each node that has a YAML tag.
     pub(super) tagged: Vec<Range<usize>>,
 }
 
-/// A name at its place, without its sign.
+/// The name in an anchor or an alias.
 #[derive(Debug, Clone)]
-pub(super) struct Name {
+pub(super) struct AnchorName {
+    /// Without the `&` or `*`.
     pub(super) text: String,
-    /// With the sign.
+    /// With the `&` or `*`.
     pub(super) range: Range<usize>,
 }
 
-/// A use of an anchor.
 #[derive(Debug)]
 pub(super) struct Alias {
-    pub(super) name: Name,
-    /// Where the anchor stands, if it is in this text.
+    pub(super) name: AnchorName,
+    /// The range of its anchor, if that is in the same file.
     pub(super) anchor: Option<Range<usize>>,
 }
 
@@ -53,10 +49,14 @@ pub(super) enum Content {
 }
 
 impl Node {
-    /// What a key of a mapping holds, with the key itself.
+    /// The key and the value of a mapping's entry.
     pub(super) fn entry(&self, name: &str) -> Option<(&Self, &Self)> {
-        let found = self.entries().iter().find(|(key, _)| key.scalar() == Some(name))?;
-        Some((&found.0, &found.1))
+        let (key, value) = self.entries().iter().find(|(key, _)| key.scalar() == Some(name))?;
+        Some((key, value))
+    }
+
+    pub(super) fn entry_index(&self, name: &str) -> Option<usize> {
+        self.entries().iter().position(|(key, _)| key.scalar() == Some(name))
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&Self> {
@@ -85,75 +85,76 @@ impl Node {
     }
 }
 
-/// Same length, but `${name}` is a plain word: braces would end a plain text inside of `{ }`.
-pub(super) fn masked(text: &str) -> String {
+/// Replaces each `${name}` with a plain word of the same length, because its braces would end an
+/// unquoted scalar in a flow collection.
+pub(super) fn mask_variables(text: &str) -> String {
     let mut masked = String::with_capacity(text.len());
     let mut rest = text;
-    while let Some(at) = rest.find("${") {
-        masked.push_str(&rest[..at]);
+    while let Some(start) = rest.find("${") {
+        masked.push_str(&rest[..start]);
         masked.push_str("$_");
-        rest = &rest[at + 2..];
-        // Also what is no name, so that it can be said of that place and not of all around it.
+        rest = &rest[start + 2..];
+        // An invalid name is masked too, so that its problem points at the name itself.
         let inside = rest.split(['\n', ',', '{', '"', '\'']).next().unwrap_or_default();
-        if let Some(length) = inside.find('}') {
-            let plain = |c: char| if c.is_ascii() && !is_name_char(c) { '_' } else { c };
-            masked.extend(rest[..=length].chars().map(plain));
-            rest = &rest[length + 1..];
+        if let Some(close) = inside.find('}') {
+            let mask = |c: char| if c.is_ascii() && !is_name_char(c) { '_' } else { c };
+            masked.extend(rest[..=close].chars().map(mask));
+            rest = &rest[close + 1..];
         }
     }
     masked + rest
 }
 
-/// Characters of a variable's name, loosely: what is no name is said where it is filled in.
+/// Whether a variable name might contain this character. Expansion applies the exact rule.
 pub(super) fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '-' || c == '_'
 }
 
-/// The outline of a masked text with one document in it.
-pub(super) fn outline(masked: &str) -> Option<Outline> {
+/// Parses a masked text that has exactly one document, within the strict parser's limits.
+pub(super) fn parse(masked: &str) -> Option<Outline> {
     let options = granit_parser::options! {
         emit_anchor_events: true,
         emit_unresolved_aliases: true,
     };
-    let mut reader = Reader::new(masked, options);
-    let root = reader.document()?;
-    let Reader { names, aliases, tagged, .. } = reader;
-    let anchors = names.into_values().collect();
-    Some(Outline { root, anchors, aliases, tagged })
+    let mut reader = Reader {
+        text: masked,
+        parser: Parser::new_from_str_with_options(masked, options),
+        anchors_by_id: BTreeMap::new(),
+        aliases: Vec::new(),
+        tagged: Vec::new(),
+        node_count: 0,
+    };
+    let root = reader.read_document()?;
+    let Reader { anchors_by_id, aliases, tagged, .. } = reader;
+    Some(Outline { root, anchors: anchors_by_id.into_values().collect(), aliases, tagged })
 }
 
 struct Reader<'t> {
     text: &'t str,
     parser: Parser<'t, granit_parser::StrInput<'t>>,
-    /// By the parser's number of the anchor.
-    names: BTreeMap<usize, Name>,
+    anchors_by_id: BTreeMap<usize, AnchorName>,
     aliases: Vec<Alias>,
     tagged: Vec<Range<usize>>,
-    nodes: usize,
+    node_count: usize,
 }
 
 impl<'t> Reader<'t> {
-    fn new(text: &'t str, options: Options) -> Self {
-        let parser = Parser::new_from_str_with_options(text, options);
-        let (names, aliases, tagged) = (BTreeMap::new(), Vec::new(), Vec::new());
-        Self { text, parser, names, aliases, tagged, nodes: 0 }
-    }
-
-    fn document(&mut self) -> Option<Node> {
+    fn read_document(&mut self) -> Option<Node> {
         loop {
-            match self.next()?.0 {
+            match self.next_event()?.0 {
                 Event::StreamStart => {}
                 Event::DocumentStart(..) => break,
                 _ => return None,
             }
         }
-        let (event, range) = self.next()?;
-        let root = self.node(event, range, 0)?;
-        matches!(self.next()?.0, Event::DocumentEnd).then_some(())?;
-        matches!(self.next()?.0, Event::StreamEnd).then_some(root)
+        let (event, range) = self.next_event()?;
+        let root = self.read_node(event, range, 0)?;
+        matches!(self.next_event()?.0, Event::DocumentEnd).then_some(())?;
+        matches!(self.next_event()?.0, Event::StreamEnd).then_some(root)
     }
 
-    fn next(&mut self) -> Option<(Event<'t>, Range<usize>)> {
+    /// Skips comments.
+    fn next_event(&mut self) -> Option<(Event<'t>, Range<usize>)> {
         loop {
             let (event, span) = self.parser.next_event()?.ok()?;
             if !matches!(event, Event::Comment(..)) {
@@ -162,8 +163,8 @@ impl<'t> Reader<'t> {
         }
     }
 
-    /// The name of the node that was just begun, if it has one.
-    fn anchor(&mut self) -> Option<String> {
+    /// Reads the anchor of the node that has just started, if it has one.
+    fn read_anchor(&mut self) -> Option<String> {
         loop {
             match self.parser.peek()? {
                 Ok((Event::Comment(..), _)) => self.parser.next_event(),
@@ -171,14 +172,14 @@ impl<'t> Reader<'t> {
                 _ => return None,
             };
         }
-        let (Event::Anchor(id, name), range) = self.next()? else { return None };
-        self.names.insert(id, Name { text: name.to_string(), range });
+        let (Event::Anchor(id, name), range) = self.next_event()? else { return None };
+        self.anchors_by_id.insert(id, AnchorName { text: name.to_string(), range });
         Some(name.into_owned())
     }
 
-    fn node(&mut self, event: Event<'t>, range: Range<usize>, depth: usize) -> Option<Node> {
-        self.nodes += 1;
-        if self.nodes > MAX_NODES || depth > MAX_DEPTH {
+    fn read_node(&mut self, event: Event<'t>, range: Range<usize>, depth: usize) -> Option<Node> {
+        self.node_count += 1;
+        if self.node_count > MAX_NODES || depth > MAX_DEPTH {
             return None;
         }
         if has_tag(&event) {
@@ -186,74 +187,74 @@ impl<'t> Reader<'t> {
         }
         let anchor = match &event {
             Event::Alias(_) | Event::UnresolvedAlias(_) => None,
-            _ => self.anchor(),
+            _ => self.read_anchor(),
         };
         let (range, content) = match event {
             Event::Scalar(text, style, ..) => (range, Content::Scalar(text.into_owned(), style)),
             Event::Alias(id) => {
                 let text = self.text.get(range.start + 1..range.end)?.to_owned();
-                let anchor = self.names.get(&id).map(|name| name.range.clone());
-                self.aliases.push(Alias { name: Name { text, range: range.clone() }, anchor });
+                let name = AnchorName { text, range: range.clone() };
+                let anchor = self.anchors_by_id.get(&id).map(|anchor| anchor.range.clone());
+                self.aliases.push(Alias { name, anchor });
                 (range, Content::Alias)
             }
             Event::UnresolvedAlias(name) => {
-                let name = Name { text: name.into_owned(), range: range.clone() };
+                let name = AnchorName { text: name.into_owned(), range: range.clone() };
                 self.aliases.push(Alias { name, anchor: None });
                 (range, Content::Alias)
             }
-            Event::MappingStart(style, ..) => self.map(range, style, depth)?,
-            Event::SequenceStart(style, ..) => self.list(range, style, depth)?,
+            Event::MappingStart(style, ..) => self.read_map(range, style, depth)?,
+            Event::SequenceStart(style, ..) => self.read_list(range, style, depth)?,
             _ => return None,
         };
         Some(Node { range, anchor, content })
     }
 
-    fn map(
+    fn read_map(
         &mut self,
-        begin: Range<usize>,
+        mut extent: Range<usize>,
         style: StructureStyle,
         depth: usize,
     ) -> Option<(Range<usize>, Content)> {
-        let (mut entries, mut end) = (Vec::new(), begin.end);
+        let mut entries = Vec::new();
         loop {
-            let (event, range) = self.next()?;
+            let (event, range) = self.next_event()?;
             if matches!(event, Event::MappingEnd) {
-                let range = begin.start..end.max(self.closing(&range, style));
-                return Some((range, Content::Map(style, entries)));
+                return Some((close(extent, &range, style), Content::Map(style, entries)));
             }
-            let key = self.node(event, range, depth + 1)?;
-            let (event, range) = self.next()?;
-            let value = self.node(event, range, depth + 1)?;
-            end = end.max(key.range.end).max(value.range.end);
+            let key = self.read_node(event, range, depth + 1)?;
+            let (event, range) = self.next_event()?;
+            let value = self.read_node(event, range, depth + 1)?;
+            extent.end = extent.end.max(key.range.end).max(value.range.end);
             entries.push((key, value));
         }
     }
 
-    fn list(
+    fn read_list(
         &mut self,
-        begin: Range<usize>,
+        mut extent: Range<usize>,
         style: StructureStyle,
         depth: usize,
     ) -> Option<(Range<usize>, Content)> {
-        let (mut items, mut end) = (Vec::new(), begin.end);
+        let mut items = Vec::new();
         loop {
-            let (event, range) = self.next()?;
+            let (event, range) = self.next_event()?;
             if matches!(event, Event::SequenceEnd) {
-                let range = begin.start..end.max(self.closing(&range, style));
-                return Some((range, Content::List(style, items)));
+                return Some((close(extent, &range, style), Content::List(style, items)));
             }
-            let item = self.node(event, range, depth + 1)?;
-            end = end.max(item.range.end);
+            let item = self.read_node(event, range, depth + 1)?;
+            extent.end = extent.end.max(item.range.end);
             items.push(item);
         }
     }
+}
 
-    /// Collections without brackets end where what follows them begins.
-    fn closing(&self, range: &Range<usize>, style: StructureStyle) -> usize {
-        match style {
-            StructureStyle::Flow => range.end,
-            StructureStyle::Block => 0,
-        }
+/// Extends a collection over its closing bracket. A block collection has none, and its end event
+/// lies at the start of the next node.
+fn close(extent: Range<usize>, end_event: &Range<usize>, style: StructureStyle) -> Range<usize> {
+    match style {
+        StructureStyle::Flow => extent.start..extent.end.max(end_event.end),
+        StructureStyle::Block => extent,
     }
 }
 
@@ -272,14 +273,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn masking_keeps_every_byte_in_its_place() {
+    fn masking_preserves_byte_offsets() {
         for (text, expected) in [
             ("{a: ${n}, b: ${ü:-5}}", "{a: $_n_, b: $_ü_-5_}"),
             ("$${n} $$$ ${", "$$_n_ $$$ $_"),
             ("${a${b} ${a\n}", "$_a$_b_ $_a\n}"),
         ] {
-            assert_eq!(masked(text), expected);
-            assert_eq!(masked(text).len(), text.len());
+            assert_eq!(mask_variables(text), expected);
+            assert_eq!(mask_variables(text).len(), text.len());
         }
     }
 
@@ -287,7 +288,7 @@ mod tests {
     fn nodes_have_the_ranges_of_their_text() {
         let text =
             "a: &x [1, {b: 2} ]  # c\nd:\n  - &y\n    e: |\n      f\n  # c\n  - *x\n  - *z\n";
-        let Outline { root, anchors, aliases, .. } = outline(text).unwrap();
+        let Outline { root, anchors, aliases, .. } = parse(text).unwrap();
         assert_eq!(&text[root.get("a").unwrap().range.clone()], "[1, {b: 2} ]");
         let items = root.get("d").unwrap().items().unwrap();
         assert_eq!(text[items[0].range.clone()].trim_end(), "e: |\n      f");
@@ -295,15 +296,15 @@ mod tests {
         assert_eq!(&text[items[1].range.clone()], "*x");
         let anchors: Vec<&str> = anchors.iter().map(|name| name.text.as_str()).collect();
         assert_eq!(anchors, ["x", "y"]);
-        let known: Vec<bool> = aliases.iter().map(|alias| alias.anchor.is_some()).collect();
-        assert_eq!(known, [true, false]);
+        let resolved: Vec<bool> = aliases.iter().map(|alias| alias.anchor.is_some()).collect();
+        assert_eq!(resolved, [true, false]);
     }
 
     #[test]
-    fn what_is_too_deep_or_too_much_has_no_outline() {
-        assert!(outline(&"[".repeat(40)).is_none());
-        assert!(outline(&("[".repeat(40) + &"]".repeat(40))).is_none());
-        assert!(outline(&"- a\n".repeat(60_000)).is_none());
-        assert!(outline("a: 1\n---\nb: 2\n").is_none());
+    fn deep_large_or_multi_document_text_has_no_outline() {
+        assert!(parse(&"[".repeat(40)).is_none());
+        assert!(parse(&("[".repeat(40) + &"]".repeat(40))).is_none());
+        assert!(parse(&"- a\n".repeat(60_000)).is_none());
+        assert!(parse("a: 1\n---\nb: 2\n").is_none());
     }
 }

@@ -1,223 +1,219 @@
-//! A text that was put together from others, with the way back from each of its bytes.
-//! Pieces of original files come in, as they are or standing for something; one text comes out.
-//! It must never lose a place: whatever is wrong in the text is shown in the file of its author.
+//! The source map of an expanded text. It maps every byte back to a file as its author wrote it,
+//! so that problems are shown there.
 
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::suite::problem::{Lines, Problem, Words};
+use crate::suite::problem::{LineIndex, Problem, Words};
 use crate::suite::rule::Rule;
 
 /// A file as its author wrote it.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::suite) struct Origin {
-    /// As the user gave it: what problems show.
-    pub(in crate::suite) display: String,
-    pub(in crate::suite) text: String,
-    lines: Lines,
+pub(super) struct OriginalFile {
+    /// The path that problems show.
+    pub(super) display: String,
+    pub(super) text: String,
+    lines: LineIndex,
 }
 
-impl Origin {
+impl OriginalFile {
     pub(super) fn new(display: &str, text: &str) -> Self {
-        Self { display: display.to_owned(), text: text.to_owned(), lines: Lines::of(text) }
+        Self { display: display.to_owned(), text: text.to_owned(), lines: LineIndex::new(text) }
     }
 
-    /// A problem at a range of bytes of the file.
     pub(super) fn problem(
         &self,
         rule: Rule,
         range: &Range<usize>,
-        message: impl Into<String>,
-        help: Option<String>,
+        message: &str,
+        help: Option<&str>,
     ) -> Problem {
-        self.said(rule, range.clone(), Words::new(message).help(help))
+        let details = Words::new(message).help(help.map(str::to_owned));
+        self.problem_with_details(rule, range.clone(), details)
     }
 
-    fn said(&self, rule: Rule, range: Range<usize>, words: Words) -> Problem {
-        Problem::on_line(rule, &self.display, &self.text, &self.lines, range, words)
+    fn problem_with_details(&self, rule: Rule, range: Range<usize>, details: Words) -> Problem {
+        Problem::at_indexed(rule, &self.display, &self.text, &self.lines, range, details)
     }
 
-    /// `file:line` of a byte.
-    fn line(&self, at: usize) -> String {
-        format!("{}:{}", self.display, self.lines.around(at).0)
+    fn file_and_line(&self, offset: usize) -> String {
+        format!("{}:{}", self.display, self.lines.line_at(offset).0)
     }
 }
 
-/// The text that is parsed, and where its parts come from.
+/// A text to parse, with the origin of each of its parts.
 #[derive(Debug, Clone)]
-pub(in crate::suite) struct Composed {
+pub(in crate::suite) struct MappedText {
     text: String,
-    pieces: Vec<Piece>,
-    /// The text that this one was rewritten from. It replaces `pieces`.
-    base: Option<(Box<Composed>, Vec<Token>)>,
+    segments: Vec<Segment>,
+    /// The text that this one was rewritten from. It replaces `segments`.
+    base: Option<(Box<MappedText>, Vec<TokenMapping>)>,
 }
 
-/// A token of a rewritten text.
+/// Maps a token of a rewritten text to the base text.
 #[derive(Debug, Clone)]
-pub(in crate::suite) struct Token {
-    pub(in crate::suite) at: usize,
-    /// Its range in the base text.
-    pub(in crate::suite) from: Range<usize>,
-    /// The alias or merge key that refers to it in the base text.
-    pub(in crate::suite) used: Option<usize>,
-}
-
-#[derive(Debug, Clone)]
-struct Piece {
-    /// Where it begins in the composed text.
-    at: usize,
-    origin: Arc<Origin>,
-    /// What it is, or what it stands for, in its file.
-    from: Range<usize>,
-    kind: Kind,
+pub(in crate::suite) struct TokenMapping {
+    pub(in crate::suite) start: usize,
+    pub(in crate::suite) base_range: Range<usize>,
+    /// The alias or merge key that refers to the token in the base text.
+    pub(in crate::suite) alias_offset: Option<usize>,
 }
 
 #[derive(Debug, Clone)]
-enum Kind {
+struct Segment {
+    /// The offset in the expanded text.
+    start: usize,
+    file: Arc<OriginalFile>,
+    /// The range of `file` that the segment copies or replaces.
+    range: Range<usize>,
+    origin: Origin,
+}
+
+#[derive(Debug, Clone)]
+enum Origin {
     Verbatim,
-    /// Text of this program, for example between two copies.
-    Glue,
-    /// The value of a variable, with the sentence that says so.
+    /// Text that the expansion adds, such as the dash between two copies of a scenario.
+    Generated,
+    /// A variable's value, with a note for the problems on its line.
     Value(String),
 }
 
-impl Composed {
+impl MappedText {
     pub(super) fn new() -> Self {
-        Self { text: String::new(), pieces: Vec::new(), base: None }
+        Self { text: String::new(), segments: Vec::new(), base: None }
     }
 
-    /// A file that is read as it is.
-    pub(in crate::suite) fn plain(display: &str, text: &str) -> Self {
+    /// A file that is parsed as written.
+    pub(in crate::suite) fn unchanged(display: &str, text: &str) -> Self {
         Self::masked(display, text, text.to_owned())
     }
 
-    /// A file that is read in another wording of the same length.
-    pub(super) fn masked(display: &str, text: &str, wording: String) -> Self {
-        let origin = Origin::new(display, text);
-        let from = 0..text.len();
-        let piece = Piece { at: 0, origin: Arc::new(origin), from, kind: Kind::Verbatim };
-        Self { text: wording, pieces: vec![piece], base: None }
+    /// A file that is parsed as `masked`, which has the same length as `text`.
+    pub(super) fn masked(display: &str, text: &str, masked: String) -> Self {
+        let file = Arc::new(OriginalFile::new(display, text));
+        let segment = Segment { start: 0, file, range: 0..text.len(), origin: Origin::Verbatim };
+        Self { text: masked, segments: vec![segment], base: None }
     }
 
     /// Another text whose problems are reported at the positions of this one.
-    pub(in crate::suite) fn rewritten(&self, text: String, tokens: Vec<Token>) -> Self {
-        Self { text, pieces: Vec::new(), base: Some((Box::new(self.clone()), tokens)) }
+    pub(in crate::suite) fn rewritten(&self, text: String, tokens: Vec<TokenMapping>) -> Self {
+        Self { text, segments: Vec::new(), base: Some((Box::new(self.clone()), tokens)) }
     }
 
     pub(in crate::suite) fn text(&self) -> &str {
         &self.text
     }
 
-    /// Adds a part of a file.
-    pub(super) fn verbatim(&mut self, origin: &Arc<Origin>, from: Range<usize>) {
-        let Some(text) = origin.text.get(from.clone()) else { return };
-        self.push(origin, from, text, Kind::Verbatim);
+    pub(super) fn push_verbatim(&mut self, file: &Arc<OriginalFile>, range: Range<usize>) {
+        let Some(text) = file.text.get(range.clone()) else { return };
+        self.push(file, range, text, Origin::Verbatim);
     }
 
-    /// Adds text that holds parts together; what is wrong with it is shown at `from`.
-    pub(super) fn glue(&mut self, origin: &Arc<Origin>, from: Range<usize>, text: &str) {
-        self.push(origin, from, text, Kind::Glue);
-    }
-
-    /// Adds the text that stands for `from`, and says so where it is on a shown line.
-    pub(super) fn value(
+    /// Appends text that is not in the file. Its problems are shown at `range`.
+    pub(super) fn push_generated(
         &mut self,
-        origin: &Arc<Origin>,
-        from: Range<usize>,
+        file: &Arc<OriginalFile>,
+        range: Range<usize>,
         text: &str,
-        said: String,
     ) {
-        self.push(origin, from, text, Kind::Value(said));
+        self.push(file, range, text, Origin::Generated);
     }
 
-    fn push(&mut self, origin: &Arc<Origin>, from: Range<usize>, text: &str, kind: Kind) {
+    /// Appends the value of the placeholder at `range`.
+    pub(super) fn push_value(
+        &mut self,
+        file: &Arc<OriginalFile>,
+        range: Range<usize>,
+        text: &str,
+        note: String,
+    ) {
+        self.push(file, range, text, Origin::Value(note));
+    }
+
+    fn push(&mut self, file: &Arc<OriginalFile>, range: Range<usize>, text: &str, origin: Origin) {
         if !text.is_empty() {
-            let at = self.text.len();
-            self.pieces.push(Piece { at, origin: Arc::clone(origin), from, kind });
+            let start = self.text.len();
+            self.segments.push(Segment { start, file: Arc::clone(file), range, origin });
             self.text.push_str(text);
         }
     }
 
-    /// A problem at a range of the composed text, shown where its author wrote it; `used` is where
-    /// an alias or a merge key brings it in.
+    /// A problem at a range of this text, shown in the original file. `alias_offset` is the
+    /// position of an alias or merge key that refers to the range.
     pub(in crate::suite) fn problem(
         &self,
         rule: Rule,
         range: Range<usize>,
-        used: Option<usize>,
-        words: Words,
+        alias_offset: Option<usize>,
+        details: Words,
     ) -> Problem {
         if let Some((base, tokens)) = &self.base
-            && let Some(token) = tokens.iter().rfind(|token| token.at <= range.start)
+            && let Some(token) = tokens.iter().rfind(|token| token.start <= range.start)
         {
-            return base.problem(rule, token.from.clone(), token.used, words);
+            return base.problem(rule, token.base_range.clone(), token.alias_offset, details);
         }
-        let Some((origin, from)) = self.place(&range) else {
-            return Problem::at(rule, "", &self.text, range, words);
+        let Some((file, file_range)) = self.original_range(&range) else {
+            return Problem::at(rule, "", &self.text, range, details);
         };
-        let mut notes = self.values_beside(range.start);
-        if let Some((user, from_use)) = used.and_then(|at| self.place(&(at..at))) {
-            let place = user.line(from_use.start);
-            if place != origin.line(from.start) {
-                notes.push(format!("used at {place}"));
-            }
+        let mut notes = self.value_notes_on_line(range.start);
+        if let Some(alias_line) = alias_offset.and_then(|offset| self.file_and_line(offset))
+            && alias_line != file.file_and_line(file_range.start)
+        {
+            notes.push(format!("used at {alias_line}"));
         }
-        let problem = origin.said(rule, from, words);
+        let problem = file.problem_with_details(rule, file_range, details);
         notes.iter().fold(problem, |problem, note| problem.with_note(note))
     }
 
-    /// `file:line` of a byte of the composed text, as its author knows it.
-    pub(in crate::suite) fn line(&self, at: usize) -> String {
-        match self.place(&(at..at)) {
-            Some((origin, from)) => origin.line(from.start),
-            None => String::new(),
-        }
+    /// The original `file:line` of an offset in this text.
+    pub(in crate::suite) fn file_and_line(&self, offset: usize) -> Option<String> {
+        let (file, range) = self.original_range(&(offset..offset))?;
+        Some(file.file_and_line(range.start))
     }
 
-    /// The file and the range in it of a range of the composed text.
-    pub(super) fn place(&self, range: &Range<usize>) -> Option<(&Arc<Origin>, Range<usize>)> {
-        let (first, start) = self.byte(range.start)?;
-        let start = match first.kind {
-            Kind::Verbatim => start,
-            Kind::Glue | Kind::Value(_) => first.from.start,
+    fn original_range(&self, range: &Range<usize>) -> Option<(&Arc<OriginalFile>, Range<usize>)> {
+        let (first, start) = self.original_offset(range.start)?;
+        let start = match first.origin {
+            Origin::Verbatim => start,
+            Origin::Generated | Origin::Value(_) => first.range.start,
         };
         if range.end <= range.start {
-            return Some((&first.origin, start..start));
+            return Some((&first.file, start..start));
         }
-        let (last, end) = self.byte(range.end - 1)?;
-        let end = match last.kind {
-            Kind::Verbatim => end + 1,
-            Kind::Glue | Kind::Value(_) => last.from.end,
+        let (last, end) = self.original_offset(range.end - 1)?;
+        let end = match last.origin {
+            Origin::Verbatim => end + 1,
+            Origin::Generated | Origin::Value(_) => last.range.end,
         };
-        // Two copies, or two files: the first of them tells enough.
-        let is_one = Arc::ptr_eq(&first.origin, &last.origin) && end >= start;
-        Some((&first.origin, start..if is_one { end } else { first.from.end }))
+        // A range across two copies or two files is cut at the end of its first segment.
+        let is_contiguous = Arc::ptr_eq(&first.file, &last.file) && end >= start;
+        Some((&first.file, start..if is_contiguous { end } else { first.range.end }))
     }
 
-    /// The piece of a byte and the byte of its file.
-    fn byte(&self, at: usize) -> Option<(&Piece, usize)> {
-        let index = self.pieces.partition_point(|piece| piece.at <= at).checked_sub(1)?;
-        let piece = self.pieces.get(index)?;
-        Some((piece, (piece.from.start + (at - piece.at)).min(piece.from.end)))
+    /// The segment at an offset, and the corresponding offset in its file.
+    fn original_offset(&self, offset: usize) -> Option<(&Segment, usize)> {
+        let started = self.segments.partition_point(|segment| segment.start <= offset);
+        let segment = self.segments.get(started.checked_sub(1)?)?;
+        let file_offset = segment.range.start + (offset - segment.start);
+        Some((segment, file_offset.min(segment.range.end)))
     }
 
-    /// What stands for variables on the line of a byte.
-    fn values_beside(&self, at: usize) -> Vec<String> {
-        let at = at.min(self.text.len());
-        let start = self.text.get(..at).and_then(|t| t.rfind('\n')).map_or(0, |n| n + 1);
-        let end =
-            self.text.get(at..).and_then(|t| t.find('\n')).map_or(self.text.len(), |n| at + n);
-        let first = self.pieces.partition_point(|piece| piece.at < start);
-        let on_line = self.pieces[first..].iter().take_while(|piece| piece.at < end);
-        let mut said: Vec<String> = Vec::new();
-        for piece in on_line {
-            if let Kind::Value(sentence) = &piece.kind
-                && !said.contains(sentence)
+    fn value_notes_on_line(&self, offset: usize) -> Vec<String> {
+        let offset = offset.min(self.text.len());
+        let previous_break = self.text.get(..offset).and_then(|before| before.rfind('\n'));
+        let next_break = self.text.get(offset..).and_then(|after| after.find('\n'));
+        let line_start = previous_break.map_or(0, |newline| newline + 1);
+        let line_end = next_break.map_or(self.text.len(), |distance| offset + distance);
+        let first = self.segments.partition_point(|segment| segment.start < line_start);
+        let mut notes: Vec<String> = Vec::new();
+        for segment in self.segments[first..].iter().take_while(|next| next.start < line_end) {
+            if let Origin::Value(note) = &segment.origin
+                && !notes.contains(note)
             {
-                said.push(sentence.clone());
+                notes.push(note.clone());
             }
         }
-        said
+        notes
     }
 }
 
@@ -227,29 +223,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_byte_leads_back_to_its_file() {
-        let origin = |display: &str, text: &str| Arc::new(Origin::new(display, text));
-        let (a, b) = (origin("a", "x: ${n} y\nz"), origin("b", "- ü"));
-        let mut composed = Composed::new();
-        composed.verbatim(&a, 0..3);
-        composed.value(&a, 3..7, "12345", "`${n}` is `12345`".to_owned());
-        composed.verbatim(&a, 7..10);
-        composed.glue(&a, 0..1, "- ");
-        composed.verbatim(&b, 2..4);
-        assert_eq!(composed.text(), "x: 12345 y\n- ü");
-        let place = |range: Range<usize>| {
-            let (origin, range) = composed.place(&range).unwrap();
-            (origin.display.as_str(), range)
+    fn every_byte_maps_back_to_its_file() {
+        let file_a = Arc::new(OriginalFile::new("a", "x: ${n} y\nz"));
+        let file_b = Arc::new(OriginalFile::new("b", "- ü"));
+        let mut mapped = MappedText::new();
+        mapped.push_verbatim(&file_a, 0..3);
+        mapped.push_value(&file_a, 3..7, "12345", "`${n}` is `12345`".to_owned());
+        mapped.push_verbatim(&file_a, 7..10);
+        mapped.push_generated(&file_a, 0..1, "- ");
+        mapped.push_verbatim(&file_b, 2..4);
+        assert_eq!(mapped.text(), "x: 12345 y\n- ü");
+        let original = |range: Range<usize>| {
+            let (file, range) = mapped.original_range(&range).unwrap();
+            (file.display.as_str(), range)
         };
-        assert_eq!(place(0..1), ("a", 0..1));
-        assert_eq!(place(3..8), ("a", 3..7));
-        assert_eq!(place(5..6), ("a", 3..7));
-        assert_eq!(place(3..10), ("a", 3..9));
-        assert_eq!(place(9..10), ("a", 8..9));
-        assert_eq!(place(13..15), ("b", 2..4));
-        assert_eq!(place(15..15), ("b", 4..4));
-        assert_eq!(place(9..15), ("a", 8..10), "not over the end of its file");
-        let shown = composed.problem(Rule::BadName, 9..10, Some(13), Words::new("m")).rendered;
+        assert_eq!(original(0..1), ("a", 0..1));
+        assert_eq!(original(3..8), ("a", 3..7));
+        assert_eq!(original(5..6), ("a", 3..7));
+        assert_eq!(original(3..10), ("a", 3..9));
+        assert_eq!(original(9..10), ("a", 8..9));
+        assert_eq!(original(13..15), ("b", 2..4));
+        assert_eq!(original(15..15), ("b", 4..4));
+        assert_eq!(original(9..15), ("a", 8..10), "a range stays in its first file");
+        let shown = mapped.problem(Rule::BadName, 9..10, Some(13), Words::new("m")).rendered;
         assert!(shown.contains("--> a:1:9\n") && shown.contains("x: ${n} y"), "{shown}");
         assert!(shown.contains("= note: `${n}` is `12345`"), "{shown}");
         assert!(shown.contains("= note: used at b:1"), "{shown}");

@@ -2,7 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::{consumers, entries, entries_mut, faults, insert, items, merge, names, text};
+use super::{
+    consumers, entries, entries_mut, faults, has_check, has_service, has_share_group, insert,
+    items, merge, pattern_change, text,
+};
 use crate::spec::chaos::DEFAULT_STEPS;
 use crate::spec::time::Time;
 use crate::suite::vocabulary::WITHOUT_DATABASE;
@@ -17,7 +20,7 @@ pub(super) fn complete(scenario: &mut Value, events: u32) {
     let has_poison = items(&scenario["workload"]["poison"]).next().is_some();
     let processed = if has_poison { "healthy" } else { "all" };
     let mut checks = vec![json!({"drained": {}}), json!({"offsets": {}})];
-    if consumers(scenario).any(|worker| worker.get("program").is_some()) {
+    if has_service(scenario) {
         checks.insert(0, json!({"state": {}}));
     } else {
         checks.insert(0, json!({"effects": {"of": processed, "count": {"exactly": 1}}}));
@@ -31,13 +34,11 @@ pub(super) fn complete(scenario: &mut Value, events: u32) {
         }
     }
     insert(scenario, "checks", &Value::Array(checks));
-    let has = |name: &str| items(&scenario["checks"]).any(|check| check.get(name).is_some());
     // `state` has its standard control.
-    if let Some(check) = ["effects", "sums"].into_iter().find(|own| has(own) && !has("state")) {
-        let mut change = json!({});
-        for name in names(scenario, "consumer") {
-            change["workers"][name] = json!({"pattern": WITHOUT_DATABASE});
-        }
+    if !has_check(scenario, "state")
+        && let Some(check) = ["effects", "sums"].into_iter().find(|name| has_check(scenario, name))
+    {
+        let change = pattern_change(scenario, WITHOUT_DATABASE);
         let control = json!({
             "id": WITHOUT_DATABASE, "defect": "wrong_worker",
             "change": change, "caught_by": check, "strikes": processed,
@@ -49,18 +50,14 @@ pub(super) fn complete(scenario: &mut Value, events: u32) {
 /// Whether a key has several events, and a correct consumer processes them in order.
 fn keeps_order(scenario: &Value, events: u32) -> bool {
     let keys = &scenario["workload"]["keys"];
-    keys.as_u64().or_else(|| text(keys).parse().ok()).is_some_and(|keys| keys < u64::from(events))
+    let key_count = keys.as_u64().or_else(|| text(keys).parse().ok());
+    key_count.is_some_and(|count| count < u64::from(events))
         && items(&scenario["brokers"]).all(|broker| broker == "kafka")
-        && !is_shared_out(scenario)
-        && consumers(scenario).all(|own| {
-            let threads = own["options"]["kafka"].get("handler_threads");
-            threads.or(own.get("handler")).or(own.get("client_options")).is_none()
+        && !has_share_group(scenario)
+        && consumers(scenario).all(|worker| {
+            let threads = worker["options"]["kafka"].get("handler_threads");
+            threads.or(worker.get("handler")).or(worker.get("client_options")).is_none()
         })
-}
-
-fn is_shared_out(scenario: &Value) -> bool {
-    entries(&scenario["topology"]["destinations"])
-        .any(|(_, own)| own["subscription"] == "share_group")
 }
 
 fn limits(spec: &Value, events: u64) -> Value {
@@ -87,7 +84,7 @@ fn tune_kafka(scenario: &mut Value) {
     if text(&scenario["topology"]["nodes"]).parse().is_ok_and(|nodes: u32| nodes >= 3) {
         merge(scenario, &json!({"topology": {"server": {"kafka": {"min.insync.replicas": 2}}}}));
     }
-    let is_shared_out = is_shared_out(scenario);
+    let uses_share_group = has_share_group(scenario);
     // The group rebalances only when the session of a killed member times out.
     let timers = json!({"session.timeout.ms": 3000, "heartbeat.interval.ms": 500});
     for (_, worker) in entries_mut(scenario.get_mut("workers")) {
@@ -95,7 +92,7 @@ fn tune_kafka(scenario: &mut Value) {
         let is_custom = worker.get("program").or(worker.get("client_options")).is_some()
             || is_set("group.protocol")
             || entries(&timers).any(|(name, _)| is_set(name));
-        if worker["role"] == "consumer" && !is_custom && !is_shared_out {
+        if worker["role"] == "consumer" && !is_custom && !uses_share_group {
             merge(worker, &json!({"options": {"kafka": timers}}));
         }
     }

@@ -1,5 +1,5 @@
 //! Default values for the keys that a scenario omits. The input is not validated yet, and its
-//! scalars are strings. A scenario that has every key of `OPTIONAL` and valid workers is unchanged.
+//! scalars are strings. A scenario with all `DEFAULTED_KEYS` and valid workers is unchanged.
 
 mod chaos;
 mod standard;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::names::Role;
 
 /// Keys that have a default although their Rust fields are required, by schema definition.
-pub(in crate::suite) const OPTIONAL: &[(&str, &[&str])] = &[
+pub(in crate::suite) const DEFAULTED_KEYS: &[(&str, &[&str])] = &[
     ("Scenario", &["title", "about", "clauses", "level", "topology", "workload"]),
     ("Scenario", &["workers", "phases", "checks", "limits", "controls"]),
     ("Topology", &["partitions", "destinations"]),
@@ -32,12 +32,12 @@ pub(in crate::suite) const OPTIONAL: &[(&str, &[&str])] = &[
     ("SwapSpec", &["id", "in_phase"]),
 ];
 
-/// Returns the scenario with its defaults.
-pub(super) fn complete(mut scenario: Value) -> Value {
+pub(super) fn apply(mut scenario: Value) -> Value {
     let written = |key: &str| scenario[key].as_str().filter(|text| !text.trim().is_empty());
     let title = json!(written("title").or(written("id")).unwrap_or("scenario"));
-    let usual: u32 = if faults(&scenario).any(|(_, spec)| is_midway(spec)) { 60 } else { 20 };
-    let events = text(&scenario["workload"]["events"]).parse().unwrap_or(usual).max(1);
+    let has_midway_fault = faults(&scenario).any(|(_, spec)| starts_midway(spec));
+    let default_events: u32 = if has_midway_fault { 60 } else { 20 };
+    let events = text(&scenario["workload"]["events"]).parse().unwrap_or(default_events).max(1);
     let workload = json!({"events": events, "keys": events.min(5), "payload_bytes": 256});
     let header = json!({"title": title, "about": title, "level": "core", "workload": workload});
     merge(&mut scenario, &header);
@@ -50,8 +50,8 @@ pub(super) fn complete(mut scenario: Value) -> Value {
     merge(&mut scenario, &json!({"limits": {"deadline_s": 120, "deliveries": deliveries}}));
     standard::complete(&mut scenario, events);
     // `drained` does not apply after a timed phase.
-    let last = items(&scenario["phases"]).next_back();
-    let is_timed = last.is_some_and(|phase| phase["until"].get("after_ms").is_some());
+    let last_phase = items(&scenario["phases"]).next_back();
+    let is_timed = last_phase.is_some_and(|phase| phase["until"].get("after_ms").is_some());
     if is_timed
         && !has_checks
         && let Some(Value::Array(checks)) = scenario.get_mut("checks")
@@ -73,15 +73,15 @@ fn complete_workers(scenario: &mut Value) {
         }
     }
     // Phases that the author wrote must start the default producer by its name.
-    let starts = |phase: &Value| items(&phase["start"]).any(|name| name == "producer");
-    if names(scenario, "producer").is_empty()
-        && names(scenario, "application").is_empty()
-        && scenario.get("phases").is_none_or(|phases| items(phases).any(starts))
+    let starts_producer = |phase: &Value| items(&phase["start"]).any(|name| name == "producer");
+    if worker_names(scenario, "producer").is_empty()
+        && worker_names(scenario, "application").is_empty()
+        && scenario.get("phases").is_none_or(|phases| items(phases).any(starts_producer))
     {
         merge(scenario, &json!({"workers": {"producer": {"role": "producer"}}}));
     }
     let roles = ["consumer", "relay", "producer", "application"];
-    let start = roles.map(|role| names(scenario, role)).concat();
+    let start = roles.map(|role| worker_names(scenario, role)).concat();
     merge(scenario, &json!({"phases": [{"name": "flow", "start": start, "until": "drained"}]}));
 }
 
@@ -108,7 +108,7 @@ fn complete_topology(scenario: &mut Value) {
 }
 
 fn complete_faults(scenario: &mut Value, events: u32) {
-    let worker = match names(scenario, "consumer").as_slice() {
+    let worker = match worker_names(scenario, "consumer").as_slice() {
         [only] => json!({"worker": only}),
         _ => json!({}),
     };
@@ -142,7 +142,7 @@ fn complete_faults(scenario: &mut Value, events: u32) {
 }
 
 /// Whether a server or network fault starts midway through a phase.
-fn is_midway(spec: &Value) -> bool {
+fn starts_midway(spec: &Value) -> bool {
     let is_outage = spec.get("target").is_some() && spec.get("at").is_none();
     is_outage || spec["begins"].get("in_phase").is_some()
 }
@@ -158,7 +158,7 @@ fn insert(target: &mut Value, key: &str, value: &Value) {
 fn merge(target: &mut Value, defaults: &Value) {
     for (key, value) in entries(defaults) {
         match target.get_mut(key) {
-            Some(own) => merge(own, value),
+            Some(existing) => merge(existing, value),
             None => insert(target, key, value),
         }
     }
@@ -172,7 +172,7 @@ fn merge_into_consumers(scenario: &mut Value, defaults: &Value) {
     }
 }
 
-fn names(scenario: &Value, role: &str) -> Vec<String> {
+fn worker_names(scenario: &Value, role: &str) -> Vec<String> {
     let workers = entries(&scenario["workers"]).filter(|(_, worker)| worker["role"] == role);
     workers.map(|(name, _)| name.clone()).collect()
 }
@@ -182,14 +182,36 @@ fn consumers(scenario: &Value) -> impl Iterator<Item = &Value> {
     workers.filter(|worker| worker["role"] == "consumer")
 }
 
+fn has_service(scenario: &Value) -> bool {
+    consumers(scenario).any(|worker| worker.get("program").is_some())
+}
+
+fn has_share_group(scenario: &Value) -> bool {
+    entries(&scenario["topology"]["destinations"])
+        .any(|(_, destination)| destination["subscription"] == "share_group")
+}
+
+fn has_check(scenario: &Value, name: &str) -> bool {
+    items(&scenario["checks"]).any(|check| check.get(name).is_some())
+}
+
+/// A negative control's change that gives every consumer a faulty pattern.
+fn pattern_change(scenario: &Value, pattern: &str) -> Value {
+    let mut change = json!({});
+    for name in worker_names(scenario, "consumer") {
+        change["workers"][name] = json!({"pattern": pattern});
+    }
+    change
+}
+
 /// The kind and the settings of each fault.
 fn faults(scenario: &Value) -> impl Iterator<Item = (&String, &Value)> {
     items(&scenario["faults"]).flat_map(entries)
 }
 
 fn faults_mut(scenario: &mut Value) -> impl Iterator<Item = (&String, &mut Value)> {
-    let all = scenario.get_mut("faults").and_then(Value::as_array_mut);
-    all.into_iter().flatten().filter_map(Value::as_object_mut).flatten()
+    let list = scenario.get_mut("faults").and_then(Value::as_array_mut);
+    list.into_iter().flatten().filter_map(Value::as_object_mut).flatten()
 }
 
 fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {

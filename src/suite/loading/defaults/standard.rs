@@ -4,8 +4,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    consumers, entries, faults, faults_mut, insert, is_midway, items, merge_into_consumers, names,
-    text,
+    consumers, entries, faults, faults_mut, has_check, has_service, has_share_group, insert, items,
+    merge_into_consumers, pattern_change, starts_midway, text,
 };
 use crate::suite::vocabulary::{PATTERNS, WITHOUT_DATABASE};
 
@@ -15,7 +15,7 @@ const BEFORE_ACK: [&str; 2] = ["effect_committed", "before_ack"];
 pub(super) fn complete(scenario: &mut Value, events: u32) {
     let clause = faults(scenario).next().map_or("INB-1", |(kind, spec)| clause(kind, spec));
     insert(scenario, "clauses", &json!([clause]));
-    if consumers(scenario).any(|worker| worker.get("program").is_some()) {
+    if has_service(scenario) {
         let control = json!({
             "id": "event-withheld", "defect": "wrong_worker",
             "change": {"withhold_event": events}, "caught_by": "state",
@@ -31,7 +31,7 @@ pub(super) fn complete(scenario: &mut Value, events: u32) {
         if scenario.get("controls").is_none() {
             let controls = controls(scenario);
             insert_controls(scenario, controls);
-            tune(scenario);
+            add_control_settings(scenario);
         }
     }
 }
@@ -128,22 +128,21 @@ fn defects(kind: &str, spec: &Value) -> Vec<Defect> {
 
 /// The controls that all faults of the scenario have in common.
 fn controls(scenario: &Value) -> Vec<Value> {
-    let mut each = faults(scenario).map(|(kind, spec)| defects(kind, spec));
-    let mut common = each.next().unwrap_or_else(|| vec![NO_EFFECT]);
-    each.for_each(|own| common.retain(|defect| own.contains(defect)));
-    common.retain(|(pattern, ..)| consumers(scenario).any(|own| own["pattern"] != *pattern));
-    let control = |(pattern, check, at): Defect| {
-        let mut change = json!({});
-        for name in names(scenario, "consumer") {
-            change["workers"][name] = json!({"pattern": pattern});
+    let mut defects_by_fault = faults(scenario).map(|(kind, spec)| defects(kind, spec));
+    let mut common = defects_by_fault.next().unwrap_or_else(|| vec![NO_EFFECT]);
+    for fault_defects in defects_by_fault {
+        common.retain(|defect| fault_defects.contains(defect));
+    }
+    common.retain(|(pattern, ..)| consumers(scenario).any(|worker| worker["pattern"] != *pattern));
+    let control = |(pattern, check, failpoint): Defect| {
+        let mut change = pattern_change(scenario, pattern);
+        for (_, spec) in faults(scenario).filter(|_| failpoint.is_some()) {
+            change["faults"][text(&spec["id"])] = json!({"at": failpoint});
         }
-        for (_, spec) in faults(scenario).filter(|_| at.is_some()) {
-            change["faults"][text(&spec["id"])] = json!({"at": at});
-        }
-        let strikes = if pattern == WITHOUT_DATABASE { "all" } else { "struck" };
+        let affected = if pattern == WITHOUT_DATABASE { "all" } else { "struck" };
         json!({
             "id": pattern, "defect": "wrong_worker",
-            "change": change, "caught_by": check, "strikes": strikes,
+            "change": change, "caught_by": check, "strikes": affected,
         })
     };
     common.into_iter().map(control).collect()
@@ -151,35 +150,30 @@ fn controls(scenario: &Value) -> Vec<Value> {
 
 /// Keeps the controls that the scenario's checks can catch.
 fn insert_controls(scenario: &mut Value, mut controls: Vec<Value>) {
-    controls.retain(|control| {
-        items(&scenario["checks"]).any(|check| check.get(text(&control["caught_by"])).is_some())
-    });
+    controls.retain(|control| has_check(scenario, text(&control["caught_by"])));
     insert(scenario, "controls", &Value::Array(controls));
 }
 
 /// Adds the settings that the standard controls rely on.
-fn tune(scenario: &mut Value) {
+fn add_control_settings(scenario: &mut Value) {
     // Otherwise a kill also loses batched ACKs, and the control fails on unaffected events.
     for (_, spec) in faults_mut(scenario).filter(|(kind, _)| *kind == "kill") {
         insert(spec, "earlier_acks", &json!("visible"));
     }
     // The consumer must still be working when the fault starts.
-    if faults(scenario).any(|(_, spec)| is_midway(spec)) {
+    if faults(scenario).any(|(_, spec)| starts_midway(spec)) {
         let slow = json!({"handler": [{"of": "all", "does": {"slow": "30 ms"}}]});
         merge_into_consumers(scenario, &slow);
     }
     // The group rebalances only when the session of a killed member times out.
     let has_options =
-        |own: &Value| own["options"].get("kafka").or(own.get("client_options")).is_some();
+        |worker: &Value| worker["options"].get("kafka").or(worker.get("client_options")).is_some();
     if faults(scenario).any(|(_, spec)| spec.get("then").is_some())
         && items(&scenario["brokers"]).any(|broker| broker == "kafka")
         && !consumers(scenario).any(has_options)
-        && entries(&scenario["topology"]["destinations"])
-            .all(|(_, own)| own["subscription"] != "share_group")
+        && !has_share_group(scenario)
     {
-        merge_into_consumers(
-            scenario,
-            &json!({"options": {"kafka": {"session.timeout.ms": 6000}}}),
-        );
+        let short_session = json!({"options": {"kafka": {"session.timeout.ms": 6000}}});
+        merge_into_consumers(scenario, &short_session);
     }
 }

@@ -1,19 +1,18 @@
-//! What is around a byte of a text: the entry that it belongs to, and the key that holds it.
-//! A byte, or a byte and a key that is missing there, comes in; the smallest entry comes out.
-//! It must never look into what an alias brings in: that stands at another place.
+//! Finds the mapping entry or list item that encloses a byte offset, for error recovery. The search
+//! stops at an alias, because its content is defined elsewhere in the text.
 
 use std::ops::Range;
 
 use serde_saphyr::Spanned;
 
-use super::{At, Node, Shape, Source, span, used};
+use super::{At, Node, Shape, Source, alias_offset, span};
 
-/// Something in a mapping or a list that can be taken out, by its first byte.
+/// A mapping entry or a list item, identified by its first byte.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::suite) enum Entry {
-    /// On lines of its own: a key, or the dash of an item.
+    /// In block style. It starts at the key or the dash.
     Block { start: usize },
-    /// Between brackets.
+    /// In flow style, between brackets.
     Flow { start: usize },
 }
 
@@ -23,105 +22,109 @@ impl Entry {
         start
     }
 
-    /// Its key, or the first word of the item.
-    pub(in crate::suite) fn token(self, text: &str) -> Range<usize> {
-        let start = self.start();
-        let rest = &text[start..];
-        let start = start + (rest.len() - rest.trim_start_matches(['-', ' ', '{']).len());
-        let end = text[start..].find([':', '\n', ',', '}']).map_or(text.len(), |end| start + end);
-        start..end
+    /// The range of the key, or of the item's first word.
+    pub(in crate::suite) fn first_token(self, text: &str) -> Range<usize> {
+        let rest = text[self.start()..].trim_start_matches(['-', ' ', '{']);
+        let start = text.len() - rest.len();
+        start..start + rest.find([':', '\n', ',', '}']).unwrap_or(rest.len())
     }
 }
 
-/// What is around a byte of the filled text.
+/// The syntax that encloses an offset in the expanded text.
 #[derive(Debug, Clone, Copy, Default)]
-pub(in crate::suite) struct Around<'a> {
-    /// The smallest entry; none where that is the document itself.
+pub(in crate::suite) struct Enclosing<'a> {
+    /// The innermost entry. `None` at the root of the document.
     pub(in crate::suite) entry: Option<Entry>,
-    /// The key of the nearest mapping or list that has one, and its bytes.
-    pub(in crate::suite) holder: Option<&'a Spanned<String>>,
-    /// Whether an alias brings in what is there: it has another place, too.
+    /// The innermost key.
+    pub(in crate::suite) key: Option<&'a Spanned<String>>,
+    /// Whether the content comes from an alias, and so is defined elsewhere.
     pub(in crate::suite) is_aliased: bool,
 }
 
-/// A mapping that lacks a key.
+/// A mapping that lacks a required key.
 #[derive(Debug)]
-pub(in crate::suite) struct Lacking<'a> {
-    pub(in crate::suite) around: Around<'a>,
-    /// From the document to the mapping; whichever item of a list does not matter.
-    pub(in crate::suite) way: Vec<At<'a>>,
-    /// What stands in it, or stood there.
+pub(in crate::suite) struct IncompleteMapping<'a> {
+    pub(in crate::suite) enclosing: Enclosing<'a>,
+    /// The path from the root. Every list index in it is 0, because the schema ignores indexes.
+    pub(in crate::suite) path: Vec<At<'a>>,
+    /// The keys that the author wrote, including those that error recovery has removed.
     pub(in crate::suite) keys: Vec<&'a str>,
 }
 
 impl Source {
-    /// What is around a byte of the filled text.
-    pub(in crate::suite) fn around(&self, at: usize) -> Around<'_> {
-        self.trail(at).pop().map(|(_, around)| around).unwrap_or_default()
+    pub(in crate::suite) fn enclosing(&self, offset: usize) -> Enclosing<'_> {
+        self.innermost(offset, |_| true)
     }
 
-    /// What is around the entry that begins at a byte.
-    pub(in crate::suite) fn around_entry(&self, start: usize) -> Around<'_> {
-        let mut trail = self.trail(start);
-        trail.retain(|(_, around)| around.entry.is_some_and(|entry| entry.start() < start));
-        trail.pop().map(|(_, around)| around).unwrap_or_default()
+    /// The parent of the entry that begins at `start`.
+    pub(in crate::suite) fn enclosing_of_entry(&self, start: usize) -> Enclosing<'_> {
+        self.innermost(start, |enclosing| {
+            enclosing.entry.is_some_and(|entry| entry.start() < start)
+        })
     }
 
-    /// What is around the word at a byte: one that is a key stands for all of its mapping.
-    pub(in crate::suite) fn around_word(&self, at: usize) -> Around<'_> {
-        let is_key = |around: &Around| around.holder.is_some_and(|h| span(h.defined).start == at);
-        let mut trail = self.trail(at);
-        trail.retain(|(_, around)| !is_key(around));
-        trail.pop().map(|(_, around)| around).unwrap_or_default()
+    /// Like `enclosing`, but a keyword that is a key, as in `kill: {…}`, means its whole mapping.
+    pub(in crate::suite) fn enclosing_of_keyword(&self, start: usize) -> Enclosing<'_> {
+        self.innermost(start, |enclosing| {
+            enclosing.key.is_none_or(|key| span(key.defined).start != start)
+        })
     }
 
-    /// The mapping at a byte of the filled text that lacks a key; one that begins where something
-    /// was taken out is not there.
-    pub(in crate::suite) fn lacking(
+    fn innermost(&self, offset: usize, filter: impl Fn(&Enclosing) -> bool) -> Enclosing<'_> {
+        let mut levels = self.nodes_down_to(offset).into_iter().map(|(_, enclosing)| enclosing);
+        levels.rfind(filter).unwrap_or_default()
+    }
+
+    /// The mapping at an offset that lacks the key `name`. A removed key counts as missing.
+    pub(in crate::suite) fn mapping_without_key(
         &self,
-        at: usize,
-        key: &str,
-        is_taken: impl Fn(usize) -> bool,
-    ) -> Option<Lacking<'_>> {
-        let is_there =
-            |name: &Spanned<String>| name.value == key && !is_taken(span(name.defined).start);
-        let lacks = |node: &Node| node.is_map() && !node.keys().any(is_there);
-        let begins = |node: &Node| node.keys().any(|name| span(name.defined).start == at);
-        let trail = self.trail(at);
-        let own = trail.iter().rposition(|(node, _)| lacks(node) && begins(node));
-        let index = own.or_else(|| trail.iter().rposition(|(node, _)| lacks(node)))?;
-        let (node, around) = trail[index];
-        let way = trail.windows(2).take(index).map(|pair| match pair[1].1.holder {
-            Some(key) if pair[0].0.is_map() => At::Key(&key.value),
-            _ => At::Item(0),
-        });
-        let keys = node.keys().map(|key| key.value.as_str()).collect();
-        Some(Lacking { around, way: way.collect(), keys })
+        offset: usize,
+        name: &str,
+        is_removed: impl Fn(usize) -> bool,
+    ) -> Option<IncompleteMapping<'_>> {
+        let is_wanted =
+            |key: &Spanned<String>| key.value == name && !is_removed(span(key.defined).start);
+        let lacks_key = |node: &Node| node.is_map() && !node.keys().any(is_wanted);
+        let has_key_here = |node: &Node| node.keys().any(|key| span(key.defined).start == offset);
+        let nodes = self.nodes_down_to(offset);
+        let exact = nodes.iter().rposition(|(node, _)| lacks_key(node) && has_key_here(node));
+        let depth = exact.or_else(|| nodes.iter().rposition(|(node, _)| lacks_key(node)))?;
+        let mut path = Vec::new();
+        for ((parent, _), (_, child)) in nodes.iter().zip(&nodes[1..]).take(depth) {
+            path.push(match child.key {
+                Some(key) if parent.is_map() => At::Key(&key.value),
+                _ => At::Item(0),
+            });
+        }
+        let (mapping, enclosing) = nodes[depth];
+        let keys = mapping.keys().map(|key| key.value.as_str()).collect();
+        Some(IncompleteMapping { enclosing, path, keys })
     }
 
-    /// The word before a key that begins at a byte. Who looks for a mapping there has gone past a
-    /// word that stands alone and should hold one.
-    pub(in crate::suite) fn bare_word(&self, at: usize) -> Option<Range<usize>> {
-        let (mut before, mut begins_key) = (None, false);
-        self.visit(&mut |way, range| match way.last() {
-            Some(At::Word(_)) if range.end <= at => before = Some(range),
-            Some(At::Key(_)) if range.start == at => begins_key = true,
+    /// The last scalar before the key that starts at `offset`. If the parser expected a mapping at
+    /// that key, the scalar is a bare keyword that needs one, such as `kill` for `kill: {…}`.
+    pub(in crate::suite) fn scalar_before_key(&self, offset: usize) -> Option<Range<usize>> {
+        let mut scalar = None;
+        let mut is_key_start = false;
+        self.visit(&mut |path, range| match path.last() {
+            Some(At::Word(_)) if range.end <= offset => scalar = Some(range),
+            Some(At::Key(_)) if range.start == offset => is_key_start = true,
             _ => {}
         });
-        before.filter(|_| begins_key)
+        scalar.filter(|_| is_key_start)
     }
 
-    /// The nodes from the root down to a byte, each with what is around it.
-    fn trail(&self, at: usize) -> Vec<(&Node, Around<'_>)> {
-        let text = self.composed.text();
-        let mut trail = vec![(&self.tree, Around::default())];
-        while let Some((node, around)) = trail.last().copied()
-            && !around.is_aliased
-            && let Some(next) = node.below(text, at, around)
+    /// The nodes from the root down to an offset.
+    fn nodes_down_to(&self, offset: usize) -> Vec<(&Node, Enclosing<'_>)> {
+        let text = self.mapped.text();
+        let mut nodes = vec![(&self.tree, Enclosing::default())];
+        while let Some((node, enclosing)) = nodes.last().copied()
+            && !enclosing.is_aliased
+            && let Some(child) = node.child_at(text, offset, enclosing)
         {
-            trail.push(next);
+            nodes.push(child);
         }
-        trail
+        nodes
     }
 }
 
@@ -135,30 +138,29 @@ impl Node {
         matches!(self.shape, Shape::Map(_))
     }
 
-    /// The entry at a byte, or the last one before it.
-    fn below<'a>(
+    /// The child at an offset, or the last one before it.
+    fn child_at<'a>(
         &'a self,
         text: &str,
-        at: usize,
-        outer: Around<'a>,
-    ) -> Option<(&'a Self, Around<'a>)> {
+        offset: usize,
+        outer: Enclosing<'a>,
+    ) -> Option<(&'a Self, Enclosing<'a>)> {
         let is_flow = text[self.span.start..].starts_with(['{', '[']);
-        let entry = |start| if is_flow { Entry::Flow { start } } else { Entry::Block { start } };
+        let entry_at = |start| if is_flow { Entry::Flow { start } } else { Entry::Block { start } };
         match &self.shape {
             Shape::Map(entries) => {
-                let mut own = entries.iter().filter(|(key, _)| used(key).is_none());
-                let start = |key: &Spanned<String>| span(key.defined).start;
-                let (key, node) = own.rfind(|(key, _)| start(key) <= at)?;
-                let is_aliased = node.used.is_some();
-                let entry = Some(entry(start(key)));
-                Some((node, Around { entry, holder: Some(key), is_aliased }))
+                let mut written = entries.iter().filter(|(key, _)| alias_offset(key).is_none());
+                let (key, node) = written.rfind(|(key, _)| span(key.defined).start <= offset)?;
+                let entry = Some(entry_at(span(key.defined).start));
+                let is_aliased = node.alias_offset.is_some();
+                Some((node, Enclosing { entry, key: Some(key), is_aliased }))
             }
             Shape::List(items) => {
-                let start = |item: &Self| item.span.start;
-                let item = items.iter().rfind(|i| i.used.is_none() && start(i) <= at)?;
-                let dash = text[..start(item)].rfind('-').filter(|_| !is_flow);
-                let entry = Some(entry(dash.unwrap_or(start(item))));
-                Some((item, Around { entry, ..outer }))
+                let mut written = items.iter().filter(|item| item.alias_offset.is_none());
+                let item = written.rfind(|item| item.span.start <= offset)?;
+                let dash = text[..item.span.start].rfind('-').filter(|_| !is_flow);
+                let entry = Some(entry_at(dash.unwrap_or(item.span.start)));
+                Some((item, Enclosing { entry, ..outer }))
             }
             Shape::Scalar(_) => None,
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use serde_saphyr::Spanned;
 
-use super::{Node, Route, Shape, Source, span, spelling, used};
+use super::{Node, Route, Shape, Source, alias_offset, span, spelling};
 use crate::suite::loading::defaults;
 use crate::suite::parse::MAX_NODES;
 use crate::suite::schema::FileKind;
@@ -16,53 +16,54 @@ impl Source {
         let name = self.scalar(&Route::default().key("kind")).unwrap_or_default();
         let kind = FileKind::ALL.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name));
         let Some(kind) = kind else { return self };
-        self.is_rewritten = spelling::respell(&mut self.tree, self.composed.text(), kind);
+        self.is_rewritten = spelling::respell(&mut self.tree, self.mapped.text(), kind);
         if kind != FileKind::Suite {
             return self;
         }
-        let mut added = 0;
+        let mut added_nodes = 0;
         for scenario in self.tree.items_mut("scenarios") {
             let Shape::Map(entries) = &scenario.shape else { continue };
-            let id = entries.iter().find(|(key, _)| key.value == "id").or(entries.first());
-            let Some(place) = id.map(|(key, _)| key.clone()) else { continue };
-            let complete = defaults::complete(scenario.json());
-            added += scenario.fill(&complete, &place);
+            let id_entry = entries.iter().find(|(key, _)| key.value == "id").or(entries.first());
+            let Some(id_key) = id_entry.map(|(key, _)| key.clone()) else { continue };
+            let complete = defaults::apply(scenario.to_json());
+            added_nodes += scenario.add_missing(&complete, &id_key);
             // The parser rejects the document from this size on.
-            if added > MAX_NODES {
+            if added_nodes > MAX_NODES {
                 break;
             }
         }
-        self.is_rewritten |= added > 0;
+        self.is_rewritten |= added_nodes > 0;
         self
     }
 
     /// The keys that a scenario omits, as paths, with their default values in flow style.
     #[cfg(feature = "servers")]
-    pub(crate) fn defaults(&self, scenario: usize) -> Vec<(String, String)> {
+    pub(crate) fn defaults(&self, scenario_index: usize) -> Vec<(String, String)> {
         use super::Step;
 
-        let mut found = Vec::new();
-        let scenarios = self.tree.step(&Step::Key("scenarios".to_owned()));
-        if let Some((_, node)) = scenarios.and_then(|(_, all)| all.step(&Step::Item(scenario))) {
-            node.list_defaults("", &mut found);
+        let mut defaults = Vec::new();
+        if let Some((_, scenarios)) = self.tree.child(&Step::Key("scenarios".to_owned()))
+            && let Some((_, scenario)) = scenarios.child(&Step::Item(scenario_index))
+        {
+            scenario.collect_defaults("", &mut defaults);
         }
-        found.sort();
-        found
+        defaults.sort();
+        defaults
     }
 
     /// Explains a problem in a value that the author did not write.
-    pub(super) fn default_note(&self, route: &Route) -> Option<String> {
+    pub(super) fn default_note(&self, path: &Route) -> Option<String> {
         let mut node = &self.tree;
-        for step in &route.0 {
-            let (key, next) = node.step(step)?;
-            if next.is_default {
+        for step in &path.0 {
+            let (key, child) = node.child(step)?;
+            if child.is_default {
                 let key = &key?.value;
-                return Some(match next.flow().as_str() {
+                return Some(match child.to_flow_style().as_str() {
                     "[]" => format!("there are no standard `{key}` for this scenario: write them"),
                     value => format!("`{key}` is omitted and defaults to `{value}`"),
                 });
             }
-            node = next;
+            node = child;
         }
         None
     }
@@ -79,41 +80,42 @@ impl Node {
     }
 
     /// Every scalar becomes a string.
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         match &self.shape {
             Shape::Map(entries) => Value::Object(
-                entries.iter().map(|(key, node)| (key.value.clone(), node.json())).collect(),
+                entries.iter().map(|(key, node)| (key.value.clone(), node.to_json())).collect(),
             ),
-            Shape::List(items) => Value::Array(items.iter().map(Self::json).collect()),
+            Shape::List(items) => Value::Array(items.iter().map(Self::to_json).collect()),
             Shape::Scalar(text) => Value::String(text.clone()),
         }
     }
 
-    /// Adds the keys and items that only `complete` has, at the position of the key `place`.
+    /// Adds the keys and items that only `complete` has, at the position of `nearest_key`.
     /// Returns the number of new nodes.
-    fn fill(&mut self, complete: &Value, place: &Spanned<String>) -> usize {
+    fn add_missing(&mut self, complete: &Value, nearest_key: &Spanned<String>) -> usize {
         let mut added = 0;
         match (&mut self.shape, complete) {
-            (Shape::Map(entries), Value::Object(all)) => {
-                let own: BTreeSet<&String> = entries.iter().map(|(key, _)| &key.value).collect();
-                let new: Vec<_> = all.iter().filter(|(name, _)| !own.contains(*name)).collect();
-                for (name, value) in new {
-                    let mut key = place.clone();
+            (Shape::Map(entries), Value::Object(fields)) => {
+                let written: BTreeSet<_> = entries.iter().map(|(key, _)| &key.value).collect();
+                let missing: Vec<_> =
+                    fields.iter().filter(|(name, _)| !written.contains(*name)).collect();
+                for (name, value) in missing {
+                    let mut key = nearest_key.clone();
                     key.value.clone_from(name);
-                    entries.push((key, Self::default_for(value, place)));
+                    entries.push((key, Self::default_for(value, nearest_key)));
                     added += 2;
                 }
                 for (key, node) in entries {
-                    added += node.fill(&complete[key.value.as_str()], key);
+                    added += node.add_missing(&complete[key.value.as_str()], key);
                 }
             }
-            (Shape::List(items), Value::Array(all)) => {
-                for value in all.iter().skip(items.len()) {
-                    items.push(Self::default_for(value, place));
+            (Shape::List(items), Value::Array(values)) => {
+                for value in values.iter().skip(items.len()) {
+                    items.push(Self::default_for(value, nearest_key));
                     added += 1;
                 }
-                for (item, value) in items.iter_mut().zip(all) {
-                    added += item.fill(value, place);
+                for (item, value) in items.iter_mut().zip(values) {
+                    added += item.add_missing(value, nearest_key);
                 }
             }
             _ => {}
@@ -121,47 +123,51 @@ impl Node {
         added
     }
 
-    /// A scalar, or an empty collection for `fill` to complete.
-    fn default_for(value: &Value, place: &Spanned<String>) -> Self {
+    /// A scalar, or an empty collection for `add_missing` to complete.
+    fn default_for(value: &Value, nearest_key: &Spanned<String>) -> Self {
         let shape = match value {
             Value::Object(_) => Shape::Map(Vec::new()),
             Value::Array(_) => Shape::List(Vec::new()),
             Value::String(text) => Shape::Scalar(text.clone()),
-            other => Shape::Scalar(other.to_string()),
+            _ => Shape::Scalar(value.to_string()),
         };
-        let (span, used) = (span(place.defined), used(place));
-        Self { span, used, shape, is_respelled: false, is_default: true }
+        let span = span(nearest_key.defined);
+        let alias_offset = alias_offset(nearest_key);
+        Self { span, alias_offset, shape, is_respelled: false, is_default: true }
     }
 
     /// For display only: scalars are not quoted.
-    fn flow(&self) -> String {
+    fn to_flow_style(&self) -> String {
         match &self.shape {
             Shape::Map(entries) => {
-                let all =
-                    entries.iter().map(|(key, node)| format!("{}: {}", key.value, node.flow()));
-                format!("{{{}}}", all.collect::<Vec<_>>().join(", "))
+                let mut parts = Vec::new();
+                for (key, node) in entries {
+                    parts.push(format!("{}: {}", key.value, node.to_flow_style()));
+                }
+                format!("{{{}}}", parts.join(", "))
             }
             Shape::List(items) => {
-                format!("[{}]", items.iter().map(Self::flow).collect::<Vec<_>>().join(", "))
+                let parts: Vec<String> = items.iter().map(Self::to_flow_style).collect();
+                format!("[{}]", parts.join(", "))
             }
             Shape::Scalar(text) => text.clone(),
         }
     }
 
     #[cfg(feature = "servers")]
-    fn list_defaults(&self, path: &str, found: &mut Vec<(String, String)>) {
+    fn collect_defaults(&self, path: &str, defaults: &mut Vec<(String, String)>) {
         match &self.shape {
             Shape::List(items) => {
                 for (index, item) in items.iter().enumerate() {
-                    item.list_defaults(&format!("{path}[{index}]"), found);
+                    item.collect_defaults(&format!("{path}[{index}]"), defaults);
                 }
             }
             _ if self.is_default => {
-                found.push((path.trim_start_matches('.').to_owned(), self.flow()));
+                defaults.push((path.trim_start_matches('.').to_owned(), self.to_flow_style()));
             }
             Shape::Map(entries) => {
                 for (key, node) in entries {
-                    node.list_defaults(&format!("{path}.{}", key.value), found);
+                    node.collect_defaults(&format!("{path}.{}", key.value), defaults);
                 }
             }
             Shape::Scalar(_) => {}

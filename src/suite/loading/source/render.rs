@@ -4,8 +4,8 @@
 use std::fmt::Write as _;
 use std::ops::Range;
 
-use super::{Node, Route, Shape, Source, span, token, used};
-use crate::suite::compose::{MAX_COMPOSED, Token};
+use super::{Node, Route, Shape, Source, alias_offset, span, trim_range};
+use crate::suite::compose::{MAX_EXPANDED_BYTES, TokenMapping};
 use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
 
@@ -15,78 +15,83 @@ impl Source {
         if !self.is_rewritten {
             return Ok(None);
         }
-        let mut writer = Writer { from: self.filled(), text: String::new(), tokens: Vec::new() };
-        writer.node(&self.tree);
-        if writer.text.len() > MAX_COMPOSED {
-            let message = format!("the expanded document is larger than {MAX_COMPOSED} bytes");
+        let mut writer = Writer { base: self.filled(), text: String::new(), tokens: Vec::new() };
+        writer.write_node(&self.tree);
+        if writer.text.len() > MAX_EXPANDED_BYTES {
+            let message =
+                format!("the expanded document is larger than {MAX_EXPANDED_BYTES} bytes");
             return Err(self.problem(Rule::TooLarge, &Route::default(), message));
         }
-        let composed = self.composed.rewritten(writer.text, writer.tokens);
-        Self::of(composed, self.display.clone(), self.relative.clone(), String::new()).map(Some)
+        let mapped = self.mapped.rewritten(writer.text, writer.tokens);
+        let display = self.display.clone();
+        Self::from_mapped(mapped, display, self.relative.clone(), String::new()).map(Some)
     }
 }
 
 struct Writer<'a> {
-    from: &'a str,
+    /// The text that the tree was parsed from.
+    base: &'a str,
     text: String,
-    tokens: Vec<Token>,
+    tokens: Vec<TokenMapping>,
 }
 
 impl Writer<'_> {
-    fn push(&mut self, text: &str, from: Range<usize>, used: Option<usize>) {
-        self.tokens.push(Token { at: self.text.len(), from: token(self.from, from), used });
-        self.text.push_str(text);
+    fn push_token(&mut self, token: &str, base_range: Range<usize>, alias_offset: Option<usize>) {
+        let base_range = trim_range(self.base, base_range);
+        self.tokens.push(TokenMapping { start: self.text.len(), base_range, alias_offset });
+        self.text.push_str(token);
     }
 
-    fn node(&mut self, node: &Node) {
-        if self.text.len() > MAX_COMPOSED {
+    fn write_node(&mut self, node: &Node) {
+        if self.text.len() > MAX_EXPANDED_BYTES {
             return;
         }
         match &node.shape {
             Shape::Map(entries) => {
-                self.push("{", node.span.clone(), node.used);
+                self.push_token("{", node.span.clone(), node.alias_offset);
                 for (index, (key, value)) in entries.iter().enumerate() {
                     self.text.push_str(if index == 0 { "" } else { ",\n " });
-                    self.push(&quoted(&key.value), span(key.defined), used(key));
+                    self.push_token(&quote(&key.value), span(key.defined), alias_offset(key));
                     self.text.push_str(": ");
-                    self.node(value);
+                    self.write_node(value);
                 }
                 self.text.push('}');
             }
             Shape::List(items) => {
-                self.push("[", node.span.clone(), node.used);
+                self.push_token("[", node.span.clone(), node.alias_offset);
                 for (index, item) in items.iter().enumerate() {
                     self.text.push_str(if index == 0 { "" } else { ",\n " });
-                    self.node(item);
+                    self.write_node(item);
                 }
                 self.text.push(']');
             }
             Shape::Scalar(value) => {
-                let text = self.scalar(node, value);
-                self.push(&text, node.span.clone(), node.used);
+                let token = self.scalar_token(node, value);
+                self.push_token(&token, node.span.clone(), node.alias_offset);
             }
         }
     }
 
-    fn scalar(&self, node: &Node, value: &str) -> String {
-        let written = match node.is_respelled || node.is_default {
-            true => value,
-            false => self.from.get(node.span.clone()).unwrap_or_default().trim_end(),
+    fn scalar_token(&self, node: &Node, value: &str) -> String {
+        let written = if node.is_respelled || node.is_default {
+            value
+        } else {
+            self.base.get(node.span.clone()).unwrap_or_default().trim_end()
         };
-        let is_word = |c: char| c.is_ascii_alphanumeric() || "+-._".contains(c);
-        let is_plain = !written.is_empty() && written.chars().all(is_word);
+        let is_plain_char = |c: char| c.is_ascii_alphanumeric() || "+-._".contains(c);
+        let is_plain = !written.is_empty() && written.chars().all(is_plain_char);
         if value.is_empty() && !matches!(written, "''" | "\"\"") {
             "~".to_owned()
         } else if is_plain && (value.parse::<f64>().is_ok() || value.parse::<bool>().is_ok()) {
             // The tree holds `4.10` as 4.1, but a string field needs the original digits.
             written.to_owned()
         } else {
-            quoted(value)
+            quote(value)
         }
     }
 }
 
-fn quoted(text: &str) -> String {
+fn quote(text: &str) -> String {
     let mut quoted = String::from('"');
     for character in text.chars() {
         if character.is_control() || "\"\\\u{2028}\u{2029}\u{fffe}\u{ffff}".contains(character) {

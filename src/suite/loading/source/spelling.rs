@@ -3,11 +3,11 @@
 
 use std::sync::OnceLock;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::{Node, Shape};
 use crate::suite::loading::notation;
-use crate::suite::schema::{FileKind, filled};
+use crate::suite::schema::{FileKind, filled, free_key_schemas, resolve_ref};
 
 /// These are read before this pass. Respelling one would make it valid but ignored.
 const EXACT_KEYS: [&str; 6] = ["kind", "include", "vars", "matrix", "scenarios", "fragments"];
@@ -17,7 +17,7 @@ pub(super) fn respell(tree: &mut Node, text: &str, kind: FileKind) -> bool {
     static SCHEMAS: [OnceLock<Value>; FileKind::ALL.len()] =
         [const { OnceLock::new() }; FileKind::ALL.len()];
     let root = SCHEMAS[kind as usize].get_or_init(|| filled(kind));
-    let mut changed = Speller { root, text }.node(tree, root, None);
+    let mut changed = Speller { root, text }.respell_node(tree, root, None);
     // At this point `include` holds the included files instead of their names.
     for file in tree.items_mut("include") {
         changed |= respell(file, text, FileKind::Fragments);
@@ -31,36 +31,36 @@ struct Speller<'a> {
 }
 
 impl Speller<'_> {
-    fn node(&self, node: &mut Node, schema: &Value, unit: Option<u64>) -> bool {
-        let name = schema["$ref"].as_str().and_then(|path| path.strip_prefix("#/$defs/"));
-        let schema = name.map_or(schema, |name| &self.root["$defs"][name]);
+    /// `unit_ms` is the time unit of the nearest key that has one.
+    fn respell_node(&self, node: &mut Node, schema: &Value, unit_ms: Option<u64>) -> bool {
+        let (_, schema) = resolve_ref(self.root, schema);
         let mut changed = false;
         match &mut node.shape {
             Shape::Map(entries) => {
                 for (key, value) in entries {
-                    let known = property(schema, &key.value);
-                    if let Some((name, _)) = known
-                        && *name != key.value
-                        && !EXACT_KEYS.contains(&name.as_str())
-                    {
+                    let Some((name, value_schema)) = find_property(schema, &key.value) else {
+                        let value_schema = free_key_schemas(schema).next().unwrap_or(&Value::Null);
+                        changed |= self.respell_node(value, value_schema, unit_ms);
+                        continue;
+                    };
+                    if *name != key.value && !EXACT_KEYS.contains(&name.as_str()) {
                         key.value.clone_from(name);
                         changed = true;
                     }
-                    let below = known.map_or_else(|| any_property(schema), |(_, below)| below);
-                    let own_unit = known.and_then(|(name, _)| notation::unit_of(name));
-                    changed |= self.node(value, below, own_unit.or(unit));
+                    let unit_ms = notation::unit_ms(name).or(unit_ms);
+                    changed |= self.respell_node(value, value_schema, unit_ms);
                 }
             }
             Shape::List(items) => {
                 for item in items {
-                    changed |= self.node(item, &schema["items"], unit);
+                    changed |= self.respell_node(item, &schema["items"], unit_ms);
                 }
             }
             Shape::Scalar(value) => {
                 let written = self.text.get(node.span.clone()).unwrap_or_default().trim_end();
-                let other = canonical(value, schema, unit).filter(|other| *other != *value);
-                if let Some(other) = notation::ungrouped(written).or(other) {
-                    *value = other;
+                let respelled = canonical(value, schema, unit_ms).filter(|text| *text != *value);
+                if let Some(respelled) = notation::without_digit_groups(written).or(respelled) {
+                    *value = respelled;
                     node.is_respelled = true;
                     changed = true;
                 }
@@ -70,16 +70,16 @@ impl Speller<'_> {
     }
 }
 
-fn canonical(value: &str, schema: &Value, unit: Option<u64>) -> Option<String> {
+fn canonical(value: &str, schema: &Value, unit_ms: Option<u64>) -> Option<String> {
     match schema["type"].as_str() {
         Some("boolean") => notation::boolean(value),
-        Some("integer") => notation::duration(value, unit),
+        Some("integer") => notation::duration(value, unit_ms),
         _ if schema["title"].as_str().is_some_and(|title| title.starts_with("version,")) => {
             notation::version(value).map(str::to_owned)
         }
         _ => {
             let mut keywords = variants(schema).filter_map(|variant| variant["const"].as_str());
-            keywords.find(|keyword| is_same(keyword, value)).map(str::to_owned)
+            keywords.find(|keyword| is_same_keyword(keyword, value)).map(str::to_owned)
         }
     }
 }
@@ -88,19 +88,13 @@ fn variants(schema: &Value) -> impl Iterator<Item = &Value> {
     std::iter::once(schema).chain(schema["oneOf"].as_array().into_iter().flatten())
 }
 
-fn property<'a>(schema: &'a Value, key: &str) -> Option<(&'a String, &'a Value)> {
+fn find_property<'a>(schema: &'a Value, key: &str) -> Option<(&'a String, &'a Value)> {
     let maps = variants(schema).filter_map(|variant| variant["properties"].as_object());
-    maps.flatten().find(|(name, _)| is_same(name, key))
-}
-
-/// The schema of the values in a mapping whose keys the author chooses.
-fn any_property(schema: &Value) -> &Value {
-    let mut patterns = schema["patternProperties"].as_object().into_iter().flat_map(Map::values);
-    patterns.next().unwrap_or(&schema["additionalProperties"])
+    maps.flatten().find(|(name, _)| is_same_keyword(name, key))
 }
 
 /// Ignores letter case and word separators: `Key_Shared`, `key-shared` and `KeyShared` are equal.
-fn is_same(keyword: &str, written: &str) -> bool {
+fn is_same_keyword(keyword: &str, written: &str) -> bool {
     let letter = |byte: u8| (byte != b'-' && byte != b'_').then_some(byte.to_ascii_lowercase());
     // `-id` is a list item that lacks its space.
     !written.starts_with(['-', '_'])
