@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 
@@ -11,26 +11,26 @@ use crate::checks::counted;
 use crate::evidence::secrets::hide;
 use crate::verdict::RunReport;
 
-const SHOWN: usize = 20;
+const MAX_LISTED_GROUPS: usize = 20;
 /// Lines of further groups are only counted.
-const GROUPS: usize = 1000;
-const LINE_BYTES: u64 = 64 * 1024;
-/// Lines are grouped by this many words without digits, from the level on.
-const KEY_WORDS: usize = 10;
+const MAX_GROUPS: usize = 1000;
+const MAX_LINE_BYTES: u64 = 64 * 1024;
+/// Lines are grouped by this many words without digits, starting at the log level.
+const KEY_WORD_COUNT: usize = 10;
 
-/// Similar lines, and the first of them.
+/// Similar log lines, with the first of them as the example.
 #[derive(Debug)]
-pub(super) struct Group {
+pub(super) struct ErrorGroup {
     pub(super) count: u64,
     pub(super) example: String,
     /// `logs/kafka-4.3.1.log:17`.
-    pub(super) place: String,
+    pub(super) location: String,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct BrokerErrors {
-    groups: BTreeMap<String, Group>,
-    lines: u64,
+    groups: BTreeMap<String, ErrorGroup>,
+    total: u64,
 }
 
 impl BrokerErrors {
@@ -38,17 +38,16 @@ impl BrokerErrors {
         let prefixes: BTreeSet<_> = report
             .cells
             .iter()
-            .map(|cell| (logs::part(cell), format!("{}-", cell.broker)))
+            .map(|cell| (logs::shard_prefix(cell), format!("{}-", cell.broker)))
             .collect();
         let mut errors = Self::default();
-        for (part, prefix) in prefixes {
-            let entries = fs::read_dir(dir.join(part).join("logs")).into_iter().flatten().flatten();
-            let names: BTreeSet<String> = entries
-                .filter_map(|entry| entry.file_name().into_string().ok())
-                .filter(|name| name.starts_with(&prefix) && name.ends_with(".log"))
-                .collect();
-            for path in names.iter().map(|name| format!("{part}logs/{name}")) {
-                if let Some(Ok(file)) = logs::own_file(dir, &path).map(File::open) {
+        for (shard, broker_prefix) in prefixes {
+            for name in logs::sorted_file_names(&dir.join(shard).join("logs")) {
+                let path = format!("{shard}logs/{name}");
+                let is_broker_log = name.starts_with(&broker_prefix) && name.ends_with(".log");
+                if is_broker_log
+                    && let Some(Ok(file)) = logs::file_inside(dir, &path).map(File::open)
+                {
                     errors.scan(&path, BufReader::new(file));
                 }
             }
@@ -57,42 +56,44 @@ impl BrokerErrors {
     }
 
     fn scan(&mut self, path: &str, mut log: impl BufRead) {
-        let (mut line, mut number) = (Vec::new(), 1_u64);
-        while log.by_ref().take(LINE_BYTES).read_until(b'\n', &mut line).is_ok_and(|n| n > 0) {
-            if let Some(message) = error_in(&String::from_utf8_lossy(&line)) {
-                self.add(&hide(message), format!("{path}:{number}"));
+        let mut line = Vec::new();
+        let mut line_number = 1_u64;
+        while log.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).is_ok_and(|n| n > 0) {
+            if let Some(message) = error_message(&String::from_utf8_lossy(&line)) {
+                self.add(&hide(message), format!("{path}:{line_number}"));
             }
-            number += u64::from(line.ends_with(b"\n"));
+            line_number += u64::from(line.ends_with(b"\n"));
             line.clear();
         }
     }
 
-    fn add(&mut self, message: &str, place: String) {
-        self.lines += 1;
+    fn add(&mut self, message: &str, location: String) {
+        self.total += 1;
         let words = message.split(' ').filter(|word| !word.contains(|c: char| c.is_ascii_digit()));
-        let key: String = words.take(KEY_WORDS).collect();
-        if self.groups.len() < GROUPS || self.groups.contains_key(&key) {
-            let first = || Group { count: 0, example: message.to_owned(), place };
-            self.groups.entry(key).or_insert_with(first).count += 1;
+        let key: String = words.take(KEY_WORD_COUNT).collect();
+        if self.groups.len() < MAX_GROUPS || self.groups.contains_key(&key) {
+            let new_group = || ErrorGroup { count: 0, example: message.to_owned(), location };
+            self.groups.entry(key).or_insert_with(new_group).count += 1;
         }
     }
 
     /// The fatal groups, then the most frequent ones.
-    pub(super) fn shown(&self) -> Vec<&Group> {
+    pub(super) fn top_groups(&self) -> Vec<&ErrorGroup> {
         let mut groups: Vec<_> = self.groups.values().collect();
         groups.sort_by_key(|group| Reverse((group.example.starts_with("FATAL"), group.count)));
-        groups.truncate(SHOWN);
+        groups.truncate(MAX_LISTED_GROUPS);
         groups
     }
 
     /// `None` if the brokers logged no errors.
     pub(super) fn summary(&self) -> Option<String> {
-        let omitted = match self.lines - self.shown().iter().map(|own| own.count).sum::<u64>() {
+        let listed: u64 = self.top_groups().iter().map(|group| group.count).sum();
+        let omitted = match self.total - listed {
             0 => String::new(),
-            lines => format!(" ({lines} not listed)"),
+            count => format!(" ({count} not listed)"),
         };
-        let errors = counted(self.lines, "error");
-        (self.lines > 0).then(|| {
+        let errors = counted(self.total, "error");
+        (self.total > 0).then(|| {
             format!(
                 "The brokers logged {errors}{omitted}. Injected faults can cause such errors, and \
                  they do not affect any verdict."
@@ -101,11 +102,13 @@ impl BrokerErrors {
     }
 }
 
-/// The line from its level on, if the first level in it is ERROR or FATAL.
-fn error_in(line: &str) -> Option<&str> {
+/// The line from its log level on, if the first level in it is ERROR or FATAL.
+fn error_message(line: &str) -> Option<&str> {
+    // Both brokers start a log line with a timestamp. Stack traces and configuration dumps do not.
+    if !line.trim_start_matches('[').starts_with(|c: char| c.is_ascii_digit()) {
+        return None;
+    }
     let levels = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
-    // Both brokers start with a timestamp, unlike stack traces and configuration dumps.
-    line.trim_start_matches('[').starts_with(|c: char| c.is_ascii_digit()).then_some(())?;
     let level = line.split(' ').find(|word| levels.contains(word))?;
     matches!(level, "ERROR" | "FATAL").then_some(line[line.find(level)?..].trim_end())
 }
@@ -124,9 +127,10 @@ mod tests {
         let mut errors = BrokerErrors::default();
         assert_eq!(errors.summary(), None);
         errors.scan("log", log.as_bytes());
-        let shown = errors.shown().into_iter();
-        let shown: Vec<_> = shown.map(|own| (own.count, &*own.place, &*own.example)).collect();
+        let groups = errors.top_groups().into_iter();
+        let groups: Vec<_> =
+            groups.map(|group| (group.count, &*group.location, &*group.example)).collect();
         let append = (2, "log:2", "ERROR [Broker id=1] Cannot append to orders-0");
-        assert_eq!(shown, [(1, "log:5", "FATAL a.Bookie - Shutting down"), append]);
+        assert_eq!(groups, [(1, "log:5", "FATAL a.Bookie - Shutting down"), append]);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::progress::{ProgressEvent, UnitEnding};
 use super::story::seconds;
-use super::text;
+use super::text::escape_line;
 use crate::evidence::secrets::hide;
 
 /// A cell's id and the ids of all units that it needs.
@@ -12,27 +12,35 @@ type CellUnits = (String, Vec<String>);
 
 /// Tracks which cells still wait for a unit.
 pub(super) struct CellProgress {
-    pending: Vec<CellUnits>,
-    total: usize,
-    planned: BTreeSet<String>,
-    ended: BTreeMap<String, (UnitEnding, u64)>,
+    pending_cells: Vec<CellUnits>,
+    total_cells: usize,
+    planned_units: BTreeSet<String>,
+    /// How each unit ended, and its duration in milliseconds.
+    ended_units: BTreeMap<String, (UnitEnding, u64)>,
 }
 
 impl CellProgress {
     pub(super) fn new(cells: Vec<CellUnits>) -> Self {
-        let planned = cells.iter().flat_map(|(_, units)| units).cloned().collect();
-        Self { total: cells.len(), pending: cells, planned, ended: BTreeMap::new() }
+        Self {
+            total_cells: cells.len(),
+            planned_units: cells.iter().flat_map(|(_, units)| units).cloned().collect(),
+            pending_cells: cells,
+            ended_units: BTreeMap::new(),
+        }
     }
 
     /// The lines to print for an event. Errors and notes are never dropped.
     pub(super) fn lines(&mut self, event: &ProgressEvent) -> Vec<String> {
         match event {
             ProgressEvent::UnitEnded { unit, ending, took_ms } => {
-                self.ended.insert(unit.clone(), (ending.clone(), *took_ms));
+                self.ended_units.insert(unit.clone(), (ending.clone(), *took_ms));
+                let mut lines = Vec::new();
                 // A sweep adds a unit for each crash point after the run has started.
-                let is_shown =
-                    matches!(ending, UnitEnding::Trouble(_)) || !self.planned.contains(unit);
-                is_shown.then(|| event.line()).into_iter().chain(self.finished()).collect()
+                if matches!(ending, UnitEnding::Trouble(_)) || !self.planned_units.contains(unit) {
+                    lines.push(event.line());
+                }
+                lines.extend(self.take_finished_cells());
+                lines
             }
             ProgressEvent::PlanReady { .. }
             | ProgressEvent::ServerFailed { .. }
@@ -50,19 +58,20 @@ impl CellProgress {
     }
 
     /// Removes the cells whose units have all ended, and returns a line for each.
-    fn finished(&mut self) -> Vec<String> {
-        let (total, ended) = (self.total, &self.ended);
-        let mut done = total - self.pending.len();
+    fn take_finished_cells(&mut self) -> Vec<String> {
+        let total = self.total_cells;
+        let mut finished = total - self.pending_cells.len();
         let mut lines = Vec::new();
-        self.pending.retain(|(id, units)| {
-            let units: Option<Vec<_>> = units.iter().map(|unit| ended.get(unit)).collect();
-            let Some(units) = units else { return true };
-            let recorded = units.iter().all(|(ending, _)| *ending == UnitEnding::Recorded);
-            let state = if recorded { "finished" } else { "incomplete" };
-            let longest = seconds(units.iter().map(|(_, ms)| *ms).max().unwrap_or(0));
-            let id = text::line(&hide(id), text::LINE);
-            done += 1;
-            lines.push(format!("[{done}/{total}] {id}: {state} ({longest})"));
+        self.pending_cells.retain(|(id, units)| {
+            let endings: Option<Vec<_>> =
+                units.iter().map(|unit| self.ended_units.get(unit)).collect();
+            let Some(endings) = endings else { return true };
+            let all_recorded = endings.iter().all(|(ending, _)| *ending == UnitEnding::Recorded);
+            let state = if all_recorded { "finished" } else { "incomplete" };
+            let longest = seconds(endings.iter().map(|(_, ms)| *ms).max().unwrap_or(0));
+            let id = escape_line(&hide(id));
+            finished += 1;
+            lines.push(format!("[{finished}/{total}] {id}: {state} ({longest})"));
             false
         });
         lines

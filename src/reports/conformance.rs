@@ -1,7 +1,5 @@
-//! The conformance document: what an implementation has shown, for others to check and to compare.
-//! Verdicts and the name of the implementation come in; the document, or a table of several, comes
-//! out.
-//! It must never call a level a success of which a scenario was skipped.
+//! The conformance report (`conformance.yaml`): an implementation's results by level, in a form
+//! that others can verify and compare. Also renders several reports as one Markdown table.
 
 pub(crate) mod coverage;
 #[cfg(feature = "servers")]
@@ -13,23 +11,20 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::coverage::Coverage;
-use super::markdown::words;
-use super::text::line;
-use crate::names::{Level, Outcome};
+use super::{markdown, text};
+use crate::names::{Level, Outcome, wire_name};
 use crate::plan::external;
 use crate::plan::fingerprint::Fingerprints;
 use crate::suite::vocabulary::CONTRACT_VERSION;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, KnownReport, REVISION, RateReport, RunReport};
 
-/// Name of the document below the output directory.
 pub const CONFORMANCE: &str = "conformance.yaml";
-/// Version of the document.
 pub const CONFORMANCE_VERSION: u32 = 1;
-/// Options of a run that leave out scenarios.
-const CHOOSING: [&str; 4] = ["--filter", "--shard", "--without", "--only-controls"];
+/// Options that make a run skip scenarios.
+const SUBSET_OPTIONS: [&str; 4] = ["--filter", "--shard", "--without", "--only-controls"];
 /// Profiles that have every core scenario.
-const WHOLE: [&str; 3] = ["core", "extended", "all"];
+const FULL_PROFILES: [&str; 3] = ["core", "extended", "all"];
 
 /// The conformance results of one implementation.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -68,6 +63,7 @@ pub struct Implementation {
 /// The run that produced the results.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Tested")]
 pub struct Tested {
     pub ackproof: String,
     pub started: String,
@@ -84,6 +80,7 @@ pub struct Tested {
 /// The results of one level: cell ids, with a reason for each cell that did not pass.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Shown")]
 pub struct Shown {
     pub result: LevelResult,
     pub counts: LevelCounts,
@@ -124,13 +121,10 @@ pub struct Evidence {
 }
 
 impl Implementation {
-    /// Whether others could find what was tested.
-    ///
-    /// # Errors
-    /// What is missing.
+    /// Checks that the description lets others find the tested release.
     pub fn check(&self) -> Result<(), String> {
         let Self { organization, project, url, version, contact } = self;
-        if [organization, project, contact].iter().any(|text| text.trim().is_empty()) {
+        if [organization, project, contact].iter().any(|field| field.trim().is_empty()) {
             return Err("organization, project and contact must not be empty".to_owned());
         }
         if !url.starts_with("https://") && !url.starts_with("http://") {
@@ -144,11 +138,10 @@ impl Implementation {
 }
 
 impl Conformance {
-    /// The document of a run whose `plan.json` has this SHA-256.
     /// Without the plan itself, only a run of the unchanged shipped suites can be a success.
     pub fn of(report: &RunReport, plan_sha256: &str, implementation: Implementation) -> Self {
-        let ran = Fingerprints::of_suites(&report.run.suite_hash);
-        let coverage = Coverage::of(report, ran.as_ref(), REVISION);
+        let fingerprints = Fingerprints::of_suites(&report.run.suite_hash);
+        let coverage = Coverage::measure(report, fingerprints.as_ref(), REVISION);
         coverage.apply(report, Self::unmeasured(report, plan_sha256, implementation))
     }
 
@@ -158,10 +151,10 @@ impl Conformance {
         plan_sha256: &str,
         implementation: Implementation,
     ) -> Self {
-        let partial = partial(report);
-        let mut levels: BTreeMap<Level, Vec<&CellReport>> = BTreeMap::new();
+        let partial = partial_reasons(report);
+        let mut cells_by_level: BTreeMap<Level, Vec<&CellReport>> = BTreeMap::new();
         for cell in &report.cells {
-            levels.entry(cell.level).or_default().push(cell);
+            cells_by_level.entry(cell.level).or_default().push(cell);
         }
         let cells = || report.cells.iter();
         let passed = cells().filter(|cell| cell.outcome == Outcome::Pass);
@@ -180,12 +173,12 @@ impl Conformance {
                 reproduce: shell_line(&run.command),
                 partial: partial.clone(),
             },
-            versions: versions(report),
+            versions: tested_versions(report),
             contract: CONTRACT_VERSION,
             clauses: passed.flat_map(|cell| cell.clauses.iter().cloned()).collect(),
-            levels: levels
+            levels: cells_by_level
                 .into_iter()
-                .map(|(level, cells)| (level, Shown::of(level, &cells, &partial)))
+                .map(|(level, cells)| (level, Shown::new(level, &cells, &partial)))
                 .collect(),
             hazards: cells()
                 .filter_map(|cell| Some((cell.id.clone(), cell.hazard_shown.clone()?)))
@@ -194,29 +187,30 @@ impl Conformance {
             rates: cells().filter_map(|cell| Some((cell.id.clone(), cell.rate.clone()?))).collect(),
             evidence: Evidence {
                 root_hash: run.root_hash.clone(),
-                histories: histories.map(|own| (own.path.clone(), own.sha256.clone())).collect(),
+                histories: histories.map(|file| (file.path.clone(), file.sha256.clone())).collect(),
             },
         }
     }
 }
 
-/// Why a run has not shown all that its suites hold.
-fn partial(report: &RunReport) -> Vec<String> {
+fn partial_reasons(report: &RunReport) -> Vec<String> {
     let run = &report.run;
-    let is_given =
-        |option: &&str| run.command.iter().any(|word| word.split('=').next() == Some(*option));
-    let chosen = CHOOSING.iter().filter(|option| is_given(option));
-    let mut why: Vec<String> = chosen.map(|option| format!("{option} selected a subset")).collect();
-    if !WHOLE.contains(&run.profile.as_str()) {
-        why.push(format!("profile {} has only some core scenarios", run.profile));
+    let mut reasons = Vec::new();
+    for option in SUBSET_OPTIONS {
+        if run.command.iter().any(|argument| argument.split('=').next() == Some(option)) {
+            reasons.push(format!("{option} selected a subset"));
+        }
+    }
+    if !FULL_PROFILES.contains(&run.profile.as_str()) {
+        reasons.push(format!("profile {} has only some core scenarios", run.profile));
     }
     if run.cancelled || run.stopped_after.is_some() {
-        why.push("the run ended early".to_owned());
+        reasons.push("the run ended early".to_owned());
     }
-    why
+    reasons
 }
 
-fn versions(report: &RunReport) -> BTreeMap<String, BTreeSet<String>> {
+fn tested_versions(report: &RunReport) -> BTreeMap<String, BTreeSet<String>> {
     let mut versions: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for cell in &report.cells {
         for (name, attested) in [
@@ -231,29 +225,32 @@ fn versions(report: &RunReport) -> BTreeMap<String, BTreeSet<String>> {
     }
     for server in &report.run.servers {
         let image = format!("{} ({}, {})", server.image, server.source, server.digest);
-        let what = if server.source == external::SOURCE { "cluster" } else { "image" };
-        versions.entry(format!("{what} {} {}", server.kind, server.pin)).or_default().insert(image);
+        let origin = if server.source == external::SOURCE { "cluster" } else { "image" };
+        let name = format!("{origin} {} {}", server.kind, server.pin);
+        versions.entry(name).or_default().insert(image);
     }
     versions
 }
 
 impl Shown {
-    fn of(level: Level, cells: &[&CellReport], partial: &[String]) -> Self {
-        let of = |outcomes: &[Outcome]| {
+    fn new(level: Level, cells: &[&CellReport], partial_reasons: &[String]) -> Self {
+        let reasons_by_cell = |outcomes: &[Outcome]| -> BTreeMap<String, String> {
             let cells = cells.iter().filter(|cell| outcomes.contains(&cell.outcome));
-            let reason = |cell: &&&CellReport| (cell.id.clone(), line(&cell.reason, 300));
-            cells.map(|cell| reason(&cell)).collect::<BTreeMap<String, String>>()
+            cells.map(|cell| (cell.id.clone(), text::line(&cell.reason, 300))).collect()
         };
-        let passed: BTreeSet<String> = of(&[Outcome::Pass]).into_keys().collect();
-        let (failed, unsupported) = (of(&[Outcome::Fail]), of(&[Outcome::Unsupported]));
-        let skipped = of(&[Outcome::Inconclusive, Outcome::Known]);
-        // What an implementation lacks is left out of the extended level only.
-        let lacks = level == Level::Core && !unsupported.is_empty();
-        let is_whole = partial.is_empty() && skipped.is_empty() && !lacks && !passed.is_empty();
-        let result = match (failed.is_empty(), is_whole) {
-            (false, _) => LevelResult::Failure,
-            (true, false) => LevelResult::Partial,
-            (true, true) => LevelResult::Success,
+        let passed: BTreeSet<String> = reasons_by_cell(&[Outcome::Pass]).into_keys().collect();
+        let failed = reasons_by_cell(&[Outcome::Fail]);
+        let skipped = reasons_by_cell(&[Outcome::Inconclusive, Outcome::Known]);
+        let unsupported = reasons_by_cell(&[Outcome::Unsupported]);
+        // Unsupported scenarios are allowed only outside the core level.
+        let lacks_core_feature = level == Level::Core && !unsupported.is_empty();
+        let has_gaps = !partial_reasons.is_empty() || !skipped.is_empty() || lacks_core_feature;
+        let result = if !failed.is_empty() {
+            LevelResult::Failure
+        } else if has_gaps || passed.is_empty() {
+            LevelResult::Partial
+        } else {
+            LevelResult::Success
         };
         let counts = LevelCounts {
             passed: passed.len(),
@@ -264,18 +261,17 @@ impl Shown {
         Self { result, counts, passed, failed, skipped, unsupported }
     }
 
-    /// Outcomes by scenario, whatever it was run on.
-    fn scenarios(&self) -> BTreeMap<&str, BTreeSet<&'static str>> {
-        let all = [
+    /// The distinct outcomes of each scenario, over all its brokers and clients.
+    fn outcomes_by_scenario(&self) -> BTreeMap<&str, BTreeSet<&'static str>> {
+        let mut scenarios: BTreeMap<&str, BTreeSet<&'static str>> = BTreeMap::new();
+        for (outcome, cell_ids) in [
             ("pass", self.passed.iter().collect::<Vec<_>>()),
             ("**fail**", self.failed.keys().collect()),
             ("skipped", self.skipped.keys().collect()),
             ("unsupported", self.unsupported.keys().collect()),
-        ];
-        let mut scenarios: BTreeMap<&str, BTreeSet<&'static str>> = BTreeMap::new();
-        for (outcome, cells) in all {
-            for cell in cells {
-                let scenario = cell.split('@').next().unwrap_or(cell);
+        ] {
+            for id in cell_ids {
+                let scenario = id.split('@').next().unwrap_or(id);
                 scenarios.entry(scenario).or_default().insert(outcome);
             }
         }
@@ -283,45 +279,44 @@ impl Shown {
     }
 }
 
-/// Several documents side by side, in the order in which they are given: no ranks, no colours.
-pub fn side_by_side(documents: &[Conformance]) -> String {
-    let row = |name: &str, cells: Vec<String>| format!("| {name} | {} |\n", cells.join(" | "));
-    let each = |of: &dyn Fn(&Conformance) -> String| documents.iter().map(of).collect::<Vec<_>>();
-    let heads = each(&|own| {
-        let Implementation { organization, project, version, .. } = &own.implementation;
-        words(&format!("{organization} {project} {version}"))
+/// A Markdown table with one column per report, in the given order. It does not rank them.
+pub fn side_by_side(reports: &[Conformance]) -> String {
+    let row = |name: &str, values: Vec<String>| format!("| {name} | {} |\n", values.join(" | "));
+    let per_report =
+        |value: &dyn Fn(&Conformance) -> String| reports.iter().map(value).collect::<Vec<_>>();
+    let short_hash = |hash: &str| markdown::escape(hash.get(..12).unwrap_or(hash));
+    let headings = per_report(&|report| {
+        let Implementation { organization, project, version, .. } = &report.implementation;
+        markdown::escape(&format!("{organization} {project} {version}"))
     });
-    let mut page = format!("# Conformance\n\n{}", row("", heads));
-    page.push_str(&format!("|---|{}\n", "---|".repeat(documents.len())));
-    let short = |hash: &str| words(hash.get(..12).unwrap_or(hash));
-    page.push_str(&row("suites", each(&|own| short(&own.run.suite_hash))));
-    page.push_str(&row("evidence", each(&|own| short(&own.evidence.root_hash))));
-    page.push_str(&row(
-        "partial",
-        each(&|own| match own.run.partial.as_slice() {
-            [] => "no".to_owned(),
-            why => words(&why.join("; ")),
-        }),
-    ));
-    let levels: BTreeSet<Level> =
-        documents.iter().flat_map(|own| own.levels.keys()).copied().collect();
+    let partial = per_report(&|report| match report.run.partial.as_slice() {
+        [] => "no".to_owned(),
+        reasons => markdown::escape(&reasons.join("; ")),
+    });
+    let mut page = format!("# Conformance\n\n{}", row("", headings));
+    page.push_str(&format!("{}\n", markdown::table_rule(1 + reports.len())));
+    page.push_str(&row("suites", per_report(&|report| short_hash(&report.run.suite_hash))));
+    page.push_str(&row("evidence", per_report(&|report| short_hash(&report.evidence.root_hash))));
+    page.push_str(&row("partial", partial));
+    let levels: BTreeSet<&Level> = reports.iter().flat_map(|report| report.levels.keys()).collect();
     for level in levels {
-        let results = each(&|own| match own.levels.get(&level) {
-            Some(shown) => format!("**{}**", crate::names::wire_name(&shown.result)),
+        let results = per_report(&|report| match report.levels.get(level) {
+            Some(level_report) => format!("**{}**", wire_name(&level_report.result)),
             None => "–".to_owned(),
         });
         page.push_str(&row(&format!("**{level}**"), results));
-        let shown: Vec<_> = documents.iter().map(|own| own.levels.get(&level)).collect();
-        let columns: Vec<_> =
-            shown.iter().map(|own| own.map(Shown::scenarios).unwrap_or_default()).collect();
-        let scenarios: BTreeSet<&str> =
-            columns.iter().flat_map(|own| own.keys()).copied().collect();
+        let columns: Vec<_> = reports
+            .iter()
+            .map(|report| report.levels.get(level).map(Shown::outcomes_by_scenario))
+            .map(Option::unwrap_or_default)
+            .collect();
+        let scenarios: BTreeSet<&str> = columns.iter().flat_map(BTreeMap::keys).copied().collect();
         for scenario in scenarios {
-            let outcomes = columns.iter().map(|own| match own.get(scenario) {
+            let outcomes = columns.iter().map(|column| match column.get(scenario) {
                 Some(outcomes) => outcomes.iter().copied().collect::<Vec<_>>().join(", "),
                 None => "–".to_owned(),
             });
-            page.push_str(&row(&words(scenario), outcomes.collect()));
+            page.push_str(&row(&markdown::escape(scenario), outcomes.collect()));
         }
     }
     page

@@ -1,4 +1,4 @@
-//! Tells negative controls that break the system from those that only change an expectation.
+//! Classifies negative controls: they either break the system or only change an expectation.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,13 @@ use crate::verdict::{CellReport, ControlReport, RunReport};
 pub(super) const CAVEAT: &str = "negative controls only change an expectation, so the checks \
                                  were not tested against a real defect";
 
-fn breaks_system(control: &ControlReport) -> bool {
+pub(super) fn breaks_system(control: &ControlReport) -> bool {
     match control.defect {
         Defect::WrongWorker | Defect::WrongSetting | Defect::WrongServer => true,
         Defect::WrongExpectation => false,
     }
 }
 
-/// The kind of one control.
 pub(super) fn label(control: &ControlReport) -> &'static str {
     if breaks_system(control) { "system-breaking" } else { "expectation-only" }
 }

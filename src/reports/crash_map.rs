@@ -1,13 +1,11 @@
-//! The map of a sweep as a table and in words, the same in every report for people.
-//! Rows and windows come in; cells of a table and sentences come out, without any markup.
-//! It must never say that nothing hurts where a moment was not decided.
+//! Describes the results of a crash-point sweep as table rows and sentences, without markup.
+//! The console, Markdown and HTML reports share them.
 
-use super::text;
+use super::text::{self, escape_short};
 use crate::names::Outcome;
 use crate::plan::{CrashPoint, Moment};
 use crate::verdict::crash_map::{CrashMap, CrashRow, Harm, Window};
 
-/// Heads of the columns.
 pub const HEADS: [&str; 8] = [
     "crash point",
     "lost",
@@ -18,27 +16,29 @@ pub const HEADS: [&str; 8] = [
     "clean",
     "time (ms)",
 ];
-const COLUMNS: [Harm; 5] =
+const HARM_COLUMNS: [Harm; 5] =
     [Harm::Lost, Harm::DuplicateEffect, Harm::DuplicateDelivery, Harm::Conflict, Harm::Stuck];
 
-/// The table without its heads.
+/// The table without its header.
 pub fn rows(map: &CrashMap) -> Vec<[String; 8]> {
-    map.rows.iter().map(row).collect()
+    map.rows.iter().map(format_row).collect()
 }
 
-fn row(row: &CrashRow) -> [String; 8] {
-    let mark = |is_there: bool| String::from(if is_there { "x" } else { "" });
-    let clean = match row.outcome {
-        Outcome::Inconclusive | Outcome::Unsupported => row.outcome.to_string(),
-        _ => mark(row.harms.is_empty()),
-    };
+fn format_row(row: &CrashRow) -> [String; 8] {
+    let x_if = |is_set: bool| String::from(if is_set { "x" } else { "" });
+    let clean = if has_verdict(row) { x_if(row.harms.is_empty()) } else { row.outcome.to_string() };
     let [lost, effect, delivery, conflict, stuck] =
-        COLUMNS.map(|harm| mark(row.harms.contains(&harm)));
-    let at = milliseconds(row.point.at_us);
-    [moment(&row.point), lost, effect, delivery, conflict, stuck, clean, at]
+        HARM_COLUMNS.map(|harm| x_if(row.harms.contains(&harm)));
+    let time = format_milliseconds(row.point.at_us);
+    [describe_point(&row.point), lost, effect, delivery, conflict, stuck, clean, time]
 }
 
-fn moment(point: &CrashPoint) -> String {
+/// A crash point without a verdict must not be reported as harmless.
+fn has_verdict(row: &CrashRow) -> bool {
+    !matches!(row.outcome, Outcome::Inconclusive | Outcome::Unsupported)
+}
+
+fn describe_point(point: &CrashPoint) -> String {
     let side = match point.moment {
         Moment::Before => "before",
         Moment::After => "after",
@@ -46,31 +46,29 @@ fn moment(point: &CrashPoint) -> String {
     format!("{side} {} ({})", text::line(&point.name(), 80), point.server)
 }
 
-fn milliseconds(us: u64) -> String {
+fn format_milliseconds(us: u64) -> String {
     format!("{}.{}", us / 1000, us % 1000 / 100)
 }
 
-/// Where a crash hurts, a sentence each.
+/// One sentence for each window in which a crash does harm, and a count of the missing verdicts.
 pub fn sentences(map: &CrashMap) -> Vec<String> {
-    let mut sentences: Vec<String> = map.windows.iter().map(window).collect();
-    let is_open =
-        |row: &&CrashRow| matches!(row.outcome, Outcome::Inconclusive | Outcome::Unsupported);
-    let open = map.rows.iter().filter(is_open).count();
-    let all = map.rows.len();
-    if sentences.is_empty() && open < all {
-        let decided = all - open;
+    let mut sentences: Vec<String> = map.windows.iter().map(describe_window).collect();
+    let total = map.rows.len();
+    let tested = map.rows.iter().filter(|row| has_verdict(row)).count();
+    if sentences.is_empty() && tested > 0 {
         sentences.push(format!(
-            "No event was lost or processed twice at the crash points tested ({decided} of \
-                 {all} selected)."
+            "No event was lost or processed twice at the crash points tested ({tested} of \
+             {total} selected)."
         ));
     }
-    if open > 0 {
-        sentences.push(format!("No verdict for {open} of {all} selected crash points."));
+    if tested < total {
+        let untested = total - tested;
+        sentences.push(format!("No verdict for {untested} of {total} selected crash points."));
     }
     sentences
 }
 
-fn window(window: &Window) -> String {
+fn describe_window(window: &Window) -> String {
     let harm = match window.harm {
         Harm::Lost => "An event is lost",
         Harm::DuplicateEffect => "An event is processed twice",
@@ -78,11 +76,12 @@ fn window(window: &Window) -> String {
         Harm::Stuck => "Processing stalls",
         Harm::DuplicateDelivery => "An event is delivered twice",
     };
-    let (least, most) = (milliseconds(window.least_us), milliseconds(window.most_us));
-    let (opens, closes) = (text::line(&window.opens(), 120), text::line(&window.closes(), 120));
     format!(
-        "{harm} at each tested crash point between {opens} and {closes}, a window of {least} to \
-         {most} ms."
+        "{harm} at each tested crash point between {} and {}, a window of {} to {} ms.",
+        escape_short(&window.opens()),
+        escape_short(&window.closes()),
+        format_milliseconds(window.least_us),
+        format_milliseconds(window.most_us)
     )
 }
 

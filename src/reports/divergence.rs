@@ -1,21 +1,22 @@
-//! Clients side by side: what each showed in the same scenario, and in what they differ.
-//! Rows of facts come in; a document for programs and a page of Markdown come out.
-//! It must never call a difference a fault: a client is asked for what its cell's checks say.
+//! Compares the behaviour of clients in the same scenario, for `ackproof compare`, as JSON,
+//! Markdown or console text. A difference is not a failure: only a cell's checks decide that.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use serde::Serialize;
 
-use super::markdown::words;
-use super::text::{LINE, line};
-use crate::names::Outcome;
+use super::markdown;
+use super::text::escape_line;
+use crate::names::{Outcome, wire_name};
 use crate::verdict::shown::Shown;
 
-/// Version of the document.
+/// Version of the JSON format.
 pub const DIVERGENCE_VERSION: u32 = 1;
+/// Facts that vary from run to run, and therefore never count as a difference.
+const TIMING_FACTS: [&str; 1] = ["first gap, ms"];
 
-/// All scenarios that were run, with the facts of every cell.
+/// All scenarios that were run, with the client behaviour in each cell.
 #[derive(Debug, Serialize)]
 pub struct Divergence {
     pub version: u32,
@@ -27,7 +28,7 @@ pub struct Divergence {
 pub struct Scenario {
     pub scenario: String,
     pub broker: String,
-    /// Names of the facts that are not the same in all rows; times never are, and do not count.
+    /// The names of the facts that differ between the rows, apart from timings.
     pub differs_in: Vec<&'static str>,
     pub rows: Vec<Row>,
 }
@@ -40,168 +41,171 @@ pub struct Row {
     pub client: String,
     /// `kafka@4.3.1`
     pub server: String,
-    /// Output directory of its run, as it was given.
+    /// The output directory of the cell's run, as the user gave it.
     pub run: String,
     pub outcome: Outcome,
+    /// Facts about the client's behaviour: deliveries, dead letters and errors.
     pub shown: Shown,
 }
 
 impl Row {
-    fn run(&self) -> &str {
+    fn output_dir(&self) -> &str {
         &self.run
     }
 
-    /// What stands in the cell's id behind its scenario: all pins, and which repetition it is.
-    fn place(&self) -> &str {
-        self.cell.split_once('@').map_or(self.cell.as_str(), |(_, place)| place)
+    /// The cell id without the scenario: the pins and the repetition.
+    fn id_suffix(&self) -> &str {
+        self.cell.split_once('@').map_or(self.cell.as_str(), |(_, suffix)| suffix)
     }
 }
 
-/// A heading for each row: client and server, and where that is not enough what else is another.
-fn headings(rows: &[Row]) -> Vec<String> {
+impl Divergence {
+    /// Groups `(scenario, broker, row)` entries by scenario and broker.
+    pub fn of(rows: impl IntoIterator<Item = (String, String, Row)>) -> Self {
+        let mut groups: BTreeMap<(String, String), Vec<Row>> = BTreeMap::new();
+        for (scenario, broker, row) in rows {
+            groups.entry((scenario, broker)).or_default().push(row);
+        }
+        let mut scenarios = Vec::new();
+        for ((scenario, broker), rows) in groups {
+            let differs_in = differing_facts(&rows);
+            scenarios.push(Scenario { differs_in, scenario, broker, rows });
+        }
+        Self { version: DIVERGENCE_VERSION, scenarios }
+    }
+
+    /// One table per scenario, with a row per fact and a column per client. Differences are bold.
+    pub fn markdown(&self) -> String {
+        let mut output = format!("# Client comparison\n\n{}\n", self.summary_line());
+        for scenario in &self.scenarios {
+            scenario.write_markdown(&mut output);
+        }
+        output
+    }
+
+    /// Console text, with one line per value of a fact. Differences have a star.
+    pub fn text(&self) -> String {
+        let mut output = self.summary_line() + "\n";
+        for scenario in &self.scenarios {
+            scenario.write_text(&mut output);
+        }
+        output
+    }
+
+    fn summary_line(&self) -> String {
+        let compared = self.scenarios.iter().filter(|scenario| scenario.rows.len() > 1).count();
+        if compared == 0 {
+            return "Nothing to compare: no scenario has more than one cell. Run with several \
+                    workers, or pass the output directories of several runs."
+                .to_owned();
+        }
+        match self.scenarios.iter().filter(|scenario| !scenario.differs_in.is_empty()).count() {
+            0 => format!("Scenarios compared: {compared}; no differences."),
+            count => format!("Scenarios compared: {compared}; cells differ in {count} of them."),
+        }
+    }
+}
+
+impl Scenario {
+    fn outcomes(&self) -> Vec<String> {
+        self.rows.iter().map(|row| wire_name(&row.outcome)).collect()
+    }
+
+    fn write_markdown(&self, output: &mut String) {
+        let _ = writeln!(output, "\n## {} on {}\n", markdown::escape(&self.scenario), self.broker);
+        let headings: Vec<_> =
+            row_headings(&self.rows).iter().map(|heading| markdown::escape(heading)).collect();
+        let _ = writeln!(output, "| | {} |", headings.join(" | "));
+        let _ = writeln!(output, "{}", markdown::table_rule(1 + headings.len()));
+        let _ = writeln!(output, "| outcome | {} |", self.outcomes().join(" | "));
+        for (name, values) in values_by_fact(&self.rows) {
+            if values.iter().all(String::is_empty) {
+                continue;
+            }
+            let bold = if self.differs_in.contains(&name) { "**" } else { "" };
+            let label = fact_label(name);
+            let values: Vec<_> =
+                values.iter().map(|value| markdown::escape(or_dash(value))).collect();
+            let _ = writeln!(output, "| {bold}{label}{bold} | {} |", values.join(" | "));
+        }
+    }
+
+    fn write_text(&self, output: &mut String) {
+        let _ = writeln!(output, "\n{} on {}", escape_line(&self.scenario), self.broker);
+        self.write_fact(output, "outcome", &self.outcomes());
+        for (name, values) in values_by_fact(&self.rows) {
+            self.write_fact(output, name, &values);
+        }
+    }
+
+    /// Writes one line per distinct value, followed by the clients that have it unless all do.
+    fn write_fact(&self, output: &mut String, name: &str, values: &[String]) {
+        if values.iter().all(String::is_empty) {
+            return;
+        }
+        let mut groups: Vec<(&String, Vec<String>)> = Vec::new();
+        for (client, value) in row_headings(&self.rows).into_iter().zip(values) {
+            match groups.iter_mut().find(|(group_value, _)| *group_value == value) {
+                Some((_, clients)) => clients.push(client),
+                None => groups.push((value, vec![client])),
+            }
+        }
+        let display = |value: &str| escape_line(or_dash(value));
+        let width = values.iter().map(|value| display(value).chars().count()).max().unwrap_or(0);
+        let star = if self.differs_in.contains(&name) { '*' } else { ' ' };
+        let mut label = format!("{star} {}", fact_label(name));
+        for (value, clients) in &groups {
+            let clients = if groups.len() > 1 { clients.join(", ") } else { String::new() };
+            let line = format!("{label:<20}{:<width$}  {}", display(value), escape_line(&clients));
+            let _ = writeln!(output, "{}", line.trim_end());
+            // Only the first line has the label.
+            label.clear();
+        }
+    }
+}
+
+/// `client on server` for each row. An ambiguous heading also gets the cell id, then the run.
+fn row_headings(rows: &[Row]) -> Vec<String> {
     let mut headings: Vec<String> =
         rows.iter().map(|row| format!("{} on {}", row.client, row.server)).collect();
-    for more in [Row::place, Row::run] {
-        let same = headings.clone();
-        for (index, heading) in headings.iter_mut().enumerate() {
-            let mut twins = rows.iter().zip(&same).filter(|(_, other)| **other == same[index]);
-            if twins.any(|(row, _)| more(row) != more(&rows[index])) {
-                heading.push_str(&format!(" ({})", more(&rows[index])));
+    for qualifier in [Row::id_suffix, Row::output_dir] {
+        let unqualified = headings.clone();
+        for (row, heading) in rows.iter().zip(&mut headings) {
+            let is_ambiguous = rows.iter().zip(&unqualified).any(|(peer, peer_heading)| {
+                *peer_heading == *heading && qualifier(peer) != qualifier(row)
+            });
+            if is_ambiguous {
+                heading.push_str(&format!(" ({})", qualifier(row)));
             }
         }
     }
     headings
 }
 
-/// Facts that are measured, and so differ from run to run.
-const MEASURED: [&str; 1] = ["first gap, ms"];
-
-impl Divergence {
-    /// Groups the rows of a run; each comes with the scenario and the broker that it is of.
-    pub fn of(rows: impl IntoIterator<Item = (String, String, Row)>) -> Self {
-        let mut groups: BTreeMap<(String, String), Vec<Row>> = BTreeMap::new();
-        for (scenario, broker, row) in rows {
-            groups.entry((scenario, broker)).or_default().push(row);
-        }
-        let scenario = |((scenario, broker), rows): ((String, String), Vec<Row>)| Scenario {
-            differs_in: differs_in(&rows),
-            scenario,
-            broker,
-            rows,
-        };
-        Self { version: DIVERGENCE_VERSION, scenarios: groups.into_iter().map(scenario).collect() }
+/// The name of each fact, and its value in each row.
+fn values_by_fact(rows: &[Row]) -> Vec<(&'static str, Vec<String>)> {
+    let mut facts = Vec::new();
+    for (index, (name, _)) in Shown::default().texts().into_iter().enumerate() {
+        facts.push((name, rows.iter().map(|row| row.shown.texts()[index].1.clone()).collect()));
     }
-
-    /// As a page of Markdown: facts in rows, clients in columns, what differs in bold.
-    pub fn markdown(&self) -> String {
-        let mut page = format!("# Client comparison\n\n{}\n", self.sum());
-        for scenario in &self.scenarios {
-            scenario.write(&mut page);
-        }
-        page
-    }
-
-    /// For a terminal: each fact once with all who showed it, and a star where they differ.
-    pub fn text(&self) -> String {
-        let mut page = self.sum() + "\n";
-        for scenario in &self.scenarios {
-            scenario.write_text(&mut page);
-        }
-        page
-    }
-
-    fn sum(&self) -> String {
-        let shared = self.scenarios.iter().filter(|scenario| scenario.rows.len() > 1).count();
-        let differ = self.scenarios.iter().filter(|s| !s.differs_in.is_empty()).count();
-        let begin = format!("Scenarios compared: {shared}");
-        match (shared, differ) {
-            (0, _) => "Nothing to compare: no scenario has more than one cell. Run with \
-                       several workers, or pass the output directories of several runs."
-                .to_owned(),
-            (_, 0) => format!("{begin}; no differences."),
-            _ => format!("{begin}; cells differ in {differ} of them."),
-        }
-    }
+    facts
 }
 
-impl Scenario {
-    fn write(&self, page: &mut String) {
-        let _ = writeln!(page, "\n## {} on {}\n", words(&self.scenario), self.broker);
-        let heads: Vec<String> = headings(&self.rows).iter().map(|head| words(head)).collect();
-        let _ = writeln!(page, "| | {} |", heads.join(" | "));
-        let _ = writeln!(page, "|---|{}", "---|".repeat(heads.len()));
-        let outcomes = self.rows.iter().map(|row| crate::names::wire_name(&row.outcome));
-        let _ = writeln!(page, "| outcome | {} |", outcomes.collect::<Vec<_>>().join(" | "));
-        let columns: Vec<_> = self.rows.iter().map(|row| row.shown.texts()).collect();
-        for (index, (name, _)) in Shown::default().texts().iter().enumerate() {
-            let cells: Vec<&str> = columns.iter().map(|texts| texts[index].1.as_str()).collect();
-            if cells.iter().all(|cell| cell.is_empty()) {
-                continue;
-            }
-            let is_other = self.differs_in.contains(name);
-            let name = label(name);
-            let name = if is_other { format!("**{name}**") } else { name.to_owned() };
-            let cells = cells.iter().map(|cell| match cell.is_empty() {
-                true => "–".to_owned(),
-                false => words(cell),
-            });
-            let _ = writeln!(page, "| {name} | {} |", cells.collect::<Vec<_>>().join(" | "));
-        }
-    }
-}
-
-impl Scenario {
-    fn write_text(&self, page: &mut String) {
-        // Writing into a String cannot fail.
-        let _ = writeln!(page, "\n{} on {}", line(&self.scenario, LINE), self.broker);
-        let outcomes = self.rows.iter().map(|row| crate::names::wire_name(&row.outcome)).collect();
-        self.write_fact(page, "outcome", outcomes);
-        for (index, (name, _)) in Shown::default().texts().iter().enumerate() {
-            let texts = self.rows.iter().map(|row| row.shown.texts()[index].1.clone());
-            self.write_fact(page, name, texts.collect());
-        }
-    }
-
-    /// One line for each value, with the cells that have it unless all do.
-    fn write_fact(&self, page: &mut String, name: &str, values: Vec<String>) {
-        let mut distinct: Vec<(&String, Vec<String>)> = Vec::new();
-        for (who, value) in headings(&self.rows).into_iter().zip(&values) {
-            match distinct.iter_mut().find(|(known, _)| *known == value) {
-                Some((_, all)) => all.push(who),
-                None => distinct.push((value, vec![who])),
-            }
-        }
-        if values.iter().all(String::is_empty) {
-            return;
-        }
-        let shown = |value: &str| if value.is_empty() { "–".into() } else { line(value, LINE) };
-        let width = distinct.iter().map(|(v, _)| shown(v).chars().count()).max().unwrap_or(0);
-        let star = if self.differs_in.contains(&name) { '*' } else { ' ' };
-        for (index, (value, who)) in distinct.iter().enumerate() {
-            let head = if index == 0 { format!("{star} {}", label(name)) } else { String::new() };
-            let who = if distinct.len() > 1 { line(&who.join(", "), LINE) } else { String::new() };
-            let text = format!("{head:<20}{:<width$}  {who}", shown(value));
-            let _ = writeln!(page, "{}", text.trim_end());
-        }
-    }
+fn differing_facts(rows: &[Row]) -> Vec<&'static str> {
+    let mut facts = values_by_fact(rows);
+    facts.retain(|(_, values)| values.iter().any(|value| *value != values[0]));
+    facts.into_iter().map(|(name, _)| name).filter(|name| !TIMING_FACTS.contains(name)).collect()
 }
 
 /// The printed name of a fact. The JSON document keeps the original names in `differs_in`.
-fn label(name: &str) -> &str {
+fn fact_label(name: &str) -> &str {
     match name {
         "letters: added" => "added in DLQ",
         "letters: lost" => "lost in DLQ",
-        other => other,
+        _ => name,
     }
 }
 
-fn differs_in(rows: &[Row]) -> Vec<&'static str> {
-    let names = Shown::default().texts().map(|(name, _)| name);
-    let distinct = |index: usize| {
-        let texts: BTreeSet<String> =
-            rows.iter().map(|row| row.shown.texts()[index].1.clone()).collect();
-        texts.len()
-    };
-    let differs = names.iter().enumerate().filter(|(index, _)| distinct(*index) > 1);
-    differs.map(|(_, name)| *name).filter(|name| !MEASURED.contains(name)).collect()
+fn or_dash(value: &str) -> &str {
+    if value.is_empty() { "–" } else { value }
 }

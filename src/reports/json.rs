@@ -1,6 +1,5 @@
-//! `report.json`: the versioned document for programs, with its own schema and names.
-//! Verdicts come in; the document comes out, the same bytes for the same verdicts.
-//! It must never follow an internal rename: a changed field is a new version of the document.
+//! Defines and renders `report.json`. The format has its own types, so that an internal rename
+//! cannot change it. Changing a field requires a new format version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -8,9 +7,10 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use super::text::hidden;
+use super::text::needs_escape;
 use crate::checks::{Finding, FindingResult};
 use crate::names::{BrokerKind, Cause, Grade, Level, Outcome, ServerKind};
+use crate::plan::LeftOut;
 use crate::suite::change::Defect;
 use crate::suite::manifest::Lack;
 use crate::verdict::crash_map::CrashMap;
@@ -19,7 +19,7 @@ use crate::verdict::{
     KnownReport, Marks, REPORT_VERSION, RateReport, RunReport, ServerRun, Summary, WorkerRun,
 };
 
-/// The whole document.
+/// The content of `report.json`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Document {
@@ -27,7 +27,7 @@ pub struct Document {
     pub run: RunPart,
     pub cells: Vec<CellPart>,
     pub summary: Summary,
-    /// Where a crash hurts; only in the document of a sweep.
+    /// The result at each crash point. Only a sweep has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_map: Option<CrashMap>,
 }
@@ -44,10 +44,10 @@ pub struct RunPart {
     pub host: Host,
     pub duration_ms: u64,
     pub cancelled: bool,
-    /// The cell that failed and after which no unit was started.
+    /// The cell whose failure stopped the run, with `--fail-fast`.
     pub stopped_after: Option<String>,
     pub strict: bool,
-    /// Empty unless the profile is only partly shown.
+    /// The skipped cells, if the run covered only a part of its profile.
     pub left_out: Vec<LeftOutPart>,
     pub suite_hash: String,
     pub root_hash: String,
@@ -59,6 +59,7 @@ pub struct RunPart {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LeftOutPart {
+    /// The value of `--without`, or the missing shard.
     pub word: String,
     pub cells: Vec<String>,
 }
@@ -71,7 +72,7 @@ pub struct CellPart {
     pub title: String,
     pub about: String,
     pub property: String,
-    /// Variables and axes of the scenario with their values here; empty for most.
+    /// The values of the scenario's variables and matrix axes.
     pub values: BTreeMap<String, String>,
     pub clauses: Vec<String>,
     pub level: Level,
@@ -82,18 +83,21 @@ pub struct CellPart {
     pub outcome: Outcome,
     pub cause: Option<Cause>,
     pub reason: String,
+    /// The expected loss, if it was observed.
     pub hazard_shown: Option<String>,
     pub unsupported: Option<Lack>,
+    /// The lost, duplicated and reordered events.
     pub marks: Marks,
     pub duration_ms: u64,
     pub counts: Counts,
+    /// The longest durations.
     pub ages: Ages,
     pub faults: Vec<FaultReport>,
     pub findings: Vec<FindingPart>,
     pub controls: Vec<ControlPart>,
     pub known: Vec<KnownReport>,
     pub expectations: Vec<ExpectationReport>,
-    /// Null where the story was told once.
+    /// The pass rate. Null unless the scenario was repeated.
     pub rate: Option<RateReport>,
     pub waits: Vec<WaitPart>,
     pub histories: Vec<HistoryRef>,
@@ -106,7 +110,7 @@ pub struct BrokerPart {
     pub name: BrokerKind,
     pub pin: String,
     pub attested: Option<String>,
-    /// Absent where no server of this pin was started (external, or unsupported).
+    /// Null if no server was started for this pin (an existing cluster, or an unsupported cell).
     pub digest: Option<String>,
 }
 
@@ -121,6 +125,7 @@ pub struct DatabasePart {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClientPart {
+    /// The client library.
     pub family: String,
     pub pin: String,
     pub attested: Option<String>,
@@ -143,6 +148,7 @@ pub struct FindingPart {
     pub expected: String,
     pub observed: String,
     pub events: BTreeSet<String>,
+    /// The evidence source.
     pub grade: Grade,
 }
 
@@ -161,43 +167,32 @@ pub struct ControlPart {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WaitPart {
+    /// The reason for the wait.
     pub what: String,
     pub ms: u64,
 }
 
-/// Renders the document, indented, with a line feed at its end.
-///
-/// # Errors
-/// When serde refuses; no value of a report can make it do so.
+/// The same report always gives the same bytes. No value in a report can cause an error.
 pub fn render(report: &RunReport) -> io::Result<String> {
     text(&document(report))
 }
 
-/// A document in the one form in which it is written.
-///
-/// # Errors
-/// When it cannot be written as JSON, which is a fault of this program.
-pub fn text(document: &impl Serialize) -> io::Result<String> {
-    Ok(escaped(&serde_json::to_string_pretty(document)?) + "\n")
-}
-
-/// The same document with escapes for what would act where somebody prints it.
-fn escaped(json: &str) -> String {
-    let mut out = String::with_capacity(json.len());
+/// Indented JSON with a final line feed. Characters that are unsafe in a terminal are escaped.
+pub fn text(value: &impl Serialize) -> io::Result<String> {
+    let json = serde_json::to_string_pretty(value)?;
+    let mut escaped = String::with_capacity(json.len());
     for c in json.chars() {
-        if c == '\n' || !hidden(c) {
-            out.push(c);
+        if c == '\n' || !needs_escape(c) {
+            escaped.push(c);
             continue;
         }
-        for unit in c.encode_utf16(&mut [0; 2]) {
-            // Writing into a String cannot fail.
-            let _ = write!(out, "\\u{unit:04x}");
+        for code_unit in c.encode_utf16(&mut [0; 2]) {
+            let _ = write!(escaped, "\\u{code_unit:04x}");
         }
     }
-    out
+    Ok(escaped + "\n")
 }
 
-/// The document of a report.
 pub fn document(report: &RunReport) -> Document {
     let run = &report.run;
     Document {
@@ -214,7 +209,7 @@ pub fn document(report: &RunReport) -> Document {
             cancelled: run.cancelled,
             stopped_after: run.stopped_after.clone(),
             strict: run.strict,
-            left_out: left_out(report),
+            left_out: run.left_out.iter().map(left_out_part).collect(),
             suite_hash: run.suite_hash.clone(),
             root_hash: run.root_hash.clone(),
             servers: run.servers.clone(),
@@ -226,9 +221,8 @@ pub fn document(report: &RunReport) -> Document {
     }
 }
 
-fn left_out(report: &RunReport) -> Vec<LeftOutPart> {
-    let entries = report.run.left_out.iter();
-    entries.map(|e| LeftOutPart { word: e.word.clone(), cells: e.cells.clone() }).collect()
+fn left_out_part(entry: &LeftOut) -> LeftOutPart {
+    LeftOutPart { word: entry.word.clone(), cells: entry.cells.clone() }
 }
 
 fn cell_part(cell: &CellReport, servers: &[ServerRun]) -> CellPart {
@@ -311,6 +305,6 @@ fn control_part(control: &ControlReport) -> ControlPart {
     }
 }
 
-fn wait_part((what, ms): &(String, u64)) -> WaitPart {
-    WaitPart { what: what.clone(), ms: *ms }
+fn wait_part((reason, ms): &(String, u64)) -> WaitPart {
+    WaitPart { what: reason.clone(), ms: *ms }
 }

@@ -1,6 +1,5 @@
-//! JUnit XML for CI systems: a test suite per property, a test case per cell.
-//! Verdicts come in; a document that a strict XML 1.0 reader accepts comes out.
-//! It must never turn an outcome into a milder one than the table in `status` says.
+//! Renders `junit.xml` for CI systems, in strict XML 1.0: one test suite per property, and one
+//! test case per cell.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -8,7 +7,8 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::{control_kinds, long_runs, story, text};
+use super::text::{self, escape_line};
+use super::{control_kinds, long_runs, story};
 use crate::names::{Cause, Outcome};
 use crate::verdict::{CellReport, RunReport};
 
@@ -16,42 +16,41 @@ mod names;
 
 pub(crate) use names::Names;
 
-/// Receipts of one cell that become properties.
-const RECEIPTS: usize = 64;
+/// The most receipts of one cell that become properties.
+const MAX_RECEIPTS: usize = 64;
 
-/// Renders the whole report.
-///
-/// # Errors
-/// When the XML writer refuses; no string of a report can make it do so.
+/// No string in a report can cause an error.
 pub fn render(report: &RunReport) -> io::Result<String> {
     render_named(report, Names::Versioned)
 }
 
 /// Like [`render`], with a choice of test names.
-pub(super) fn render_named(report: &RunReport, names: Names) -> io::Result<String> {
+pub(super) fn render_named(report: &RunReport, naming: Names) -> io::Result<String> {
     let mut document = Report::new("ackproof");
     document.set_time(Duration::from_millis(report.run.duration_ms));
-    let mut by_property: BTreeMap<&str, Vec<&CellReport>> = BTreeMap::new();
+    let mut cells_by_property: BTreeMap<&str, Vec<&CellReport>> = BTreeMap::new();
     for cell in &report.cells {
-        by_property.entry(&cell.property).or_default().push(cell);
+        cells_by_property.entry(&cell.property).or_default().push(cell);
     }
-    for (property, cells) in by_property {
-        document.add_test_suite(suite(property, &cells, report, names));
+    for (property, cells) in cells_by_property {
+        document.add_test_suite(test_suite(property, &cells, report, naming));
     }
+    // CI systems only count failures and errors, so these runs would otherwise look green.
     if story::nothing_decided(report) {
-        document.add_test_suite(nothing_decided());
+        let reason = "no conclusive results: the run is empty or every cell is unsupported";
+        document.add_test_suite(run_error("something was decided", Cause::NothingExamined, reason));
     } else if report.exit_code() == 0
-        && let Some(why) = incomplete(report)
+        && let Some(reason) = incomplete_reason(report)
     {
-        document.add_test_suite(run_error("the run finished", Cause::Cancelled, &why));
+        document.add_test_suite(run_error("the run finished", Cause::Cancelled, &reason));
     }
     document.to_string().map_err(io::Error::other)
 }
 
-fn suite(property: &str, cells: &[&CellReport], report: &RunReport, names: Names) -> TestSuite {
-    let mut suite = TestSuite::new(text::line(property, text::LINE));
-    let total = cells.iter().map(|cell| cell.duration_ms).fold(0, u64::saturating_add);
-    suite.set_time(Duration::from_millis(total));
+fn test_suite(name: &str, cells: &[&CellReport], report: &RunReport, naming: Names) -> TestSuite {
+    let mut suite = TestSuite::new(escape_line(name));
+    let total_ms = cells.iter().map(|cell| cell.duration_ms).fold(0, u64::saturating_add);
+    suite.set_time(Duration::from_millis(total_ms));
     let run = &report.run;
     for (name, value) in [
         ("run", run.id.as_str()),
@@ -63,7 +62,7 @@ fn suite(property: &str, cells: &[&CellReport], report: &RunReport, names: Names
         ("root_hash", &run.root_hash),
         ("controls_caught", &story::controls_of_run(report)),
     ] {
-        suite.add_property(property_of(name, value));
+        suite.add_property(escaped_property(name, value));
     }
     let strict = run.strict.then(|| String::from("known deviations are failures"));
     for (name, value) in [
@@ -72,26 +71,20 @@ fn suite(property: &str, cells: &[&CellReport], report: &RunReport, names: Names
         ("strict", strict),
     ] {
         if let Some(value) = value {
-            suite.add_property(property_of(name, &value));
+            suite.add_property(escaped_property(name, &value));
         }
     }
     for server in &run.servers {
-        let what = format!("{} ({}, {})", server.image, server.source, server.digest);
-        suite.add_property(property_of(&format!("server.{}-{}", server.kind, server.pin), &what));
+        let name = format!("server.{}-{}", server.kind, server.pin);
+        let image = format!("{} ({}, {})", server.image, server.source, server.digest);
+        suite.add_property(escaped_property(&name, &image));
     }
-    let named = cells.iter().zip(names.of(cells));
-    suite.add_test_cases(named.map(|(cell, name)| case(&name, cell, report)));
+    let named_cells = cells.iter().zip(naming.test_names(cells));
+    suite.add_test_cases(named_cells.map(|(cell, name)| test_case(&name, cell, report)));
     suite
 }
 
-/// A report without a decided cell must not read as green: CI systems count errors, not cells.
-fn nothing_decided() -> TestSuite {
-    let message = "no conclusive results: the run is empty or every cell is unsupported";
-    run_error("something was decided", Cause::NothingExamined, message)
-}
-
-/// Why a run must not read as green although none of its cells is red.
-fn incomplete(report: &RunReport) -> Option<String> {
+fn incomplete_reason(report: &RunReport) -> Option<String> {
     // Only the entry of a missing shard has no cells.
     let missing_shard = report.run.left_out.iter().find(|entry| entry.cells.is_empty());
     let missing = missing_shard.map(|entry| format!("incomplete run, missing: {}", entry.word));
@@ -102,40 +95,36 @@ fn incomplete(report: &RunReport) -> Option<String> {
 fn run_error(name: &str, cause: Cause, message: &str) -> TestSuite {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
     status.set_type(cause.to_string());
-    status.set_message(text::line(message, text::LINE));
+    status.set_message(escape_line(message));
     let mut suite = TestSuite::new("ackproof");
     suite.add_test_case(TestCase::new(name.to_owned(), status));
     suite
 }
 
-fn case(name: &str, cell: &CellReport, report: &RunReport) -> TestCase {
-    let mut case = TestCase::new(text::line(name, text::LINE), status(cell, report));
-    case.set_classname(text::line(&cell.scenario.replace('/', "."), text::LINE));
+fn test_case(name: &str, cell: &CellReport, report: &RunReport) -> TestCase {
+    let mut case = TestCase::new(escape_line(name), cell_status(cell, report));
+    case.set_classname(escape_line(&cell.scenario.replace('/', ".")));
     case.set_time(Duration::from_millis(cell.duration_ms));
     if cell.outcome == Outcome::Known {
         // For CI systems that show neither properties nor the reason for a skip.
         case.set_system_out(text::block(&story::explanation(cell), text::BLOCK));
     }
     if name != cell.id {
-        case.add_property(property_of("id", &cell.id));
+        case.add_property(escaped_property("id", &cell.id));
     }
-    for (name, value) in properties(cell) {
-        case.add_property(property_of(&name, &value));
+    for property in cell_properties(cell) {
+        case.add_property(property);
     }
     case
 }
 
-/// One row an outcome, as the delivery contract's table of outcomes says.
-fn status(cell: &CellReport, report: &RunReport) -> TestCaseStatus {
-    let message = text::line(story::reason(cell), text::LINE);
+/// Follows the table of outcomes in `docs/reports.md`.
+fn cell_status(cell: &CellReport, report: &RunReport) -> TestCaseStatus {
     let mut status = match cell.outcome {
-        outcome if report.counts_as_broken(outcome) => {
-            TestCaseStatus::non_success(NonSuccessKind::Failure)
-        }
         Outcome::Pass => return TestCaseStatus::success(),
         // Like an expected failure in pytest: not a pass, and the build stays green.
-        Outcome::Known => TestCaseStatus::skipped(),
-        Outcome::Fail => TestCaseStatus::non_success(NonSuccessKind::Failure),
+        Outcome::Known if !report.counts_as_broken(Outcome::Known) => TestCaseStatus::skipped(),
+        Outcome::Fail | Outcome::Known => TestCaseStatus::non_success(NonSuccessKind::Failure),
         Outcome::Inconclusive => TestCaseStatus::non_success(NonSuccessKind::Error),
         Outcome::Unsupported => TestCaseStatus::skipped(),
     };
@@ -143,106 +132,105 @@ fn status(cell: &CellReport, report: &RunReport) -> TestCaseStatus {
         (Outcome::Inconclusive, Some(cause)) => cause.to_string(),
         (outcome, _) => outcome.to_string(),
     };
-    status.set_message(message).set_type(kind);
-    // Every part of it is bounded; the whole of it is bounded once more.
+    status.set_message(escape_line(story::reason(cell))).set_type(kind);
+    // Each line is already truncated, but there can be many lines.
     status.set_description(text::block(&story::explanation(cell), text::BLOCK));
     status
 }
 
-fn properties(cell: &CellReport) -> Vec<(String, String)> {
-    let named = |name: &str, value: String| (String::from(name), value);
-    let mut all = vec![
-        named("outcome", story::outcome(cell)),
-        named("reason", cell.reason.clone()),
-        named("level", cell.level.to_string()),
-        named("clauses", cell.clauses.join(" ")),
-        named("broker", story::broker(cell)),
-        named("client", story::client(cell)),
-        named("database", story::database(cell)),
-        named("worker", format!("{} ({})", cell.worker, cell.pattern)),
-        named("controls_caught", story::controls(cell)),
-        named("lost", story::mark(cell, &cell.marks.lost)),
-        named("doubled", story::mark(cell, &cell.marks.doubled)),
-        named("reordered", story::mark(cell, &cell.marks.reordered)),
-    ];
+fn cell_properties(cell: &CellReport) -> Vec<Property> {
+    let mut properties = Vec::new();
+    let mut add = |name: &str, value: &str| properties.push(escaped_property(name, value));
+    add("outcome", &story::outcome(cell));
+    add("reason", &cell.reason);
+    add("level", &cell.level.to_string());
+    add("clauses", &cell.clauses.join(" "));
+    add("broker", &story::broker(cell));
+    add("client", &story::client(cell));
+    add("database", &story::database(cell));
+    add("worker", &format!("{} ({})", cell.worker, cell.pattern));
+    add("controls_caught", &story::controls(cell));
+    add("lost", &story::mark(cell, &cell.marks.lost));
+    add("doubled", &story::mark(cell, &cell.marks.doubled));
+    add("reordered", &story::mark(cell, &cell.marks.reordered));
     for control in &cell.controls {
         let caught = if control.caught { "caught" } else { "not caught" };
-        let value = format!("{}, {caught}", control_kinds::label(control));
-        all.push((format!("control.{}", control.id), value));
+        let kind = control_kinds::label(control);
+        add(&format!("control.{}", control.id), &format!("{kind}, {caught}"));
     }
     if control_kinds::expectation_only(cell) {
-        all.push(named("controls_note", control_kinds::CAVEAT.to_owned()));
+        add("controls_note", control_kinds::CAVEAT);
     }
     if cell.outcome == Outcome::Known {
-        all.push(named("known", cell.reason.clone()));
+        add("known", &cell.reason);
     }
     for issue in &cell.known {
-        all.push((format!("known.{}", issue.check), story::known(issue)));
+        add(&format!("known.{}", issue.check), &story::known(issue));
     }
     for expected in &cell.expectations {
-        let name = format!("expectation.{}", expected.check);
-        all.push((name, story::expectation(expected)));
+        add(&format!("expectation.{}", expected.check), &story::expectation(expected));
     }
     if let Some(rate) = &cell.rate {
-        all.push(named("rate", format!("{}/{}", rate.held, rate.runs)));
+        add("rate", &format!("{}/{}", rate.held, rate.runs));
     }
     if let Some(hazard) = &cell.hazard_shown {
-        all.push(named("hazard", hazard.clone()));
+        add("hazard", hazard);
     }
     if let Some(mode) = &cell.dead_letter_mode {
-        all.push(named("dead_letter_mode", mode.clone()));
+        add("dead_letter_mode", mode);
     }
     for (name, value) in &cell.values {
-        all.push((format!("value.{name}"), value.clone()));
+        add(&format!("value.{name}"), value);
     }
-    for (name, number) in story::counts(&cell.counts) {
-        if number.is_some() {
-            all.push((format!("count.{name}"), story::graded(number)));
+    for (name, count) in story::counts(&cell.counts) {
+        if count.is_some() {
+            add(&format!("count.{name}"), &story::graded(count));
         }
     }
-    for (name, age) in story::ages(&cell.ages) {
-        all.extend(age.map(|ms| (format!("age.{name}"), ms.to_string())));
+    for (name, duration_ms) in story::ages(&cell.ages) {
+        if let Some(ms) = duration_ms {
+            add(&format!("age.{name}"), &ms.to_string());
+        }
     }
-    all.extend(long_runs::fault_totals(&cell.faults).map(|totals| named("faults", totals)));
-    for fault in long_runs::listed(&cell.faults, RECEIPTS) {
-        all.push((format!("receipt.{}", fault.id), story::receipt(fault)));
+    if let Some(totals) = long_runs::fault_totals(&cell.faults) {
+        add("faults", &totals);
+    }
+    for fault in long_runs::select_faults(&cell.faults, MAX_RECEIPTS) {
+        add(&format!("receipt.{}", fault.id), &story::receipt(fault));
     }
     for history in &cell.histories {
-        all.push((format!("sha256.{}", history.path), history.sha256.clone()));
+        add(&format!("sha256.{}", history.path), &history.sha256);
     }
-    all.push(named("reproduce", cell.reproduce.clone()));
-    all
+    add("reproduce", &cell.reproduce);
+    properties
 }
 
-fn property_of(name: &str, value: &str) -> Property {
-    Property::new(text::line(name, text::LINE), text::line(value, text::LINE))
+fn escaped_property(name: &str, value: &str) -> Property {
+    Property::new(escape_line(name), escape_line(value))
 }
 
-/// A test case that is no cell of one run.
+/// A test case of a report other than a run's, such as the output of `diff`.
 pub(super) struct Case {
     pub name: String,
-    pub ending: Ending,
+    pub ending: CaseResult,
 }
 
-/// How it ended, with what a reader is told about it.
-pub(super) enum Ending {
+/// The strings are descriptions. The first line of each is also the message.
+pub(super) enum CaseResult {
     Success,
     Skipped(String),
     Error(String),
     Failure(String),
 }
 
-/// A document of such cases, by the names of their suites.
-///
-/// # Errors
-/// When the XML writer refuses; no string can make it do so.
-pub(super) fn cases(title: &str, suites: BTreeMap<String, Vec<Case>>) -> io::Result<String> {
+/// Renders test cases that are grouped by suite name.
+pub(super) fn render_cases(title: &str, suites: BTreeMap<String, Vec<Case>>) -> io::Result<String> {
     let mut document = Report::new(title);
-    for (name, cases) in suites {
-        let mut suite = TestSuite::new(text::line(&name, text::LINE));
-        for Case { name: case, ending } in cases {
-            let mut case = TestCase::new(text::line(&case, text::LINE), ended(&ending));
-            case.set_classname(text::line(&name, text::LINE));
+    for (suite_name, cases) in suites {
+        let mut suite = TestSuite::new(escape_line(&suite_name));
+        for Case { name, ending } in cases {
+            let mut case = TestCase::new(escape_line(&name), case_status(&ending));
+            case.set_classname(escape_line(&suite_name));
             suite.add_test_case(case);
         }
         document.add_test_suite(suite);
@@ -250,14 +238,14 @@ pub(super) fn cases(title: &str, suites: BTreeMap<String, Vec<Case>>) -> io::Res
     document.to_string().map_err(io::Error::other)
 }
 
-fn ended(ending: &Ending) -> TestCaseStatus {
-    let (mut status, told) = match ending {
-        Ending::Success => return TestCaseStatus::success(),
-        Ending::Skipped(told) => (TestCaseStatus::skipped(), told),
-        Ending::Error(told) => (TestCaseStatus::non_success(NonSuccessKind::Error), told),
-        Ending::Failure(told) => (TestCaseStatus::non_success(NonSuccessKind::Failure), told),
+fn case_status(result: &CaseResult) -> TestCaseStatus {
+    let (mut status, description) = match result {
+        CaseResult::Success => return TestCaseStatus::success(),
+        CaseResult::Skipped(text) => (TestCaseStatus::skipped(), text),
+        CaseResult::Error(text) => (TestCaseStatus::non_success(NonSuccessKind::Error), text),
+        CaseResult::Failure(text) => (TestCaseStatus::non_success(NonSuccessKind::Failure), text),
     };
-    status.set_message(text::line(told.lines().next().unwrap_or_default(), text::LINE));
-    status.set_description(text::block(told, text::BLOCK));
+    status.set_message(escape_line(description.lines().next().unwrap_or_default()));
+    status.set_description(text::block(description, text::BLOCK));
     status
 }

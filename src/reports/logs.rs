@@ -1,100 +1,101 @@
-//! Ends of the logs of workers and servers, for cells that somebody has to look into.
-//! The output directory and the verdicts come in; the last lines of each log come out.
-//! It must never follow a link or read a whole log: a log is no evidence, only a help.
+//! Reads the last lines of the worker and server logs of failed and inconclusive cells, for the
+//! HTML report. Logs help with debugging, but they are not evidence.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
 use std::iter;
 use std::path::{Path, PathBuf};
 
+use super::story;
 use crate::evidence::secrets::hide;
-use crate::names::{Cause, Outcome};
+use crate::names::Cause;
 use crate::verdict::{CellReport, RunReport};
 
-/// Bytes of a log that are shown.
-const TAIL: u64 = 2_000;
-/// Logs of one cell that are shown.
-const LOGS: usize = 6;
-/// Cells whose logs are shown; those of the others are on disk.
-const CELLS: usize = 20;
+const TAIL_BYTES: u64 = 2_000;
+const MAX_LOGS_PER_CELL: usize = 6;
+/// The logs of further cells are only on disk.
+const MAX_CELLS: usize = 20;
 
 /// The end of one log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogTail {
-    /// Below the output directory.
+    /// Relative to the output directory.
     pub path: String,
     pub text: String,
 }
 
-/// Logs below `dir` by the id of the cell that is not decided or broken; without empty ones.
+/// The tails of the non-empty logs in the output directory `dir`, by cell id.
 pub fn tails(dir: &Path, report: &RunReport) -> BTreeMap<String, Vec<LogTail>> {
-    let unclear = |cell: &&CellReport| {
-        matches!(cell.outcome, Outcome::Fail | Outcome::Inconclusive)
-            && cell.cause != Some(Cause::Cancelled)
-    };
-    let mut cells: Vec<&CellReport> = report.cells.iter().filter(unclear).collect();
-    // As the page has them.
+    let needs_logs = |cell: &&CellReport| story::is_problem(cell) && !story::cut_off(cell);
+    let mut cells: Vec<&CellReport> = report.cells.iter().filter(needs_logs).collect();
+    // Worst first, as in the HTML report.
     cells.sort_by_key(|cell| cell.outcome);
-    cells.into_iter().take(CELLS).map(|cell| (cell.id.clone(), of_cell(dir, cell))).collect()
+    cells.into_iter().take(MAX_CELLS).map(|cell| (cell.id.clone(), cell_tails(dir, cell))).collect()
 }
 
-/// In a merged run, the logs are in the cell's part.
-pub(super) fn part(cell: &CellReport) -> &str {
-    let history = cell.histories.first().and_then(|own| own.path.split_once("histories/"));
-    let part = history.map(|(part, _)| part).filter(|part| part.starts_with("parts/"));
-    part.unwrap_or_default()
+/// The directory of the cell's shard in a merged run, as a path prefix. Empty for other runs.
+pub(super) fn shard_prefix(cell: &CellReport) -> &str {
+    match cell.histories.first().and_then(|history| history.path.split_once("histories/")) {
+        Some((prefix, _)) if prefix.starts_with("parts/") => prefix,
+        _ => "",
+    }
 }
 
-fn of_cell(dir: &Path, cell: &CellReport) -> Vec<LogTail> {
-    let part = part(cell);
-    let told = cell.rate.as_ref().map(|rate| rate.shown.as_str());
-    let unit = told.or_else(|| cell.histories.first().map(|history| history.unit.as_str()));
-    let mut paths = unit.filter(|unit| is_name(unit)).map_or_else(Vec::new, |unit| {
-        let folder = format!("{part}logs/{unit}");
-        let entries = fs::read_dir(dir.join(&folder)).into_iter().flatten().flatten();
-        let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-        let mut paths: Vec<String> = names.map(|name| format!("{folder}/{name}")).collect();
-        paths.sort();
-        paths
-    });
-    let by_server = matches!(
+fn cell_tails(dir: &Path, cell: &CellReport) -> Vec<LogTail> {
+    let shard = shard_prefix(cell);
+    let repetition = cell.rate.as_ref().map(|rate| rate.shown.as_str());
+    let unit = repetition.or_else(|| cell.histories.first().map(|history| history.unit.as_str()));
+    let mut paths = Vec::new();
+    if let Some(unit) = unit.filter(|unit| is_plain_file_name(unit)) {
+        let folder = format!("{shard}logs/{unit}");
+        let names = sorted_file_names(&dir.join(&folder));
+        paths.extend(names.iter().map(|name| format!("{folder}/{name}")));
+    }
+    let may_be_server_problem = matches!(
         cell.cause,
         Some(Cause::Environment | Cause::Oom | Cause::HealNotVerified | Cause::Deadline)
     );
     let server = format!("{}-{}", cell.broker, cell.server_pin);
-    if by_server && is_name(&server) {
-        // A version can have several servers, and a cell does not say which was its own.
-        let others = (2..).map(|nth| format!("{part}logs/{server}-{nth}.log"));
-        let all = iter::once(format!("{part}logs/{server}.log")).chain(others);
-        paths.extend(all.take_while(|path| dir.join(path).is_file()));
+    if may_be_server_problem && is_plain_file_name(&server) {
+        // A version can have several servers, and a cell does not record which one it used.
+        let numbered_logs = (2..).map(|nth| format!("{shard}logs/{server}-{nth}.log"));
+        let server_logs = iter::once(format!("{shard}logs/{server}.log")).chain(numbered_logs);
+        paths.extend(server_logs.take_while(|path| dir.join(path).is_file()));
     }
-    paths.into_iter().filter_map(|path| tail(dir, path)).take(LOGS).collect()
+    paths.into_iter().filter_map(|path| read_tail(dir, path)).take(MAX_LOGS_PER_CELL).collect()
 }
 
-/// Whether it names something in a folder, and nothing outside of it.
-fn is_name(name: &str) -> bool {
+/// Empty if the directory cannot be read.
+pub(super) fn sorted_file_names(dir: &Path) -> BTreeSet<String> {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
+}
+
+fn is_plain_file_name(name: &str) -> bool {
     !name.contains('/') && name != ".." && name != "."
 }
 
-/// A regular file inside `dir`, with no link on the way to it.
-pub(super) fn own_file(dir: &Path, path: &str) -> Option<PathBuf> {
+/// The full path, if it is a regular file inside `dir` and no symbolic link leads to it.
+pub(super) fn file_inside(dir: &Path, path: &str) -> Option<PathBuf> {
     let dir = dir.canonicalize().ok()?;
-    let place = dir.join(path);
-    let is_own = place.canonicalize().is_ok_and(|real| real == place);
-    (is_own && place.starts_with(dir) && place.is_file()).then_some(place)
+    let full_path = dir.join(path);
+    let is_canonical = full_path.canonicalize().is_ok_and(|canonical| canonical == full_path);
+    (is_canonical && full_path.starts_with(dir) && full_path.is_file()).then_some(full_path)
 }
 
-fn tail(dir: &Path, path: String) -> Option<LogTail> {
-    let place = own_file(dir, &path)?;
-    let length = fs::metadata(&place).ok()?.len();
-    let mut file = File::open(place).ok()?;
-    file.seek(SeekFrom::Start(length.saturating_sub(TAIL))).ok()?;
+fn read_tail(dir: &Path, path: String) -> Option<LogTail> {
+    let full_path = file_inside(dir, &path)?;
+    let length = fs::metadata(&full_path).ok()?.len();
+    let mut file = File::open(full_path).ok()?;
+    file.seek(SeekFrom::Start(length.saturating_sub(TAIL_BYTES))).ok()?;
     let mut bytes = Vec::new();
-    file.take(TAIL).read_to_end(&mut bytes).ok()?;
+    file.take(TAIL_BYTES).read_to_end(&mut bytes).ok()?;
     let text = String::from_utf8_lossy(&bytes);
-    // The first line is cut somewhere, unless the log begins there.
-    let whole =
-        if length > TAIL { text.split_once('\n').map_or(&*text, |(_, rest)| rest) } else { &text };
-    (!whole.trim().is_empty()).then(|| LogTail { path, text: hide(whole.trim_end()).into_owned() })
+    let lines = match text.split_once('\n') {
+        // The first line is incomplete, unless the log starts with it.
+        Some((_, rest)) if length > TAIL_BYTES => rest,
+        _ => &*text,
+    };
+    (!lines.trim().is_empty()).then(|| LogTail { path, text: hide(lines.trim_end()).into_owned() })
 }

@@ -3,49 +3,58 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::logs;
 use super::story::seconds;
-use super::{logs, text};
+use super::text::escape_line;
 use crate::names::Cause;
 use crate::verdict::series::{self, Series};
 use crate::verdict::{CellReport, FaultReport, RunReport};
 
-/// Cells that get plots, worst first.
-const PLOTTED: usize = 24;
-/// Workloads of this size get plots even without a chaos schedule.
-const MANY_EVENTS: u64 = 1000;
-/// Receipts that a text report lists for one cell.
-pub(super) const RECEIPTS: usize = 16;
+const MAX_PLOTTED_CELLS: usize = 24;
+/// Larger workloads get plots even without a chaos schedule.
+const LARGE_WORKLOAD_EVENTS: u64 = 1000;
+/// The most receipts that a text report lists for one cell.
+pub(super) const MAX_TEXT_RECEIPTS: usize = 16;
+/// The verdict of a large unit truncates its lists of events to this length.
+pub(super) const EVENT_LIST_CAP: usize = 1000;
 
-/// The verdict of a large unit cuts its lists of events to this length.
-pub(super) const LISTED_EVENTS: usize = 1000;
-
-/// Time series by cell id.
-pub(super) fn series(dir: &Path, report: &RunReport) -> BTreeMap<String, Series> {
+/// Reads the time series of the long cells with the worst outcomes, by cell id.
+pub(super) fn read_series(dir: &Path, report: &RunReport) -> BTreeMap<String, Series> {
     let mut cells: Vec<&CellReport> = report.cells.iter().collect();
     cells.sort_by_key(|cell| cell.outcome);
-    let read = |cell: &CellReport| {
-        let events = cell.counts.published?.value;
-        // Only the steps of a schedule have a slash in their id.
-        let is_long = events > MANY_EVENTS || cell.faults.iter().any(|own| own.id.contains('/'));
-        (is_long && cell.cause != Some(Cause::DamagedEvidence)).then_some(())?;
-        let shown = cell.rate.as_ref().map(|rate| &rate.shown);
-        let history = cell.histories.iter().find(|own| shown.is_none_or(|id| *id == own.unit))?;
-        Some((cell.id.clone(), series::read(&logs::own_file(dir, &history.path)?, events)?))
+    let read = |cell: &CellReport| Some((cell.id.clone(), read_cell_series(dir, cell)?));
+    cells.into_iter().filter_map(read).take(MAX_PLOTTED_CELLS).collect()
+}
+
+fn read_cell_series(dir: &Path, cell: &CellReport) -> Option<Series> {
+    let events = cell.counts.published?.value;
+    // Only the steps of a chaos schedule have a slash in their id.
+    let has_schedule = cell.faults.iter().any(|fault| fault.id.contains('/'));
+    let is_long = events > LARGE_WORKLOAD_EVENTS || has_schedule;
+    if !is_long || cell.cause == Some(Cause::DamagedEvidence) {
+        return None;
+    }
+    let history = match &cell.rate {
+        Some(rate) => cell.histories.iter().find(|history| history.unit == rate.shown)?,
+        None => cell.histories.first()?,
     };
-    cells.into_iter().filter_map(read).take(PLOTTED).collect()
+    series::read(&logs::file_inside(dir, &history.path)?, events)
 }
 
 /// The median and the longest recovery time.
-pub(super) fn recovery(series: &Series) -> Option<String> {
-    let times = series.recoveries.iter().filter_map(|own| Some((own.within_ms?, &own.fault)));
-    let mut times: Vec<_> = times.collect();
+pub(super) fn recovery_summary(series: &Series) -> Option<String> {
+    let mut times: Vec<_> = series
+        .recoveries
+        .iter()
+        .filter_map(|recovery| Some((recovery.within_ms?, &recovery.fault)))
+        .collect();
     times.sort();
-    let (longest, fault) = times.last()?;
+    let (longest_ms, fault) = times.last()?;
     Some(format!(
         "median {}, longest {} (after {fault}); {} measured, {} cut short by another fault or the \
          end of the phase",
         seconds(times[times.len() / 2].0),
-        seconds(*longest),
+        seconds(*longest_ms),
         times.len(),
         series.recoveries.len() - times.len()
     ))
@@ -53,43 +62,49 @@ pub(super) fn recovery(series: &Series) -> Option<String> {
 
 /// All faults in order. If there are too many: the unhealed ones, then each kind in turn. The
 /// unconfirmed ones count as one kind, so that steps that were never reached hide no other.
-pub(super) fn listed(faults: &[FaultReport], most: usize) -> Vec<&FaultReport> {
+pub(super) fn select_faults(faults: &[FaultReport], limit: usize) -> Vec<&FaultReport> {
     let mut faults: Vec<_> = faults.iter().collect();
-    if faults.len() > most {
-        let mut seen = BTreeMap::new();
+    if faults.len() > limit {
+        let mut counts_by_kind = BTreeMap::new();
         faults.sort_by_cached_key(|fault| {
-            let count = seen.entry(fault.landed.then_some(&fault.kind)).or_insert(0);
+            let count = counts_by_kind.entry(fault.landed.then_some(&fault.kind)).or_insert(0);
             *count += 1;
             (fault.healed != Some(false), *count, fault.landed)
         });
-        faults.truncate(most);
+        faults.truncate(limit);
     }
     faults
 }
 
 /// Confirmed and planned faults by kind, if there are too many to list.
 pub(super) fn fault_totals(faults: &[FaultReport]) -> Option<String> {
-    (faults.len() > RECEIPTS).then_some(())?;
-    let mut kinds: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
-    for fault in faults {
-        let (confirmed, all) = kinds.entry(&fault.kind).or_default();
-        *confirmed += usize::from(fault.landed);
-        *all += 1;
+    let total = faults.len();
+    if total <= MAX_TEXT_RECEIPTS {
+        return None;
     }
-    let confirmed: usize = kinds.values().map(|(confirmed, _)| confirmed).sum();
-    let kinds: Vec<_> = kinds.iter().map(|(kind, (n, of))| format!("{kind} {n}/{of}")).collect();
-    let (all, kinds) = (faults.len(), text::line(&kinds.join(", "), text::LINE));
-    Some(format!("{confirmed} of {all} confirmed ({kinds}); report.json has every receipt"))
+    let mut counts_by_kind: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
+    for fault in faults {
+        let (confirmed, planned) = counts_by_kind.entry(&fault.kind).or_default();
+        *confirmed += usize::from(fault.landed);
+        *planned += 1;
+    }
+    let kinds: Vec<_> = counts_by_kind
+        .iter()
+        .map(|(kind, (confirmed, planned))| format!("{kind} {confirmed}/{planned}"))
+        .collect();
+    let kinds = escape_line(&kinds.join(", "));
+    let confirmed = faults.iter().filter(|fault| fault.landed).count();
+    Some(format!("{confirmed} of {total} confirmed ({kinds}); report.json has every receipt"))
 }
 
-/// The size of a list of events that may have been cut.
-pub(super) fn listed_count(events: usize) -> String {
-    if events == LISTED_EVENTS { format!("{events}+") } else { events.to_string() }
+/// The length of a list of events, with a `+` if the list may have been truncated.
+pub(super) fn format_event_count(count: usize) -> String {
+    if count == EVENT_LIST_CAP { format!("{count}+") } else { count.to_string() }
 }
 
 /// `4:05` or `1:04:05`.
-pub(super) fn clock(seconds: u64) -> String {
-    match (seconds / 3600, seconds / 60 % 60, seconds % 60) {
+pub(super) fn format_clock(total_s: u64) -> String {
+    match (total_s / 3600, total_s / 60 % 60, total_s % 60) {
         (0, minutes, seconds) => format!("{minutes}:{seconds:02}"),
         (hours, minutes, seconds) => format!("{hours}:{minutes:02}:{seconds:02}"),
     }
@@ -113,7 +128,8 @@ mod tests {
         let mut faults = vec![fault("kill", true); 9];
         faults.push(fault("database_restart", true));
         faults.extend(["cut", "freeze", "stall"].map(|kind| fault(kind, false)));
-        let kinds: Vec<&str> = listed(&faults, 3).iter().map(|own| own.kind.as_str()).collect();
+        let selected = select_faults(&faults, 3);
+        let kinds: Vec<&str> = selected.iter().map(|fault| fault.kind.as_str()).collect();
         assert_eq!(kinds, ["cut", "kill", "database_restart"]);
     }
 }

@@ -1,6 +1,5 @@
-//! `summary.md`: the run for people, made for the summary page of a CI job.
-//! Verdicts come in; GitHub-flavoured Markdown comes out that also reads well as plain text.
-//! It must never let text from outside become markup, nor name a version that was not attested.
+//! Renders `summary.md` for the summary page of a CI job. It is GitHub-flavoured Markdown that
+//! also reads well as plain text. External text is escaped, so that it cannot become markup.
 
 use std::collections::BTreeSet;
 
@@ -8,179 +7,170 @@ use super::story::{self, seconds};
 use super::{Diagnostics, control_kinds, crash_map, long_runs, text};
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
-use crate::verdict::{CellReport, ControlReport, RunReport, WorkerRun};
+use crate::verdict::{CellReport, RunReport, WorkerRun};
 
-/// Characters of one value in a table.
-const VALUE: usize = 300;
+const MAX_VALUE_CHARS: usize = 300;
 
-/// Renders the whole report.
 pub fn render(report: &RunReport) -> String {
     render_with(report, &Diagnostics::default())
 }
 
-pub(super) fn render_with(report: &RunReport, more: &Diagnostics) -> String {
-    let mut parts = vec![head(report)];
-    parts.extend(section("Crash points", crashes(report)));
-    parts.push(table(report));
-    parts.extend(section("Failures", details(report, Outcome::Fail)));
-    parts.extend(section("Inconclusive", details(report, Outcome::Inconclusive)));
-    parts.extend(section("Expected losses observed", hazards(report)));
-    parts.extend(section("Known deviations", known(report)));
+pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> String {
+    let mut parts = vec![header(report)];
+    parts.extend(section("Crash points", crash_points(report)));
+    parts.push(outcome_table(report));
+    parts.extend(section("Failures", explanations(report, Outcome::Fail)));
+    parts.extend(section("Inconclusive", explanations(report, Outcome::Inconclusive)));
+    parts.extend(section("Expected losses observed", expected_losses(report)));
+    parts.extend(section("Known deviations", known_deviations(report)));
     parts.extend(section("Version-specific expectations", expectations(report)));
-    parts.extend(section("Unsupported", unsupported(report)));
+    parts.extend(section("Unsupported", unsupported_cells(report)));
     parts.extend(section("Negative controls", controls(report)));
-    parts.extend(section("Metrics", numbers(report)));
-    parts.extend(section("Recovery after faults", recovery(more)));
-    parts.extend(section("Errors in broker logs", broker_errors(more)));
+    parts.extend(section("Metrics", metrics_table(report)));
+    parts.extend(section("Recovery after faults", recovery_times(diagnostics)));
+    parts.extend(section("Errors in broker logs", broker_errors(diagnostics)));
     parts.extend(section("Versions", versions(report)));
-    parts.extend(section("Workers", workers(report)));
+    parts.extend(section("Workers", report.run.workers.iter().map(worker_usage).collect()));
     parts.push(evidence(report));
     parts.join("\n\n") + "\n"
 }
 
-fn head(report: &RunReport) -> String {
-    let sum = &report.summary;
-    let cells = if sum.cells == 1 { "cell" } else { "cells" };
-    let end = story::early_end(report).map(|why| format!(" Ended early: {}.", words(&why)));
-    let partial = story::left_out(report).map(|what| {
-        format!(" The profile {} is partial: {}.", code(&report.run.profile), words(&what))
+/// `None` if the section would be empty.
+fn section(title: &str, lines: Vec<String>) -> Option<String> {
+    (!lines.is_empty()).then(|| format!("## {title}\n\n{}", lines.join("\n")))
+}
+
+fn header(report: &RunReport) -> String {
+    let summary = &report.summary;
+    let cells = if summary.cells == 1 { "cell" } else { "cells" };
+    let early_end = story::early_end(report);
+    let early_end = early_end.map(|reason| format!(" Ended early: {}.", escape(&reason)));
+    let partial = story::left_out(report).map(|skipped| {
+        format!(" The profile {} is partial: {}.", code_span(&report.run.profile), escape(&skipped))
     });
     format!(
         "# ackproof: {}\n\n{} {cells}: {} pass, {} fail, {} inconclusive, {} known, {} \
          unsupported. Negative controls caught: **{}**{}.{}{}",
         story::headline(report),
-        sum.cells,
-        sum.pass,
-        sum.fail,
-        sum.inconclusive,
-        sum.known,
-        sum.unsupported,
+        summary.cells,
+        summary.pass,
+        summary.fail,
+        summary.inconclusive,
+        summary.known,
+        summary.unsupported,
         story::controls_of_run(report),
         control_kinds::breakdown(report),
-        end.unwrap_or_default(),
+        early_end.unwrap_or_default(),
         partial.unwrap_or_default(),
     )
 }
 
-fn table(report: &RunReport) -> String {
-    let mut lines = vec![
-        String::from(
-            "| outcome | cell | effects / deliveries | lost | duplicated | reordered | negative \
-             controls | reason |",
-        ),
-        String::from("|---|---|---|---|---|---|---|---|"),
-    ];
+fn outcome_table(report: &RunReport) -> String {
+    let headings = "| outcome | cell | effects / deliveries | lost | duplicated | reordered | \
+                    negative controls | reason |";
+    let mut lines = vec![headings.to_owned(), table_rule(8)];
     for cell in &report.cells {
         lines.push(format!(
             "| {} | {} | {} / {} | {} | {} | {} | {} | {} |",
             cell.outcome,
-            code(&cell.id).replace('|', "\\|"),
+            id_in_table(cell),
             story::bare(cell.counts.effects),
             story::bare(cell.counts.deliveries),
-            mark(cell, &cell.marks.lost),
-            mark(cell, &cell.marks.doubled),
-            mark(cell, &cell.marks.reordered),
+            event_count(cell, &cell.marks.lost),
+            event_count(cell, &cell.marks.doubled),
+            event_count(cell, &cell.marks.reordered),
             story::controls(cell),
-            words(story::reason(cell)),
+            escape(story::reason(cell)),
         ));
     }
     lines.join("\n")
 }
 
-/// The map of a sweep.
-fn crashes(report: &RunReport) -> Vec<String> {
-    let Some(map) = &report.crash_map else { return Vec::new() };
-    let row =
-        |cells: &[String; 8]| format!("| {} |", cells.each_ref().map(|c| words(c)).join(" | "));
-    let said = crash_map::sentences(map).into_iter().map(|said| format!("- {}", words(&said)));
-    let heads = [crash_map::HEADS.map(str::to_owned)];
-    let ruled = [row(&heads[0]), format!("|{}", "---|".repeat(heads[0].len()))];
-    let rows = crash_map::rows(map);
-    said.chain([String::new()]).chain(ruled).chain(rows.iter().map(row)).collect()
-}
-
-/// What is easily taken for one another, side by side; `-` where nothing of the kind happened.
-fn numbers(report: &RunReport) -> Vec<String> {
-    // Most runs take no server down.
-    let is_down = |cell: &CellReport| cell.ages.unconfirmed_ms.or(cell.ages.undelivered_ms);
-    let shown = if report.cells.iter().any(|cell| is_down(cell).is_some()) { 6 } else { 3 };
-    let rows = report.cells.iter().filter(|cell| cell.counts.deliveries.is_some()).map(|cell| {
-        let counts = &cell.counts;
-        let counts =
-            [counts.deliveries, counts.effects, counts.dead_letters_unresolved, counts.unresolved];
-        let ages = story::ages(&cell.ages).into_iter().take(shown).map(|(_, ms)| ms);
-        let numbers = counts.map(story::bare).into_iter();
-        let ages = ages.map(|ms| ms.map_or_else(|| String::from("-"), |ms| ms.to_string()));
-        let numbers: Vec<String> = numbers.chain(ages).collect();
-        format!("| {} | {} |", code(&cell.id).replace('|', "\\|"), numbers.join(" | "))
-    });
-    let rows: Vec<String> = rows.collect();
-    if rows.is_empty() {
-        return rows;
-    }
-    let mut head = String::from(
-        "| cell | deliveries | effects | unresolved DLQ messages | unresolved events | max retry \
-         time (ms) | max time in DLQ (ms) | max ACK latency (ms) |",
-    );
-    if shown > 3 {
-        head.push_str(" max publish gap (ms) | max delivery gap (ms) | recovery (ms) |");
-    }
-    let line = format!("|{}", "---|".repeat(5 + shown));
-    [head, line].into_iter().chain(rows).collect()
-}
-
-/// `no`, how many events, or `-` where nothing was decided.
-fn mark(cell: &CellReport, events: &BTreeSet<String>) -> String {
+/// The number of lost, duplicated or reordered events: `no` for none, and `-` if it is unknown.
+fn event_count(cell: &CellReport, events: &BTreeSet<String>) -> String {
     match events.len() {
         _ if story::cut_off(cell) => String::from("-"),
         0 if !story::is_decided(cell) => String::from("-"),
         0 => String::from("no"),
-        n => format!("**{}**", long_runs::listed_count(n)),
+        count => format!("**{}**", long_runs::format_event_count(count)),
     }
 }
 
-fn section(title: &str, items: Vec<String>) -> Option<String> {
-    (!items.is_empty()).then(|| format!("## {title}\n\n{}", items.join("\n")))
+fn crash_points(report: &RunReport) -> Vec<String> {
+    let Some(map) = &report.crash_map else { return Vec::new() };
+    let sentences = crash_map::sentences(map);
+    let mut lines: Vec<_> = sentences.iter().map(|text| format!("- {}", escape(text))).collect();
+    lines.push(String::new());
+    lines.push(table_row(&crash_map::HEADS.map(escape)));
+    lines.push(table_rule(crash_map::HEADS.len()));
+    for row in crash_map::rows(map) {
+        lines.push(table_row(&row.map(|value| escape(&value))));
+    }
+    lines
 }
 
-fn of(report: &RunReport, outcome: Outcome) -> impl Iterator<Item = &CellReport> {
-    report.cells.iter().filter(move |cell| cell.outcome == outcome)
+/// Puts counts that are easily confused next to each other. `-` means not observed.
+fn metrics_table(report: &RunReport) -> Vec<String> {
+    // The last three durations exist only if a server was down, and most runs stop none.
+    let had_outage = |cell: &CellReport| {
+        cell.ages.unconfirmed_ms.is_some() || cell.ages.undelivered_ms.is_some()
+    };
+    let duration_columns = if report.cells.iter().any(had_outage) { 6 } else { 3 };
+    let mut rows = Vec::new();
+    for cell in report.cells.iter().filter(|cell| cell.counts.deliveries.is_some()) {
+        let counts = &cell.counts;
+        let counts =
+            [counts.deliveries, counts.effects, counts.dead_letters_unresolved, counts.unresolved];
+        let mut values = vec![id_in_table(cell)];
+        values.extend(counts.map(story::bare));
+        for (_, ms) in story::ages(&cell.ages).into_iter().take(duration_columns) {
+            values.push(ms.map_or_else(|| String::from("-"), |ms| ms.to_string()));
+        }
+        rows.push(table_row(&values));
+    }
+    if rows.is_empty() {
+        return rows;
+    }
+    let mut headings = String::from(
+        "| cell | deliveries | effects | unresolved DLQ messages | unresolved events | max retry \
+         time (ms) | max time in DLQ (ms) | max ACK latency (ms) |",
+    );
+    if duration_columns > 3 {
+        headings.push_str(" max publish gap (ms) | max delivery gap (ms) | recovery (ms) |");
+    }
+    [headings, table_rule(5 + duration_columns)].into_iter().chain(rows).collect()
 }
 
-/// The whole explanation of each cell with this outcome, as a code block.
-fn details(report: &RunReport, outcome: Outcome) -> Vec<String> {
-    let block = |group: Vec<&CellReport>| {
-        let (title, words) = match group.as_slice() {
-            [cell] => (code(&cell.id), story::explanation(cell)),
+/// The full explanation of each cell with this outcome, as a code block.
+fn explanations(report: &RunReport, outcome: Outcome) -> Vec<String> {
+    let mut blocks = Vec::new();
+    let groups = story::alike(report);
+    for group in groups.iter().filter(|group| group[0].outcome == outcome) {
+        let (title, explanation) = match group.as_slice() {
+            [cell] => (code_span(&cell.id), story::explanation(cell)),
             cells => (format!("{} cells", cells.len()), story::common_explanation(cells[0], cells)),
         };
-        let text = text::block(&words, text::BLOCK);
-        let indented: Vec<_> = text.lines().map(|line| format!("    {line}")).collect();
-        format!("### {title}\n\n{}\n", indented.join("\n"))
-    };
-    let groups = story::alike(report).into_iter();
-    groups.filter(|group| group[0].outcome == outcome).map(block).collect()
+        let explanation = text::block(&explanation, text::BLOCK);
+        let indented: Vec<_> = explanation.lines().map(|line| format!("    {line}")).collect();
+        blocks.push(format!("### {title}\n\n{}\n", indented.join("\n")));
+    }
+    blocks
 }
 
-fn hazards(report: &RunReport) -> Vec<String> {
-    let shown = |cell: &CellReport| {
-        let hazard = cell.hazard_shown.as_ref()?;
-        Some(format!(
-            "- {}: {}; lost: {}",
-            code(&cell.id),
-            words(hazard),
-            words(&story::events(&cell.marks.lost))
-        ))
+fn expected_losses(report: &RunReport) -> Vec<String> {
+    let describe = |cell: &CellReport| {
+        let item = cell_item(&cell.id, cell.hazard_shown.as_deref()?);
+        Some(format!("{item}; lost: {}", escape(&story::events(&cell.marks.lost))))
     };
-    report.cells.iter().filter_map(shown).collect()
+    report.cells.iter().filter_map(describe).collect()
 }
 
-/// Every known issue that a cell was in the range of, whether it showed or not.
-fn known(report: &RunReport) -> Vec<String> {
+/// Every known deviation whose version range includes a cell, whether or not it was observed.
+fn known_deviations(report: &RunReport) -> Vec<String> {
     let mut lines = Vec::new();
     for cell in &report.cells {
-        let issues = cell.known.iter().map(story::known);
-        lines.extend(issues.map(|issue| format!("- {}: {}", code(&cell.id), words(&issue))));
+        let deviations = cell.known.iter().map(story::known);
+        lines.extend(deviations.map(|deviation| cell_item(&cell.id, &deviation)));
     }
     lines
 }
@@ -188,93 +178,94 @@ fn known(report: &RunReport) -> Vec<String> {
 fn expectations(report: &RunReport) -> Vec<String> {
     let mut lines = Vec::new();
     for cell in &report.cells {
-        let expected = cell.expectations.iter().map(story::expectation);
-        lines.extend(expected.map(|line| format!("- {}: {}", code(&cell.id), words(&line))));
+        let expectations = cell.expectations.iter().map(story::expectation);
+        lines.extend(expectations.map(|expectation| cell_item(&cell.id, &expectation)));
     }
     lines
 }
 
-fn unsupported(report: &RunReport) -> Vec<String> {
-    let line = |cell: &CellReport| match &cell.unsupported {
-        Some(lack) => format!(
+fn unsupported_cells(report: &RunReport) -> Vec<String> {
+    let describe = |cell: &CellReport| match &cell.unsupported {
+        Some(missing) => format!(
             "- {}: missing capability {}: {} ({})",
-            code(&cell.id),
-            code(&lack.capability),
-            words(&lack.reason),
-            words(&lack.url)
+            code_span(&cell.id),
+            code_span(&missing.capability),
+            escape(&missing.reason),
+            escape(&missing.url)
         ),
-        None => format!("- {}: {}", code(&cell.id), words(&cell.reason)),
+        None => cell_item(&cell.id, &cell.reason),
     };
-    of(report, Outcome::Unsupported).map(line).collect()
+    report.cells.iter().filter(|cell| cell.outcome == Outcome::Unsupported).map(describe).collect()
 }
 
-/// Several cells may refer to one control; each is listed once, with the first of its cells.
+/// A control that several cells share is listed once, with the first of them.
 fn controls(report: &RunReport) -> Vec<String> {
-    let mut seen = BTreeSet::new();
-    let of_cell = |cell: &'_ CellReport| {
-        let first = cell.controls.iter().filter(|control| seen.insert(control.history.clone()));
-        let line = |control: &ControlReport| {
+    let mut listed = BTreeSet::new();
+    let mut lines = Vec::new();
+    for cell in &report.cells {
+        let cell_id = code_span(&cell.id);
+        for control in cell.controls.iter().filter(|control| listed.insert(&control.history)) {
             let caught = if control.caught { "caught" } else { "**not caught**" };
-            format!(
-                "- {caught}: {} ({}) of {} by {}: {}",
-                code(&control.id),
+            lines.push(format!(
+                "- {caught}: {} ({}) of {cell_id} by {}: {}",
+                code_span(&control.id),
                 control_kinds::label(control),
-                code(&cell.id),
-                code(&control.caught_by),
-                words(&control.reason)
-            )
-        };
-        let caveat = control_kinds::expectation_only(cell)
-            .then(|| format!("- note on {}: its {}", code(&cell.id), control_kinds::CAVEAT));
-        first.map(line).chain(caveat).collect::<Vec<_>>()
-    };
-    report.cells.iter().flat_map(of_cell).collect()
+                code_span(&control.caught_by),
+                escape(&control.reason)
+            ));
+        }
+        if control_kinds::expectation_only(cell) {
+            lines.push(format!("- note on {cell_id}: its {}", control_kinds::CAVEAT));
+        }
+    }
+    lines
 }
 
-fn recovery(more: &Diagnostics) -> Vec<String> {
-    let times = more.series.iter().filter_map(|(id, own)| Some((id, long_runs::recovery(own)?)));
-    times.map(|(id, times)| format!("- {}: {}", code(id), words(&times))).collect()
+fn recovery_times(diagnostics: &Diagnostics) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (cell_id, series) in &diagnostics.series {
+        lines.extend(long_runs::recovery_summary(series).map(|times| cell_item(cell_id, &times)));
+    }
+    lines
 }
 
-fn broker_errors(more: &Diagnostics) -> Vec<String> {
-    let groups = more.errors.shown().into_iter().map(|group| {
-        format!("- {} × {}, first at {}", group.count, code(&group.example), code(&group.place))
-    });
-    more.errors.summary().map(|text| text + "\n").into_iter().chain(groups).collect()
+fn broker_errors(diagnostics: &Diagnostics) -> Vec<String> {
+    let Some(summary) = diagnostics.broker_errors.summary() else { return Vec::new() };
+    let mut lines = vec![summary + "\n"];
+    for group in diagnostics.broker_errors.top_groups() {
+        let example = code_span(&group.example);
+        let location = code_span(&group.location);
+        lines.push(format!("- {} × {example}, first at {location}", group.count));
+    }
+    lines
 }
 
 fn versions(report: &RunReport) -> Vec<String> {
     let mut lines = BTreeSet::new();
     for cell in &report.cells {
-        lines.insert(format!("- broker: {}", words(&story::broker(cell))));
-        lines.insert(format!("- client: {}", words(&story::client(cell))));
-        lines.insert(format!("- database: {}", words(&story::database(cell))));
+        lines.insert(format!("- broker: {}", escape(&story::broker(cell))));
+        lines.insert(format!("- client: {}", escape(&story::client(cell))));
+        lines.insert(format!("- database: {}", escape(&story::database(cell))));
     }
     for server in &report.run.servers {
-        lines.insert(format!(
-            "- image: {} ({}, {})",
-            code(&server.image),
-            words(&server.source),
-            code(&server.digest)
-        ));
+        let image = code_span(&server.image);
+        let digest = code_span(&server.digest);
+        lines.insert(format!("- image: {image} ({}, {digest})", escape(&server.source)));
     }
     lines.into_iter().collect()
 }
 
-fn workers(report: &RunReport) -> Vec<String> {
-    let line = |worker: &WorkerRun| {
-        let memory = worker.peak_kib.map_or_else(
-            || String::from("memory not measured"),
-            |kib| format!("peak memory {} MiB", kib / 1024),
-        );
-        format!(
-            "- {}: ready after {}, total unit time {}, {memory}",
-            code(&worker.name),
-            seconds(worker.build_ms),
-            seconds(worker.units_ms)
-        )
+fn worker_usage(worker: &WorkerRun) -> String {
+    let memory = match worker.peak_kib {
+        Some(kib) => format!("peak memory {} MiB", kib / 1024),
+        None => String::from("memory not measured"),
     };
-    report.run.workers.iter().map(line).collect()
+    format!(
+        "- {}: ready after {}, total unit time {}, {memory}",
+        code_span(&worker.name),
+        seconds(worker.build_ms),
+        seconds(worker.units_ms)
+    )
 }
 
 fn evidence(report: &RunReport) -> String {
@@ -282,40 +273,56 @@ fn evidence(report: &RunReport) -> String {
     format!(
         "## Evidence\n\n- root hash: {}\n- suite hash: {}\n- run: {}, started {}, seed {}, \
          profile {}, ackproof {}\n- command: {}",
-        code(&run.root_hash),
-        code(&run.suite_hash),
-        code(&run.id),
-        words(&run.started),
+        code_span(&run.root_hash),
+        code_span(&run.suite_hash),
+        code_span(&run.id),
+        escape(&run.started),
         run.seed,
-        words(&run.profile),
-        words(&run.ackproof),
-        code(&shell_line(&run.command)),
+        escape(&run.profile),
+        escape(&run.ackproof),
+        code_span(&shell_line(&run.command)),
     )
 }
 
-/// Text in which nothing is markup.
-pub(super) fn words(text: &str) -> String {
-    let mut out = String::new();
-    for c in text::line(text, VALUE).chars() {
-        match c {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '~' | '#' | '!' | '$' | '@' => {
-                out.push('\\');
-                out.push(c);
-            }
-            other => out.push(other),
-        }
-    }
-    out
+/// A list item about one cell.
+fn cell_item(cell_id: &str, text: &str) -> String {
+    format!("- {}: {}", code_span(cell_id), escape(text))
 }
 
-/// A code span; a backtick in it cannot end it.
-fn code(text: &str) -> String {
-    let inside = text::line(text, VALUE).replace('`', "'");
-    match inside.trim().is_empty() {
-        true => String::from("(empty)"),
-        false => format!("`{inside}`"),
+/// In a table, a `|` ends the column even inside a code span.
+fn id_in_table(cell: &CellReport) -> String {
+    code_span(&cell.id).replace('|', "\\|")
+}
+
+fn table_row(values: &[String]) -> String {
+    format!("| {} |", values.join(" | "))
+}
+
+/// The line below a table's headings.
+pub(super) fn table_rule(columns: usize) -> String {
+    format!("|{}", "---|".repeat(columns))
+}
+
+/// Truncates the text to one line, and escapes every character that could be markup.
+pub(super) fn escape(text: &str) -> String {
+    let mut escaped = String::new();
+    for c in text::line(text, MAX_VALUE_CHARS).chars() {
+        match c {
+            '&' => escaped.push_str("&amp;"),
+            '<' => escaped.push_str("&lt;"),
+            '>' => escaped.push_str("&gt;"),
+            '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '~' | '#' | '!' | '$' | '@' => {
+                escaped.push('\\');
+                escaped.push(c);
+            }
+            _ => escaped.push(c),
+        }
     }
+    escaped
+}
+
+/// Backticks in the text are replaced, because they would end the span.
+fn code_span(text: &str) -> String {
+    let content = text::line(text, MAX_VALUE_CHARS).replace('`', "'");
+    if content.trim().is_empty() { String::from("(empty)") } else { format!("`{content}`") }
 }

@@ -1,6 +1,5 @@
-//! Reports: a `RunReport` becomes files for machines and people, one renderer a file.
-//! Verdicts come in, complete and final; JUnit, JSON, Markdown, HTML, console text come out.
-//! A renderer must never judge, reorder outcomes, read a history, or leave a half-written file.
+//! Renders a `RunReport` as JUnit, JSON, Markdown, HTML and console text, and writes the files.
+//! Renderers only present verdicts: they run no checks and change no outcome.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -32,13 +31,9 @@ mod text;
 #[cfg(feature = "servers")]
 pub(crate) use story::early_end;
 
-/// Name of the JUnit report below the output directory.
 pub const JUNIT: &str = "junit.xml";
-/// Name of the report document below the output directory.
 pub const JSON: &str = "report.json";
-/// Name of the summary for people below the output directory.
 pub const SUMMARY: &str = "summary.md";
-/// Name of the page for people below the output directory.
 pub const PAGE: &str = "index.html";
 
 /// Diagnostics from the output directory. They are shown beside the verdicts and change none.
@@ -46,32 +41,28 @@ pub const PAGE: &str = "index.html";
 struct Diagnostics {
     logs: html::Logs,
     series: BTreeMap<String, Series>,
-    errors: broker_errors::BrokerErrors,
+    broker_errors: broker_errors::BrokerErrors,
 }
 
-/// A renderer: the whole report and its diagnostics in, the text of one file out.
 type Renderer = fn(&RunReport, &Diagnostics, junit::Names) -> io::Result<String>;
 
-/// Every report file. Adding a format is one file and one line here.
+/// The name and renderer of each report file. A new format needs one module and one line here.
 const FORMATS: [(&str, Renderer); 4] = [
-    (JUNIT, |report, _, names| junit::render_named(report, names)),
+    (JUNIT, |report, _, naming| junit::render_named(report, naming)),
     (JSON, |report, _, _| json::render(report)),
-    (SUMMARY, |report, more, _| Ok(markdown::render_with(report, more))),
-    (PAGE, |report, more, _| Ok(html::render_with(report, more))),
+    (SUMMARY, |report, diagnostics, _| Ok(markdown::render_with(report, diagnostics))),
+    (PAGE, |report, diagnostics, _| Ok(html::render_with(report, diagnostics))),
 ];
 
-/// Names of all report files.
+/// The names of the report files in the output directory.
 pub fn files() -> impl Iterator<Item = &'static str> {
     FORMATS.iter().map(|(name, _)| *name)
 }
 
-/// Writes every report file into `dir`, which is created where it is missing.
-///
-/// A file appears complete or not at all (temporary file in the same directory, then a rename), and
-/// one that cannot be written does not keep the others from being written.
+/// Writes every report file atomically into `dir`, and creates `dir` if it is missing.
 ///
 /// # Errors
-/// The first one met, with the file's name in its message.
+/// Returns the first error, with the file's name in its message. The other files are still written.
 pub fn write_all(dir: &Path, report: &RunReport) -> io::Result<()> {
     write_named(dir, report, junit::Names::Versioned, |_, _| Ok(()))
 }
@@ -80,45 +71,43 @@ pub fn write_all(dir: &Path, report: &RunReport) -> io::Result<()> {
 pub(crate) fn write_named(
     dir: &Path,
     report: &RunReport,
-    names: junit::Names,
+    naming: junit::Names,
     may_write: fn(&Path, &str) -> io::Result<()>,
 ) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     let diagnostics = Diagnostics {
         logs: logs::tails(dir, report),
-        series: long_runs::series(dir, report),
-        errors: broker_errors::BrokerErrors::read(dir, report),
+        series: long_runs::read_series(dir, report),
+        broker_errors: broker_errors::BrokerErrors::read(dir, report),
     };
     let mut first_error = None;
     for (name, render) in FORMATS {
-        let written = may_write(dir, name)
-            .and_then(|()| render(report, &diagnostics, names))
+        let result = may_write(dir, name)
+            .and_then(|()| render(report, &diagnostics, naming))
             .and_then(|text| write_atomically(dir, name, &text));
-        if let Err(error) = written {
-            let named = io::Error::new(error.kind(), format!("cannot write {name}: {error}"));
-            first_error.get_or_insert(named);
+        if let Err(error) = result {
+            let message = format!("cannot write {name}: {error}");
+            first_error.get_or_insert(io::Error::new(error.kind(), message));
         }
     }
     first_error.map_or(Ok(()), Err)
 }
 
-/// Puts `text` under `dir/name` in one step, for every reader and for every crash.
-///
-/// # Errors
-/// When it cannot be written; nothing is left behind then.
+/// Writes `dir/name` through a temporary file and a rename, so that it is never half written, even
+/// after a crash. On an error, the temporary file is removed.
 pub fn write_atomically(dir: &Path, name: &str, text: &str) -> io::Result<()> {
     let partial = dir.join(format!(".{name}.partial"));
-    let done = fill(&partial, text).and_then(|()| fs::rename(&partial, dir.join(name)));
-    if done.is_err() {
-        // The first cause counts: a leftover that cannot be removed either must not hide it.
+    let result = write_and_sync(&partial, text).and_then(|()| fs::rename(&partial, dir.join(name)));
+    if result.is_err() {
+        // A failed clean-up must not hide the original error.
         let _ = fs::remove_file(&partial);
-        return done;
+        return result;
     }
-    // The rename itself is in the directory; without this a power cut could undo it.
+    // The rename is stored in the directory. Without this sync, a power failure could undo it.
     File::open(dir)?.sync_all()
 }
 
-fn fill(path: &Path, text: &str) -> io::Result<()> {
+fn write_and_sync(path: &Path, text: &str) -> io::Result<()> {
     let mut file = File::create(path)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()

@@ -1,6 +1,5 @@
-//! What a person sees while a run goes on: bars on a terminal, plain lines in a pipe or CI log.
-//! Progress events come in from any task; lines go to standard error, never to standard output.
-//! It must never decide anything, slow a run down by failing, or show a raw control character.
+//! Shows the progress of a run on standard error: progress bars on a terminal, and plain lines in
+//! a pipe or a CI log.
 
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Write};
@@ -16,10 +15,16 @@ use super::text;
 use crate::checks::counted;
 use crate::evidence::secrets::hide;
 
-/// Characters of a name or detail in a line.
-const WIDTH: usize = 200;
+/// The limit for a name or detail in a line.
+const MAX_VALUE_CHARS: usize = 200;
+const REDRAW_INTERVAL: Duration = Duration::from_millis(250);
+/// `wide_msg` is truncated at the edge of the terminal.
+const SPINNER_TEMPLATE: &str = "{spinner} {elapsed} {wide_msg}";
+/// `eta` is extrapolated from the units that have finished.
+const OVERALL_TEMPLATE: &str = "{pos}/{len} units, about {eta} left, {wide_msg}";
+const OVERALL_TEMPLATE_WITHOUT_ETA: &str = "{pos}/{len} units, {wide_msg}";
 
-/// Something that a person may want to know at once.
+/// A step of the run that is shown to the user as it happens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProgressEvent {
     PlanReady {
@@ -53,19 +58,17 @@ pub enum ProgressEvent {
         unit: String,
         phase: String,
     },
-    /// A fault has done what it does; whether it landed is judged later.
+    /// A fault was injected. Its receipt is checked later.
     FaultStruck {
         unit: String,
         fault: String,
     },
-    /// `recorded` is not a verdict: it says that the history is sealed.
     UnitEnded {
         unit: String,
         ending: UnitEnding,
         took_ms: u64,
     },
     CleaningUp,
-    /// Anything else worth a line.
     Note {
         text: String,
     },
@@ -75,243 +78,230 @@ pub enum ProgressEvent {
     },
 }
 
-/// How the recording of a unit ended; what it means is judged later.
+/// How the recording of a unit ended. This is not a verdict.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UnitEnding {
+    /// The history is sealed.
     Recorded,
-    /// Something could not be found out or done.
+    /// The runner met an error, with this message.
     Trouble(String),
     Cancelled,
 }
 
-/// Where an event belongs on a terminal.
-enum Place<'a> {
-    /// A line of its own that changes until `Close`.
-    Open(&'a str),
-    /// The line of this name is finished.
-    Close(&'a str),
-    /// Only a line.
-    Plain,
+/// What an event does on a terminal. Each worker, server and unit has a spinner, found by name.
+enum TerminalAction<'a> {
+    UpdateSpinner(&'a str),
+    FinishSpinner(&'a str),
+    PrintLine,
 }
 
 impl ProgressEvent {
-    /// The event as one line, safe to show.
+    /// The event as one line, with secrets redacted and control characters escaped.
     pub fn line(&self) -> String {
-        let name = |name: &str| text::line(&hide(name), WIDTH);
+        let escape = |value: &str| text::line(&hide(value), MAX_VALUE_CHARS);
         match self {
             Self::PlanReady { cells, units } => format!(
                 "plan: {}, {}",
                 counted(*cells as u64, "cell"),
                 counted(*units as u64, "unit")
             ),
-            Self::WorkerBuilding { worker } => format!("worker {}: building", name(worker)),
+            Self::WorkerBuilding { worker } => format!("worker {}: building", escape(worker)),
             Self::WorkerBuilt { worker, took_ms } => {
-                format!("worker {}: built in {}", name(worker), seconds(*took_ms))
+                format!("worker {}: built in {}", escape(worker), seconds(*took_ms))
             }
-            Self::ServerStarting { server } => format!("server {}: starting", name(server)),
+            Self::ServerStarting { server } => format!("server {}: starting", escape(server)),
             Self::ServerReady { server, took_ms } => {
-                format!("server {}: ready after {}", name(server), seconds(*took_ms))
+                format!("server {}: ready after {}", escape(server), seconds(*took_ms))
             }
             Self::ServerFailed { server, detail } => {
-                format!("server {}: failed: {}", name(server), name(detail))
+                format!("server {}: failed: {}", escape(server), escape(detail))
             }
             Self::UnitStarted { unit, ordinal, of } => {
-                format!("[{ordinal}/{of}] {}: started", name(unit))
+                format!("[{ordinal}/{of}] {}: started", escape(unit))
             }
-            Self::UnitPhase { unit, phase } => format!("{}: phase {}", name(unit), name(phase)),
+            Self::UnitPhase { unit, phase } => format!("{}: phase {}", escape(unit), escape(phase)),
             Self::FaultStruck { unit, fault } => {
-                format!("{}: fault {} injected", name(unit), name(fault))
+                format!("{}: fault {} injected", escape(unit), escape(fault))
             }
             Self::UnitEnded { unit, ending, took_ms } => {
                 let ending = match ending {
                     UnitEnding::Recorded => String::from("recorded"),
-                    UnitEnding::Trouble(what) => format!("error: {}", name(what)),
+                    UnitEnding::Trouble(error) => format!("error: {}", escape(error)),
                     UnitEnding::Cancelled => String::from("cancelled"),
                 };
-                format!("{}: {ending} after {}", name(unit), seconds(*took_ms))
+                format!("{}: {ending} after {}", escape(unit), seconds(*took_ms))
             }
-            // The numbers come first, because a terminal cuts the line.
-            Self::UnitStatus { unit, status } => format!("{status}: {}", name(unit)),
+            // The numbers come first, because a terminal truncates the line.
+            Self::UnitStatus { unit, status } => format!("{status}: {}", escape(unit)),
             Self::CleaningUp => String::from("cleaning up"),
-            Self::Note { text } => name(text),
+            Self::Note { text } => escape(text),
         }
     }
 
-    fn place(&self) -> Place<'_> {
+    fn terminal_action(&self) -> TerminalAction<'_> {
         match self {
             Self::WorkerBuilding { worker: name }
             | Self::ServerStarting { server: name }
             | Self::UnitStarted { unit: name, .. }
             | Self::UnitPhase { unit: name, .. }
             | Self::UnitStatus { unit: name, .. }
-            | Self::FaultStruck { unit: name, .. } => Place::Open(name),
+            | Self::FaultStruck { unit: name, .. } => TerminalAction::UpdateSpinner(name),
             Self::WorkerBuilt { worker: name, .. }
             | Self::ServerReady { server: name, .. }
             | Self::ServerFailed { server: name, .. }
-            | Self::UnitEnded { unit: name, .. } => Place::Close(name),
-            Self::PlanReady { .. } | Self::CleaningUp | Self::Note { .. } => Place::Plain,
+            | Self::UnitEnded { unit: name, .. } => TerminalAction::FinishSpinner(name),
+            Self::PlanReady { .. } | Self::CleaningUp | Self::Note { .. } => {
+                TerminalAction::PrintLine
+            }
         }
     }
 }
 
-/// The receiver of progress events; shared by reference between the tasks of a run.
+/// Displays progress events. The tasks of a run share it by reference.
 pub struct Progress {
-    screen: Mutex<Screen>,
+    output: Mutex<ProgressOutput>,
 }
 
-enum Screen {
-    Nothing,
-    Lines(Box<dyn Write + Send>),
-    Cells(CellProgress),
-    Bars(Bars),
-}
-
-/// A terminal: a line for whatever is going on, and below them how far the whole run is.
-struct Bars {
-    all: MultiProgress,
-    open: BTreeMap<String, ProgressBar>,
-    whole: ProgressBar,
-    faults: u64,
-    troubles: u64,
+enum ProgressOutput {
+    Quiet,
+    LinePerEvent(Box<dyn Write + Send>),
+    LinePerCell(CellProgress),
+    Terminal(TerminalBars),
 }
 
 impl Progress {
-    /// Bars where standard error is a terminal, plain lines otherwise.
+    /// Progress bars if standard error is a terminal, and plain lines otherwise.
     pub fn on_stderr() -> Self {
-        match io::stderr().is_terminal() {
-            true => Self::of(Screen::Bars(Bars::on(MultiProgress::new()))),
-            false => Self::lines_to(Box::new(io::stderr())),
+        if io::stderr().is_terminal() {
+            Self::new(ProgressOutput::Terminal(TerminalBars::new(MultiProgress::new())))
+        } else {
+            Self::lines_to(Box::new(io::stderr()))
         }
     }
 
     /// One line on standard error per finished cell, given each cell's id and the ids of its units.
     #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn per_cell(cells: Vec<(String, Vec<String>)>) -> Self {
-        Self::of(Screen::Cells(CellProgress::new(cells)))
+        Self::new(ProgressOutput::LinePerCell(CellProgress::new(cells)))
     }
 
-    /// Nothing at all.
     pub fn quiet() -> Self {
-        Self::of(Screen::Nothing)
+        Self::new(ProgressOutput::Quiet)
     }
 
-    /// Plain lines into `out`.
-    pub fn lines_to(out: Box<dyn Write + Send>) -> Self {
-        Self::of(Screen::Lines(out))
+    pub fn lines_to(writer: Box<dyn Write + Send>) -> Self {
+        Self::new(ProgressOutput::LinePerEvent(writer))
     }
 
-    fn of(screen: Screen) -> Self {
-        Self { screen: Mutex::new(screen) }
+    fn new(output: ProgressOutput) -> Self {
+        Self { output: Mutex::new(output) }
     }
 
-    /// Shows one event. A line that cannot be written is lost: progress is no evidence.
+    /// Shows one event. Write errors are ignored: progress is not evidence and must not fail a run.
     pub fn tell(&self, event: &ProgressEvent) {
         let is_transient =
             matches!(event, ProgressEvent::UnitStatus { status, .. } if !status.is_logged());
         match &mut *self.lock() {
-            Screen::Lines(_) | Screen::Cells(_) if is_transient => {}
-            Screen::Lines(out) => {
-                let _ = writeln!(out, "{}", event.line()).and_then(|()| out.flush());
+            ProgressOutput::LinePerEvent(_) | ProgressOutput::LinePerCell(_) if is_transient => {}
+            ProgressOutput::LinePerEvent(writer) => {
+                let _ = writeln!(writer, "{}", event.line()).and_then(|()| writer.flush());
             }
-            Screen::Cells(cells) => {
+            ProgressOutput::LinePerCell(cells) => {
                 for line in cells.lines(event) {
                     let _ = writeln!(io::stderr().lock(), "{line}");
                 }
             }
-            Screen::Bars(bars) => bars.tell(event),
-            Screen::Nothing => {}
+            ProgressOutput::Terminal(bars) => bars.update(event),
+            ProgressOutput::Quiet => {}
         }
     }
 
-    /// Takes all bars off the screen, so that the table stands alone.
+    /// Clears the progress bars, before the results are printed.
     pub fn finish(&self) {
-        if let Screen::Bars(bars) = &mut *self.lock() {
-            bars.open.clear();
-            bars.whole.finish_and_clear();
-            let _ = bars.all.clear();
+        if let ProgressOutput::Terminal(bars) = &mut *self.lock() {
+            bars.spinners.clear();
+            bars.overall.finish_and_clear();
+            let _ = bars.display.clear();
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Screen> {
-        self.screen.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, ProgressOutput> {
+        self.output.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Bars {
-    fn on(all: MultiProgress) -> Self {
-        let (open, whole) = (BTreeMap::new(), ProgressBar::hidden());
-        Self { all, open, whole, faults: 0, troubles: 0 }
+/// A spinner for each running task, and below them one line for the whole run.
+struct TerminalBars {
+    display: MultiProgress,
+    spinners: BTreeMap<String, ProgressBar>,
+    overall: ProgressBar,
+    faults: u64,
+    incomplete_units: u64,
+}
+
+impl TerminalBars {
+    fn new(display: MultiProgress) -> Self {
+        let overall = ProgressBar::hidden();
+        Self { display, spinners: BTreeMap::new(), overall, faults: 0, incomplete_units: 0 }
     }
 
-    fn tell(&mut self, event: &ProgressEvent) {
-        match event.place() {
-            Place::Open(name) => {
-                let bar = self.open.entry(name.to_owned());
-                // Above the line of the whole, which stays the last one.
-                let bar = bar.or_insert_with(|| {
-                    let bar = self.all.insert_before(&self.whole, spinner());
-                    bar.enable_steady_tick(TICK);
-                    bar
+    fn update(&mut self, event: &ProgressEvent) {
+        match event.terminal_action() {
+            TerminalAction::UpdateSpinner(name) => {
+                let spinner = self.spinners.entry(name.to_owned()).or_insert_with(|| {
+                    let spinner = ProgressBar::new_spinner();
+                    spinner.set_style(bar_style(SPINNER_TEMPLATE));
+                    let spinner = self.display.insert_before(&self.overall, spinner);
+                    spinner.enable_steady_tick(REDRAW_INTERVAL);
+                    spinner
                 });
-                bar.set_message(event.line());
+                spinner.set_message(event.line());
             }
-            Place::Close(name) => {
-                if let Some(bar) = self.open.remove(name) {
-                    bar.finish_and_clear();
-                    self.all.remove(&bar);
+            TerminalAction::FinishSpinner(name) => {
+                if let Some(spinner) = self.spinners.remove(name) {
+                    spinner.finish_and_clear();
+                    self.display.remove(&spinner);
                 }
-                let _ = self.all.println(event.line());
+                let _ = self.display.println(event.line());
             }
-            Place::Plain => {
-                let _ = self.all.println(event.line());
+            TerminalAction::PrintLine => {
+                let _ = self.display.println(event.line());
             }
         }
-        self.count(event);
+        self.update_overall(event);
     }
 
-    /// The line of the whole: units that are recorded, what happened so far, time left.
-    fn count(&mut self, event: &ProgressEvent) {
+    fn update_overall(&mut self, event: &ProgressEvent) {
         match event {
             ProgressEvent::PlanReady { units, .. } => {
-                let whole = ProgressBar::new(*units as u64);
-                whole.set_style(style(WHOLE));
-                self.whole = self.all.add(whole);
-                self.whole.enable_steady_tick(TICK);
+                let overall = ProgressBar::new(*units as u64);
+                overall.set_style(bar_style(OVERALL_TEMPLATE));
+                self.overall = self.display.add(overall);
+                self.overall.enable_steady_tick(REDRAW_INTERVAL);
             }
-            // Short units say nothing about the time that a long one needs.
-            ProgressEvent::UnitStatus { .. } => self.whole.set_style(style(WHOLE_UNTIMED)),
+            // Only a long unit sends a status, and short units do not predict its duration.
+            ProgressEvent::UnitStatus { .. } => {
+                self.overall.set_style(bar_style(OVERALL_TEMPLATE_WITHOUT_ETA));
+            }
             ProgressEvent::FaultStruck { .. } => self.faults += 1,
             ProgressEvent::UnitEnded { ending, .. } => {
-                self.troubles += u64::from(*ending != UnitEnding::Recorded);
-                self.whole.inc(1);
+                self.incomplete_units += u64::from(*ending != UnitEnding::Recorded);
+                self.overall.inc(1);
             }
             _ => return,
         }
-        let trouble = match self.troubles {
+        let faults = counted(self.faults, "fault");
+        let incomplete = match self.incomplete_units {
             0 => String::new(),
-            n => format!(", {n} incomplete"),
+            count => format!(", {count} incomplete"),
         };
-        self.whole.set_message(format!("{} injected{trouble}", counted(self.faults, "fault")));
+        self.overall.set_message(format!("{faults} injected{incomplete}"));
     }
 }
 
-/// How often times on the screen are brought up to date.
-const TICK: Duration = Duration::from_millis(250);
-/// A line that shows that something goes on, and for how long; it is cut at the screen's edge.
-const ONE: &str = "{spinner} {elapsed} {wide_msg}";
-/// The time left is what the units so far took, for those that are left.
-const WHOLE: &str = "{pos}/{len} units, about {eta} left, {wide_msg}";
-const WHOLE_UNTIMED: &str = "{pos}/{len} units, {wide_msg}";
-
-fn style(template: &str) -> ProgressStyle {
-    // The templates are constants, and a test shows both.
+fn bar_style(template: &str) -> ProgressStyle {
+    // The templates are constants, so the fallback only avoids a panic.
     ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_spinner())
-}
-
-fn spinner() -> ProgressBar {
-    let bar = ProgressBar::new_spinner();
-    bar.set_style(style(ONE));
-    bar
 }
 
 #[cfg(test)]
@@ -321,11 +311,11 @@ mod tests {
     use super::*;
 
     #[derive(Clone, Default)]
-    struct Kept(Arc<Mutex<Vec<u8>>>);
+    struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
 
-    impl Write for Kept {
+    impl Write for SharedBuffer {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0.lock().expect("the kept lines").extend_from_slice(bytes);
+            self.0.lock().expect("an unpoisoned buffer").extend_from_slice(bytes);
             Ok(bytes.len())
         }
         fn flush(&mut self) -> io::Result<()> {
@@ -333,20 +323,20 @@ mod tests {
         }
     }
 
-    fn shown(events: &[ProgressEvent]) -> String {
-        let kept = Kept::default();
-        let progress = Progress::lines_to(Box::new(kept.clone()));
+    fn plain_output(events: &[ProgressEvent]) -> String {
+        let buffer = SharedBuffer::default();
+        let progress = Progress::lines_to(Box::new(buffer.clone()));
         events.iter().for_each(|event| progress.tell(event));
         progress.finish();
-        let bytes = kept.0.lock().expect("the kept lines").clone();
+        let bytes = buffer.0.lock().expect("an unpoisoned buffer").clone();
         String::from_utf8(bytes).expect("UTF-8")
     }
 
     #[test]
-    fn a_run_reads_as_plain_lines() {
+    fn plain_output_has_one_line_per_event() {
         let unit = || String::from("at-least-once/kill@kafka-4.3.1");
         let ending = UnitEnding::Recorded;
-        let text = shown(&[
+        let text = plain_output(&[
             ProgressEvent::PlanReady { cells: 2, units: 5 },
             ProgressEvent::ServerStarting { server: "kafka 4.3.1".into() },
             ProgressEvent::ServerReady { server: "kafka 4.3.1".into(), took_ms: 3049 },
@@ -362,28 +352,28 @@ mod tests {
     }
 
     #[test]
-    fn hostile_output_of_a_worker_stays_one_harmless_line() {
+    fn control_characters_in_an_error_are_escaped() {
         let detail = String::from("\u{1b}]0;owned\u{7}\u{1b}[2J\r\nfake: recorded");
-        let text = shown(&[ProgressEvent::ServerFailed { server: "x".into(), detail }]);
+        let text = plain_output(&[ProgressEvent::ServerFailed { server: "x".into(), detail }]);
         assert_eq!(text.lines().count(), 1, "{text:?}");
         assert!(!text.trim_end_matches('\n').chars().any(char::is_control), "{text:?}");
     }
 
-    /// What a terminal of this width shows after these events, line by line.
-    fn screen(width: u16, events: &[ProgressEvent]) -> Vec<String> {
+    /// The lines on a terminal of this width after these events.
+    fn terminal_lines(width: u16, events: &[ProgressEvent]) -> Vec<String> {
         let terminal = indicatif::InMemoryTerm::new(12, width);
         let target = indicatif::ProgressDrawTarget::term_like(Box::new(terminal.clone()));
-        let progress =
-            Progress::of(Screen::Bars(Bars::on(MultiProgress::with_draw_target(target))));
+        let bars = TerminalBars::new(MultiProgress::with_draw_target(target));
+        let progress = Progress::new(ProgressOutput::Terminal(bars));
         events.iter().for_each(|event| progress.tell(event));
-        let shown = terminal.contents().lines().map(str::to_owned).collect();
+        let lines = terminal.contents().lines().map(str::to_owned).collect();
         progress.finish();
         assert!(!terminal.contents().contains("units,"), "{}", terminal.contents());
-        shown
+        lines
     }
 
     #[test]
-    fn a_terminal_of_any_width_shows_a_line_for_each_unit_and_one_for_the_whole() {
+    fn a_terminal_of_any_width_shows_a_line_per_unit_and_an_overall_line() {
         // Each of these characters takes two columns.
         let names = ["short", &"永".repeat(150)];
         for width in [40_u16, 80, 200] {
@@ -392,26 +382,21 @@ mod tests {
                 events.push(ProgressEvent::UnitStarted { unit: unit.clone(), ordinal: 1, of: 4 });
                 events.push(ProgressEvent::FaultStruck { unit, fault: "kill".into() });
             }
-            let shown = screen(width, &events);
-            assert_eq!(shown.len(), 4, "{shown:#?}");
-            assert!(shown[1].ends_with("short: fault kill injected"), "{shown:#?}");
-            assert!(shown[2].contains('永') && shown[2].chars().count() <= usize::from(width));
-            assert!(shown[3].starts_with("0/4 units, about "), "{shown:#?}");
-            assert!(shown[3].contains("2 faults in"), "{shown:#?}");
-            let trouble = UnitEnding::Trouble(String::from("gone"));
-            let took_ms = 5;
-            events.push(ProgressEvent::UnitEnded {
-                unit: names[0].into(),
-                ending: trouble,
-                took_ms,
-            });
-            let shown = screen(width.max(80), &events);
+            let lines = terminal_lines(width, &events);
+            assert_eq!(lines.len(), 4, "{lines:#?}");
+            assert!(lines[1].ends_with("short: fault kill injected"), "{lines:#?}");
+            assert!(lines[2].contains('永') && lines[2].chars().count() <= usize::from(width));
+            assert!(lines[3].starts_with("0/4 units, about "), "{lines:#?}");
+            assert!(lines[3].contains("2 faults in"), "{lines:#?}");
+            let ending = UnitEnding::Trouble(String::from("gone"));
+            events.push(ProgressEvent::UnitEnded { unit: names[0].into(), ending, took_ms: 5 });
+            let lines = terminal_lines(width.max(80), &events);
             assert!(
-                shown.iter().any(|line| line == "short: error: gone after 0.0 s"),
-                "{shown:#?}"
+                lines.iter().any(|line| line == "short: error: gone after 0.0 s"),
+                "{lines:#?}"
             );
-            let whole = shown.last().expect("a line");
-            assert!(whole.starts_with("1/4 units") && whole.ends_with(", 1 incomplete"), "{whole}");
+            let last = lines.last().expect("the overall line");
+            assert!(last.starts_with("1/4 units") && last.ends_with(", 1 incomplete"), "{last}");
         }
     }
 }

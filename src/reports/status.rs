@@ -2,10 +2,9 @@
 
 use std::fmt;
 
-use super::long_runs::clock;
+use super::long_runs::format_clock;
 
-/// Seconds between two status lines in a log.
-const LOG_EVERY_S: u64 = 15;
+const LOG_INTERVAL_S: u64 = 15;
 
 /// A unit's progress, sent once a second.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,7 +21,7 @@ pub struct Status {
 impl Status {
     /// A terminal updates one line in place, but a log keeps every line.
     pub(super) fn is_logged(&self) -> bool {
-        self.elapsed_s.is_multiple_of(LOG_EVERY_S)
+        self.elapsed_s.is_multiple_of(LOG_INTERVAL_S)
     }
 }
 
@@ -36,7 +35,7 @@ impl fmt::Display for Status {
         // The average rate includes the outages so far, so it predicts better than the recent one.
         match (events.saturating_sub(delivered) * elapsed_s).checked_div(delivered) {
             _ if delivered >= events => write!(f, ", finishing"),
-            Some(left_s) => write!(f, ", about {} left", clock(left_s)),
+            Some(remaining_s) => write!(f, ", about {} left", format_clock(remaining_s)),
             None => Ok(()),
         }
     }

@@ -1,10 +1,10 @@
-//! What every report for people says in the same words: numbers, events, receipts, next steps.
-//! Parts of a cell's report come in; short texts come out, safe to show.
-//! It must never know a format: no XML, no Markdown, no colour.
+//! The wording that the console, Markdown, HTML and JUnit reports share: headlines, event lists,
+//! receipts, explanations and next steps. It is plain text, without markup or colour.
 
 use std::collections::BTreeSet;
 
-use super::{control_kinds, long_runs, text};
+use super::text::{self, escape_line, escape_short};
+use super::{control_kinds, long_runs};
 use crate::checks::{Finding, FindingResult};
 use crate::names::settings::SettingNames;
 use crate::names::{Cause, Outcome};
@@ -13,7 +13,7 @@ use crate::verdict::{
     RunReport,
 };
 
-/// Events that are named before the rest is only counted.
+/// A list names this many events and counts the rest.
 pub const NAMED_EVENTS: usize = 20;
 
 /// `e-0001, e-0002 and 3 more`, or `none`.
@@ -21,107 +21,112 @@ pub fn events(ids: &BTreeSet<String>) -> String {
     if ids.is_empty() {
         return String::from("none");
     }
-    let named: Vec<_> = ids.iter().take(NAMED_EVENTS).map(|id| text::line(id, 120)).collect();
+    let named: Vec<_> = ids.iter().take(NAMED_EVENTS).map(|id| escape_short(id)).collect();
+    let list = named.join(", ");
     match ids.len() - named.len() {
-        0 => named.join(", "),
-        more if ids.len() == long_runs::LISTED_EVENTS => {
-            format!("{} and at least {more} more", named.join(", "))
+        0 => list,
+        more if ids.len() == long_runs::EVENT_LIST_CAP => {
+            format!("{list} and at least {more} more")
         }
-        more => format!("{} and {more} more", named.join(", ")),
+        more => format!("{list} and {more} more"),
     }
 }
 
-/// The events of a mark; an empty mark of a cell that was not decided says nothing, and says so.
+/// A cell's lost, duplicated or reordered events. `none` needs a conclusive cell.
 pub fn mark(cell: &CellReport, ids: &BTreeSet<String>) -> String {
-    if cut_off(cell) || ids.is_empty() && !is_decided(cell) {
+    if cut_off(cell) || (ids.is_empty() && !is_decided(cell)) {
         return String::from("not decided");
     }
     events(ids)
 }
 
-/// Whether a cell's outcome says anything about the guarantee.
 pub fn is_decided(cell: &CellReport) -> bool {
     !matches!(cell.outcome, Outcome::Inconclusive | Outcome::Unsupported)
 }
 
-/// A story that an interruption ended: what is missing at its end was not lost.
+pub(super) fn is_problem(cell: &CellReport) -> bool {
+    matches!(cell.outcome, Outcome::Fail | Outcome::Inconclusive)
+}
+
+/// The events that are missing at the end of an interrupted scenario were not lost.
 pub fn cut_off(cell: &CellReport) -> bool {
     cell.cause == Some(Cause::Cancelled)
 }
 
-/// What the run as a whole says, worst first.
+/// The worst result of the run, in a few words.
 pub fn headline(report: &RunReport) -> &'static str {
-    let sum = &report.summary;
+    let summary = &report.summary;
     if only_controls(report) {
-        match sum.fail > 0 && sum.fail == played(report) {
-            true => "all negative controls failed as expected",
-            false => "some negative controls did not fail as expected",
+        if summary.fail > 0 && summary.fail == supported_cell_count(report) {
+            "all negative controls failed as expected"
+        } else {
+            "some negative controls did not fail as expected"
         }
-    } else if sum.fail > 0 {
+    } else if summary.fail > 0 {
         "checks failed"
-    } else if sum.known > 0 && report.run.strict {
+    } else if summary.known > 0 && report.run.strict {
         "a known deviation was observed, which is a failure with --strict"
-    } else if sum.cells == sum.unsupported + sum.inconclusive {
+    } else if summary.cells == summary.unsupported + summary.inconclusive {
         "no conclusive results"
-    } else if sum.inconclusive > 0 {
+    } else if summary.inconclusive > 0 {
         "no failures, but some cells are inconclusive"
-    } else if sum.known > 0 {
+    } else if summary.known > 0 {
         "no failures except known deviations"
     } else {
         "no failures"
     }
 }
 
-/// Whether the controls ran as if they were the real worker (`--only-controls`).
+/// Whether the negative controls ran as the subjects (`--only-controls`).
 pub fn only_controls(report: &RunReport) -> bool {
     !report.cells.is_empty() && report.cells.iter().all(|cell| cell.only_control)
 }
 
-/// `without java (3 cells left out)`, where something was left out: the profile is partial.
+/// `without java (3 cells skipped)`, if the run covered only a part of its profile.
 pub fn left_out(report: &RunReport) -> Option<String> {
-    let left_out = &report.run.left_out;
-    let words = left_out.iter().map(|entry| {
-        let word = text::line(&entry.word, 120);
-        match entry.cells.len() {
-            // Nobody knows what a part would have held that is not there.
-            0 => format!("without {word}"),
-            1 => format!("without {word} (1 cell skipped)"),
-            count => format!("without {word} ({count} cells skipped)"),
-        }
-    });
-    let words: Vec<String> = words.collect();
-    (!words.is_empty()).then(|| words.join(", "))
+    let mut parts = Vec::new();
+    for entry in &report.run.left_out {
+        let name = escape_short(&entry.word);
+        parts.push(match entry.cells.len() {
+            // The cells of a missing shard are unknown.
+            0 => format!("without {name}"),
+            1 => format!("without {name} (1 cell skipped)"),
+            count => format!("without {name} ({count} cells skipped)"),
+        });
+    }
+    (!parts.is_empty()).then(|| parts.join(", "))
 }
 
-/// Why the run ended before its end, where it did.
 pub fn early_end(report: &RunReport) -> Option<String> {
-    let stopped = report.run.stopped_after.as_ref().map(|cell| {
-        format!("stopped starting units after {} failed", text::line(cell, text::LINE))
-    });
-    let interrupted = report.run.cancelled.then(|| String::from("the run was interrupted"));
-    let both: Vec<String> = stopped.into_iter().chain(interrupted).collect();
-    (!both.is_empty()).then(|| both.join(", and "))
+    let mut reasons = Vec::new();
+    if let Some(cell_id) = &report.run.stopped_after {
+        reasons.push(format!("stopped starting units after {} failed", escape_line(cell_id)));
+    }
+    if report.run.cancelled {
+        reasons.push(String::from("the run was interrupted"));
+    }
+    (!reasons.is_empty()).then(|| reasons.join(", and "))
 }
 
-/// An empty run, or one that no client or broker supports: no success, though no cell says so.
+/// An empty or wholly unsupported run is not a success, although none of its cells failed.
 pub fn nothing_decided(report: &RunReport) -> bool {
     report.summary.cells == report.summary.unsupported
 }
 
 /// `10 (ledger)`, or `not observed`.
-pub fn graded(number: Option<Graded>) -> String {
-    match number {
+pub fn graded(count: Option<Graded>) -> String {
+    match count {
         Some(Graded { value, grade }) => format!("{value} ({grade})"),
         None => String::from("not observed"),
     }
 }
 
-/// `12`, or `-` where nothing observed it.
-pub fn bare(number: Option<Graded>) -> String {
-    number.map_or_else(|| String::from("-"), |graded| graded.value.to_string())
+/// `12`, or `-` if the count was not observed.
+pub fn bare(count: Option<Graded>) -> String {
+    count.map_or_else(|| String::from("-"), |count| count.value.to_string())
 }
 
-/// All counts by their names in the report document, in its order.
+/// All counts, with the names and in the order of `report.json`.
 pub fn counts(counts: &Counts) -> [(&'static str, Option<Graded>); 12] {
     let Counts {
         published,
@@ -153,23 +158,23 @@ pub fn counts(counts: &Counts) -> [(&'static str, Option<Graded>); 12] {
     ]
 }
 
-/// All ages by their names in the report document, in its order.
-pub fn ages(ages: &Ages) -> [(&'static str, Option<u64>); 6] {
+/// All durations, with the names and in the order of `report.json`.
+pub fn ages(durations: &Ages) -> [(&'static str, Option<u64>); 6] {
     [
-        ("retry_ms", ages.retry_ms),
-        ("dlq_ms", ages.dlq_ms),
-        ("ack_latency_ms", ages.ack_latency_ms),
-        ("unconfirmed_ms", ages.unconfirmed_ms),
-        ("undelivered_ms", ages.undelivered_ms),
-        ("recovery_ms", ages.recovery_ms),
+        ("retry_ms", durations.retry_ms),
+        ("dlq_ms", durations.dlq_ms),
+        ("ack_latency_ms", durations.ack_latency_ms),
+        ("unconfirmed_ms", durations.unconfirmed_ms),
+        ("undelivered_ms", durations.undelivered_ms),
+        ("recovery_ms", durations.recovery_ms),
     ]
 }
 
-/// `4.3.1, attested 4.3.1`, or what is missing.
-pub fn attested(pin: &str, answer: Option<&str>) -> String {
-    let pin = text::line(pin, 120);
-    match answer {
-        Some(answer) => format!("{pin}, attested {}", text::line(answer, 120)),
+/// `4.3.1, attested 4.3.1`, or `4.3.1, not attested` if no version was reported at run time.
+pub fn attested(pin: &str, reported_version: Option<&str>) -> String {
+    let pin = escape_short(pin);
+    match reported_version {
+        Some(version) => format!("{pin}, attested {}", escape_short(version)),
         None => format!("{pin}, not attested"),
     }
 }
@@ -183,7 +188,7 @@ pub fn broker(cell: &CellReport) -> String {
 /// `pulsar-client 4.2.4, attested 4.2.4`.
 pub fn client(cell: &CellReport) -> String {
     let versions = attested(&cell.client.version, cell.client_attested.as_deref());
-    format!("{} {versions}", text::line(&cell.client.library, 120))
+    format!("{} {versions}", escape_short(&cell.client.library))
 }
 
 /// `postgres 17, attested 17.5`.
@@ -191,20 +196,18 @@ pub fn database(cell: &CellReport) -> String {
     format!("postgres {}", attested(&cell.database_pin, cell.database_attested.as_deref()))
 }
 
-/// A fault and its receipt in one line.
 pub fn receipt(fault: &FaultReport) -> String {
-    let landed = if fault.landed { "injection confirmed" } else { "injection NOT confirmed" };
+    let injected = if fault.landed { "injection confirmed" } else { "injection NOT confirmed" };
     let healed = match fault.healed {
         Some(true) => ", healed",
         Some(false) => ", NOT healed",
         None => "",
     };
-    let story = format!("{} of {} (trigger: {})", fault.kind, fault.target, fault.trigger);
-    let story = text::line(&story, text::LINE);
-    format!("{story}, {landed}{healed}: {}", text::line(&fault.receipt, text::LINE))
+    let description = format!("{} of {} (trigger: {})", fault.kind, fault.target, fault.trigger);
+    format!("{}, {injected}{healed}: {}", escape_line(&description), escape_line(&fault.receipt))
 }
 
-/// `2/3`: controls of this cell that were caught, and all of them; `-` where it has none.
+/// `2/3` if two of the cell's three negative controls were caught, or `-` if it has none.
 pub fn controls(cell: &CellReport) -> String {
     if cell.controls.is_empty() {
         return String::from("-");
@@ -213,22 +216,20 @@ pub fn controls(cell: &CellReport) -> String {
     format!("{caught}/{}", cell.controls.len())
 }
 
-/// `2/3` for the whole run, each control counted once however many cells refer to it. Where the
-/// controls are the cells, one that fails was caught.
+/// `2/3`. A control that several cells share counts once.
 pub fn controls_of_run(report: &RunReport) -> String {
-    let sum = &report.summary;
-    match only_controls(report) {
-        true => format!("{}/{}", sum.fail, played(report)),
-        false => format!("{}/{}", sum.controls_caught, sum.controls),
+    let summary = &report.summary;
+    if only_controls(report) {
+        // Each cell is a control, so a failure means that it was caught.
+        return format!("{}/{}", summary.fail, supported_cell_count(report));
     }
+    format!("{}/{}", summary.controls_caught, summary.controls)
 }
 
-/// Cells that somebody could play.
-fn played(report: &RunReport) -> u64 {
+fn supported_cell_count(report: &RunReport) -> u64 {
     report.summary.cells - report.summary.unsupported
 }
 
-/// A known issue, what became of it, and until when it is accepted, in one line.
 pub fn known(issue: &KnownReport) -> String {
     let KnownReport { check, of, versions, version, reason, url, expires, occurs, status } = issue;
     let status = match status {
@@ -237,52 +238,57 @@ pub fn known(issue: &KnownReport) -> String {
         KnownStatus::NotShown => "was not observed",
         KnownStatus::Undecided => "was inconclusive",
     };
-    let line = format!(
+    escape_line(&format!(
         "{check} in {of} {versions} (tested: {version}) {status}; occurs {occurs}, expiry date \
          {expires}: {reason} {url}"
-    );
-    text::line(&line, text::LINE)
+    ))
 }
 
-/// Which checks are the ones for the versions of a cell, in one line each.
 pub fn expectation(expected: &ExpectationReport) -> String {
     let ExpectationReport { check, of, versions } = expected;
-    text::line(&format!("{check} uses the expectation for {of} {versions}"), text::LINE)
+    escape_line(&format!("{check} uses the expectation for {of} {versions}"))
 }
 
-/// The findings that do not hold, worst first.
+/// The values of the scenario's variables and matrix axes, if it has any.
+pub(super) fn variable_values(cell: &CellReport) -> Option<String> {
+    let pairs: Vec<_> =
+        cell.values.iter().map(|(name, value)| format!("{name}: {value}")).collect();
+    (!pairs.is_empty()).then(|| escape_line(&pairs.join(", ")))
+}
+
+/// The failed findings, then the inconclusive ones.
 pub fn broken(cell: &CellReport) -> Vec<&Finding> {
-    let mut broken: Vec<_> =
-        cell.findings.iter().filter(|f| f.result != FindingResult::Holds).collect();
-    broken.sort_by_key(|finding| finding.result);
-    broken
+    let mut findings: Vec<_> =
+        cell.findings.iter().filter(|finding| finding.result != FindingResult::Holds).collect();
+    findings.sort_by_key(|finding| finding.result);
+    findings
 }
 
-/// The sentence of a cell: its hazard where one was shown, else its reason.
+/// The expected loss if one was observed, or else the reason for the outcome.
 pub fn reason(cell: &CellReport) -> &str {
     cell.hazard_shown.as_deref().unwrap_or(&cell.reason)
 }
 
-/// `inconclusive: fault_not_landed`, `pass`, …
+/// `pass`, or `inconclusive: fault_not_landed`.
 pub fn outcome(cell: &CellReport) -> String {
     match (cell.outcome, cell.cause) {
         (Outcome::Inconclusive, Some(cause)) => format!("inconclusive: {cause}"),
-        (outcome, _) => outcome.to_string(),
+        _ => cell.outcome.to_string(),
     }
 }
 
-/// Cells in their order; those that are inconclusive for one and the same reason stand together, in
-/// the place of the first of them.
+/// Groups the cells that are inconclusive for the same reason. Every other cell is its own group.
+/// The groups are in the order of their first cells.
 pub fn alike(report: &RunReport) -> Vec<Vec<&CellReport>> {
     let mut groups: Vec<Vec<&CellReport>> = Vec::new();
     for cell in &report.cells {
-        let same = |group: &&mut Vec<&CellReport>| {
-            let first = group[0];
+        let shares_reason = |first: &CellReport| {
             cell.outcome == Outcome::Inconclusive
-                && (first.outcome, first.cause, &first.reason)
-                    == (cell.outcome, cell.cause, &cell.reason)
+                && first.outcome == cell.outcome
+                && first.cause == cell.cause
+                && first.reason == cell.reason
         };
-        match groups.iter_mut().find(same) {
+        match groups.iter_mut().find(|group| shares_reason(group[0])) {
             Some(group) => group.push(cell),
             None => groups.push(vec![cell]),
         }
@@ -290,37 +296,34 @@ pub fn alike(report: &RunReport) -> Vec<Vec<&CellReport>> {
     groups
 }
 
-/// A build tool's output keeps its line breaks. The bar sets it off from the report's own lines.
-fn outcome_and_reason(cell: &CellReport) -> String {
-    let reason = match cell.cause {
+/// The start of an explanation: the outcome, its reason and the next step.
+fn opening_lines(cell: &CellReport) -> Vec<String> {
+    let reason_text = match cell.cause {
+        // A build tool's output keeps its line breaks. The bar separates it from the report.
         Some(Cause::Toolchain) => text::block(&cell.reason, text::BLOCK).replace('\n', "\n|"),
-        _ => text::line(&cell.reason, text::LINE),
+        _ => escape_line(&cell.reason),
     };
-    format!("{}: {reason}", outcome(cell))
+    let mut lines = vec![format!("{}: {reason_text}", outcome(cell))];
+    lines.extend(next_step_for_cell(cell).map(|step| format!("next: {step}")));
+    lines
 }
 
-/// What cells that stand together have in common, said once.
+/// One explanation for cells that are inconclusive for the same reason.
 pub fn common_explanation(first: &CellReport, cells: &[&CellReport]) -> String {
-    let mut lines = vec![outcome_and_reason(first)];
-    lines.extend(advice(first).map(|advice| format!("next: {advice}")));
+    let mut lines = opening_lines(first);
     let ids: BTreeSet<String> = cells.iter().map(|cell| cell.id.clone()).collect();
     lines.push(format!("cells: {}", events(&ids)));
-    lines.push(format!("reproduce the first cell: {}", text::line(&first.reproduce, text::LINE)));
+    lines.push(format!("reproduce the first cell: {}", escape_line(&first.reproduce)));
     lines.join("\n")
 }
 
-/// Everything that explains a cell which did not pass, as lines of plain text.
+/// The full explanation of a cell that did not pass, in several lines.
 pub fn explanation(cell: &CellReport) -> String {
-    let mut lines = vec![outcome_and_reason(cell)];
-    lines.extend(advice(cell).map(|advice| format!("next: {advice}")));
-    if !cell.values.is_empty() {
-        let values = cell.values.iter().map(|(name, value)| format!("{name}: {value}"));
-        let values = values.collect::<Vec<_>>().join(", ");
-        lines.push(format!("values: {}", text::line(&values, text::LINE)));
-    }
-    if let Some(lack) = &cell.unsupported {
-        let lack = format!("{}: {} ({})", lack.capability, lack.reason, lack.url);
-        lines.push(format!("missing capability: {}", text::line(&lack, text::LINE)));
+    let mut lines = opening_lines(cell);
+    lines.extend(variable_values(cell).map(|values| format!("values: {values}")));
+    if let Some(missing) = &cell.unsupported {
+        let detail = format!("{}: {} ({})", missing.capability, missing.reason, missing.url);
+        lines.push(format!("missing capability: {}", escape_line(&detail)));
     }
     for issue in &cell.known {
         lines.push(format!("known: {}", known(issue)));
@@ -328,47 +331,49 @@ pub fn explanation(cell: &CellReport) -> String {
     for expected in &cell.expectations {
         lines.push(format!("expectation: {}", expectation(expected)));
     }
-    if cut_off(cell) {
-        let seen = "findings: omitted because the scenario was interrupted; see report.json";
-        lines.extend((!cell.findings.is_empty()).then(|| seen.to_owned()));
-    } else {
+    if !cut_off(cell) {
         lines.extend(broken(cell).into_iter().flat_map(finding_lines));
-        lines.extend(long_runs::fault_totals(&cell.faults).map(|sum| format!("faults: {sum}")));
-        let listed = long_runs::listed(&cell.faults, long_runs::RECEIPTS);
-        lines.extend(listed.into_iter().map(|fault| format!("fault: {}", receipt(fault))));
+        let totals = long_runs::fault_totals(&cell.faults);
+        lines.extend(totals.map(|totals| format!("faults: {totals}")));
+        for fault in long_runs::select_faults(&cell.faults, long_runs::MAX_TEXT_RECEIPTS) {
+            lines.push(format!("fault: {}", receipt(fault)));
+        }
         for control in cell.controls.iter().filter(|control| !control.caught) {
             let kind = control_kinds::label(control);
-            let text =
+            let detail =
                 format!("{} ({kind}) by {}: {}", control.id, control.caught_by, control.reason);
-            lines.push(format!("negative control not caught: {}", text::line(&text, text::LINE)));
+            lines.push(format!("negative control not caught: {}", escape_line(&detail)));
         }
+    } else if !cell.findings.is_empty() {
+        let note = "findings: omitted because the scenario was interrupted; see report.json";
+        lines.push(note.to_owned());
     }
     for history in &cell.histories {
-        lines.push(format!("evidence: {}", text::line(&history.path, text::LINE)));
+        lines.push(format!("evidence: {}", escape_line(&history.path)));
     }
-    lines.push(format!("reproduce: {}", text::line(&cell.reproduce, text::LINE)));
+    lines.push(format!("reproduce: {}", escape_line(&cell.reproduce)));
     lines.join("\n")
 }
 
-pub fn finding_lines(finding: &Finding) -> [String; 4] {
-    let word = match finding.result {
+pub(super) fn result_label(result: FindingResult) -> &'static str {
+    match result {
         FindingResult::Violated => "failed",
         FindingResult::Indeterminate => "inconclusive",
         FindingResult::Holds => "passed",
-    };
-    let check = text::line(&finding.check, 120);
+    }
+}
+
+pub fn finding_lines(finding: &Finding) -> [String; 4] {
+    let check = escape_short(&finding.check);
+    let result = result_label(finding.result);
+    let examined = finding.examined;
+    let source = finding.grade;
+    let event_count = long_runs::format_event_count(finding.events.len());
     [
-        format!(
-            "{check} {word} (items checked: {}, evidence source: `{}`)",
-            finding.examined, finding.grade
-        ),
-        format!("  expected: {}", text::line(&finding.expected, text::LINE)),
-        format!("  observed: {}", text::line(&finding.observed, text::LINE)),
-        format!(
-            "  events ({}): {}",
-            long_runs::listed_count(finding.events.len()),
-            events(&finding.events)
-        ),
+        format!("{check} {result} (items checked: {examined}, evidence source: `{source}`)"),
+        format!("  expected: {}", escape_line(&finding.expected)),
+        format!("  observed: {}", escape_line(&finding.observed)),
+        format!("  events ({event_count}): {}", events(&finding.events)),
     ]
 }
 
@@ -376,7 +381,7 @@ pub fn finding_lines(finding: &Finding) -> [String; 4] {
 ///
 /// A unit records its servers' versions before it starts any worker. Once it has, the engine and
 /// the images are known to work, so `doctor` has nothing to add.
-pub(super) fn advice(cell: &CellReport) -> Option<&'static str> {
+pub(super) fn next_step_for_cell(cell: &CellReport) -> Option<&'static str> {
     let servers_started = cell.server_attested.is_some() || cell.database_attested.is_some();
     let is_generated = SettingNames::of_property(&cell.property) == SettingNames::FLAGS;
     cell.cause.map(|cause| match cause {
@@ -399,11 +404,10 @@ pub(super) fn advice(cell: &CellReport) -> Option<&'static str> {
         Cause::Toolchain if cell.reason.contains(" cannot be fetched ") => {
             "pin a published version of the client, and check that your package mirror serves it"
         }
-        other => next_step(other),
+        _ => next_step(cause),
     })
 }
 
-/// The next step when only the cause is known.
 pub fn next_step(cause: Cause) -> &'static str {
     match cause {
         Cause::WrongVersion => {
@@ -462,14 +466,14 @@ pub fn next_step(cause: Cause) -> &'static str {
     }
 }
 
-/// Which control or repetition a cell is, by its id: `~no-inbox`, `#2`; empty for most.
-pub fn variant(id: &str) -> &str {
-    // Behind its versions: foreign text may have such signs as well.
-    let versions = id.rsplit_once('@').map_or("", |(_, versions)| versions);
-    versions.find(['~', '#']).map_or("", |at| &versions[at..])
+/// The part of a cell id that names a control or repetition, such as `~no-inbox` or `#2`, if any.
+pub fn variant(cell_id: &str) -> &str {
+    // The scenario name, before the `@`, can contain these characters too.
+    let versions = cell_id.rsplit_once('@').map_or("", |(_, versions)| versions);
+    versions.find(['~', '#']).map_or("", |start| &versions[start..])
 }
 
-/// A time for people, with one digit below a second.
+/// `12.3 s`.
 pub fn seconds(ms: u64) -> String {
     format!("{}.{} s", ms / 1000, ms % 1000 / 100)
 }

@@ -1,68 +1,67 @@
-//! Text from outside made safe for every format: terminals, strict XML 1.0, Markdown.
-//! Any string comes in (worker output, broker answers, paths); visible, bounded text comes out.
-//! It must never drop a character silently: what cannot be shown is shown as an escape.
+//! Escapes and truncates external text (worker output, broker responses, paths), so that it is
+//! safe in a terminal, in strict XML 1.0 and in Markdown. No character is dropped silently.
 
 use std::fmt::Write;
 
-/// Characters of a one-line value (a table cell, an attribute) before it is cut.
+/// The limit for a one-line value, such as a table cell or an attribute.
 pub const LINE: usize = 1_000;
-/// Characters of a text of several lines (a failure's body) before it is cut.
+/// The limit for multi-line text, such as the body of a failure.
 pub const BLOCK: usize = 16_000;
+/// About the length of the truncation notice. Cutting fewer characters would save nothing.
+const NOTICE_CHARS: usize = 24;
 
-/// Characters more than allowed that are shown rather than counted.
-const MARK: usize = 24;
-
-/// One line: line breaks and tabs become `\n`, `\r`, `\t`. At most `max` characters of the text.
-pub fn line(text: &str, max: usize) -> String {
-    escape(text, max, |c| c == '\n' || c == '\t')
+pub(super) fn escape_line(text: &str) -> String {
+    line(text, LINE)
 }
 
-/// Several lines: line feeds stay, everything else as in [`line`].
-pub fn block(text: &str, max: usize) -> String {
-    escape(text, max, |c| c == '\t')
+/// Like [`escape_line`], with a lower limit for names, versions and ids.
+pub(super) fn escape_short(text: &str) -> String {
+    line(text, 120)
 }
 
-fn escape(text: &str, max: usize, also: impl Fn(char) -> bool) -> String {
-    // The mark that something is missing is as long as what it would stand for.
-    let max = if text.chars().nth(max + MARK).is_none() { max + MARK } else { max };
-    let mut out = String::with_capacity(text.len().min(max * 4));
+/// Makes the text one line: line breaks and tabs become `\n`, `\r` and `\t`.
+pub fn line(text: &str, max_chars: usize) -> String {
+    escape(text, max_chars, needs_escape)
+}
+
+/// Escapes multi-line text, and keeps its line feeds.
+pub fn block(text: &str, max_chars: usize) -> String {
+    escape(text, max_chars, |c| c != '\n' && needs_escape(c))
+}
+
+fn escape(text: &str, max_chars: usize, is_escaped: fn(char) -> bool) -> String {
+    let almost_fits = text.chars().nth(max_chars + NOTICE_CHARS).is_none();
+    let limit = if almost_fits { max_chars + NOTICE_CHARS } else { max_chars };
+    let mut escaped = String::with_capacity(text.len().min(limit * 4));
     let mut chars = text.chars();
-    for c in chars.by_ref().take(max) {
-        if c != '\n' && hidden(c) || also(c) {
-            push_escape(&mut out, c);
-        } else {
-            out.push(c);
+    for c in chars.by_ref().take(limit) {
+        match c {
+            _ if !is_escaped(c) => escaped.push(c),
+            '\n' => escaped.push_str("\\n"),
+            '\r' => escaped.push_str("\\r"),
+            '\t' => escaped.push_str("\\t"),
+            _ => {
+                let _ = write!(escaped, "\\u{{{:x}}}", u32::from(c));
+            }
         }
     }
-    let left = chars.count();
-    if left > 0 {
-        // Writing into a String cannot fail.
-        let _ = write!(out, "… ({left} more characters)");
+    let omitted = chars.count();
+    if omitted > 0 {
+        let _ = write!(escaped, "… ({omitted} more characters)");
     }
-    out
+    escaped
 }
 
-fn push_escape(out: &mut String, c: char) {
-    match c {
-        '\n' => out.push_str("\\n"),
-        '\r' => out.push_str("\\r"),
-        '\t' => out.push_str("\\t"),
-        other => {
-            let _ = write!(out, "\\u{{{:x}}}", u32::from(other));
-        }
-    }
-}
-
-/// Characters that act instead of being seen: controls of a terminal (C0, DEL, C1), marks that turn
-/// the reading direction, invisible ones, and what XML 1.0 or Unicode calls no character.
-pub(super) fn hidden(c: char) -> bool {
-    let directions = matches!(
+/// Whether this is a terminal control character (C0, DEL, C1), a text direction mark, an invisible
+/// character, or a noncharacter in XML 1.0 or Unicode.
+pub(super) fn needs_escape(c: char) -> bool {
+    let is_format_mark = matches!(
         c,
         '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
     );
     let code = u32::from(c);
-    let no_character = code & 0xfffe == 0xfffe || (0xfdd0..=0xfdef).contains(&code);
-    c.is_control() || directions || c == '\u{feff}' || no_character
+    let is_noncharacter = code & 0xfffe == 0xfffe || (0xfdd0..=0xfdef).contains(&code);
+    c.is_control() || is_format_mark || c == '\u{feff}' || is_noncharacter
 }
 
 #[cfg(test)]
@@ -70,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_acts_is_shown_instead() {
+    fn control_and_invisible_characters_are_escaped() {
         assert_eq!(line("a\u{1b}[31mb\u{0}c", 99), "a\\u{1b}[31mb\\u{0}c");
         assert_eq!(
             line("\u{9b}2J\u{202e}x\u{fffe}\u{feff}", 99),
@@ -81,16 +80,16 @@ mod tests {
     }
 
     #[test]
-    fn ordinary_text_of_any_language_stays() {
+    fn printable_text_in_any_language_is_unchanged() {
         for text in ["plain", "größer ≥ 2", "日本語", "emoji 🦀", "]]> & <tag>"] {
             assert_eq!(line(text, 99), text);
         }
     }
 
     #[test]
-    fn what_is_cut_says_how_much() {
-        let long = "ß".repeat(3 + MARK);
-        assert_eq!(line(&long, 3), long, "the mark would be as long as the rest");
+    fn truncated_text_ends_with_the_number_of_omitted_characters() {
+        let long = "ß".repeat(3 + NOTICE_CHARS);
+        assert_eq!(line(&long, 3), long, "the notice would be as long as the omitted text");
         assert_eq!(line(&format!("{long}ß"), 3), "ßßß… (25 more characters)");
         assert_eq!(line(&"x".repeat(1_000_000), 10).chars().count(), 36);
     }

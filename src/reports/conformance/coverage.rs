@@ -10,7 +10,7 @@ use super::{Conformance, LevelResult};
 use crate::names::{Level, Outcome};
 use crate::plan::fingerprint::{Fingerprints, Key};
 use crate::plan::official::Official;
-use crate::suite::change::Defect;
+use crate::reports::control_kinds::breaks_system;
 use crate::verdict::{CellReport, RunReport};
 
 /// How much of the official scenario set was run, and with which negative controls.
@@ -36,26 +36,28 @@ struct Controls {
 
 impl Coverage {
     /// Every client library in the run must cover its broker's scenarios at each level in the run.
-    pub(crate) fn of(report: &RunReport, ran: Option<&Fingerprints>, revision: u32) -> Self {
+    pub(crate) fn measure(
+        report: &RunReport,
+        tested: Option<&Fingerprints>,
+        revision: u32,
+    ) -> Self {
         let official = Official::of_run(&report.run.suite_hash, revision);
         let mut coverage = Self::default();
         let mut covered = BTreeSet::new();
         for cell in &report.cells {
             let key = Key::of(&cell.id, &cell.broker.to_string(), &cell.client.library);
-            if ran.is_some_and(|ran| is_official(cell, &key, ran, &official)) {
+            if tested.is_some_and(|tested| is_official(cell, &key, tested, &official)) {
                 covered.insert(format!("{}+{}", key.name, cell.client.library));
             } else {
                 coverage.unofficial.insert(cell.id.clone());
             }
             for control in cell.controls.iter().filter(|control| control.caught) {
-                let own = coverage.controls.entry(cell.id.clone()).or_default();
-                let list = match control.defect {
-                    Defect::WrongExpectation => &mut own.change_expectation,
-                    Defect::WrongWorker | Defect::WrongSetting | Defect::WrongServer => {
-                        &mut own.break_system
-                    }
-                };
-                list.insert(control.id.clone());
+                let controls = coverage.controls.entry(cell.id.clone()).or_default();
+                if breaks_system(control) {
+                    controls.break_system.insert(control.id.clone());
+                } else {
+                    controls.change_expectation.insert(control.id.clone());
+                }
             }
         }
         let levels: BTreeSet<Level> = report.cells.iter().map(|cell| cell.level).collect();
@@ -77,22 +79,23 @@ impl Coverage {
     pub(crate) fn apply(&self, report: &RunReport, mut document: Conformance) -> Conformance {
         document.clauses.retain(|clause| {
             let cells = || report.cells.iter().filter(|cell| cell.clauses.contains(clause));
-            cells().any(|cell| cell.outcome == Outcome::Pass && !self.unofficial.contains(&cell.id))
+            let mut official = cells().filter(|cell| !self.unofficial.contains(&cell.id));
+            official.any(|cell| cell.outcome == Outcome::Pass)
                 && !cells().any(|cell| matches!(cell.outcome, Outcome::Fail | Outcome::Known))
         });
-        for (level, shown) in &mut document.levels {
+        for (level, level_report) in &mut document.levels {
             let is_covered = self.missing.get(&level.to_string()).is_some_and(BTreeSet::is_empty)
-                && !shown.passed.is_subset(&self.unofficial);
-            if shown.result == LevelResult::Success && !is_covered {
-                shown.result = LevelResult::Partial;
+                && !level_report.passed.is_subset(&self.unofficial);
+            if level_report.result == LevelResult::Success && !is_covered {
+                level_report.result = LevelResult::Partial;
             }
         }
         document
     }
 }
 
-fn is_official(cell: &CellReport, key: &Key, ran: &Fingerprints, official: &Official) -> bool {
-    let is_unchanged = |key: &Key| ran.get(key) == official.fingerprint(key);
+fn is_official(cell: &CellReport, key: &Key, tested: &Fingerprints, official: &Official) -> bool {
+    let is_unchanged = |key: &Key| tested.get(key) == official.fingerprint(key);
     // An unsupported cell runs nothing; the document lists it with the missing capability.
     let is_unsupported = cell.outcome == Outcome::Unsupported;
     let scenarios: Vec<&str> = official.scenarios(cell.level, cell.broker);

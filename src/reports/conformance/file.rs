@@ -19,29 +19,31 @@ pub(crate) struct ConformanceFile {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Section {
+struct CoverageSection {
     coverage: Option<Coverage>,
 }
 
 impl ConformanceFile {
     pub(crate) fn of(
         report: &RunReport,
-        ran: &Fingerprints,
+        tested: &Fingerprints,
         plan_sha256: &str,
         revision: u32,
         implementation: Implementation,
     ) -> Self {
-        let coverage = Coverage::of(report, Some(ran), revision);
+        let coverage = Coverage::measure(report, Some(tested), revision);
         let results =
             coverage.apply(report, Conformance::unmeasured(report, plan_sha256, implementation));
         Self { results, coverage: Some(coverage) }
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let file = Self { results: document(text)?, coverage: document::<Section>(text)?.coverage };
+        let results = document(text)?;
+        let CoverageSection { coverage } = document(text)?;
+        let file = Self { results, coverage };
         let keys: BTreeMap<String, IgnoredAny> = document(text)?;
-        let known = file.value();
-        if let Some(key) = keys.keys().find(|key| known.get(key.as_str()).is_none()) {
+        let known_fields = file.value();
+        if let Some(key) = keys.keys().find(|key| known_fields.get(key.as_str()).is_none()) {
             return Err(format!("unknown field `{key}`"));
         }
         Ok(file)
@@ -50,7 +52,7 @@ impl ConformanceFile {
     pub(crate) fn text(&self) -> Result<String, String> {
         let mut text = yaml(&self.results)?;
         if self.coverage.is_some() {
-            text.push_str(&yaml(&Section { coverage: self.coverage.clone() })?);
+            text.push_str(&yaml(&CoverageSection { coverage: self.coverage.clone() })?);
         }
         Ok(text)
     }

@@ -1,95 +1,102 @@
-//! Budgets: how much worse a number of a cell may become from one run to the next.
-//! Words such as `deliveries=+20%` come in; whether a number is beyond what it may be comes out.
-//! It must never hold a number that nothing observed against one that was.
+//! Parses and applies the budgets of `diff`, such as `deliveries=+20%`. A budget limits how much
+//! a metric of a cell may grow from one run to the next.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// Numbers that must not grow unless somebody allows it. Others differ between runs of the same
-/// versions: how much is handed out again hangs on the moment of a death.
-const EXACT: [&str; 2] = ["duplicates", "lost"];
-/// Numbers of which more is not worse.
-const WELCOME: [&str; 3] = ["confirmed", "effects", "published"];
+/// Metrics that may not grow unless a budget allows it. The others vary between runs of the same
+/// versions: the number of redeliveries, for example, depends on the timing of a crash.
+const NO_GROWTH_BY_DEFAULT: [&str; 2] = ["duplicates", "lost"];
+const MORE_IS_NOT_WORSE: [&str; 3] = ["confirmed", "effects", "published"];
 
-/// One budget, as it is asked for.
+/// One value of `--budget`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Budget {
-    /// By its name in the report document.
+    /// The name of the metric in `report.json`.
     pub number: String,
-    most: Most,
+    limit: Limit,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Most {
-    /// `+5`: as many as before and five more.
-    More(u64),
+enum Limit {
+    /// `+5`: at most five more than in the old run.
+    Increase(u64),
     /// `+20%`
-    Percent(u64),
-    /// `5`, whatever it was before.
-    Total(u64),
+    PercentIncrease(u64),
+    /// `5`: at most five, whatever the old value was.
+    Absolute(u64),
 }
 
 impl FromStr for Budget {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (number, most) = text.split_once('=').unwrap_or((text, ""));
-        let digits = most.trim_start_matches('+').trim_end_matches('%');
-        let value = digits.parse().ok().filter(|_| digits.bytes().all(|b| b.is_ascii_digit()));
-        let most = value.and_then(|value| match most.strip_suffix(digits) {
-            Some("+") => Some(Most::More(value)),
-            Some("") => Some(Most::Total(value)),
-            _ if most == format!("+{digits}%") => Some(Most::Percent(value)),
-            _ => None,
-        });
-        let most = most.ok_or("expected NUMBER=+5, NUMBER=+20% or NUMBER=5")?;
-        if WELCOME.contains(&number) {
+        let (metric, limit) = text.split_once('=').unwrap_or((text, ""));
+        let limit = Limit::parse(limit).ok_or("expected NUMBER=+5, NUMBER=+20% or NUMBER=5")?;
+        if MORE_IS_NOT_WORSE.contains(&metric) {
             return Err(format!(
-                "`{number}` cannot have a budget, as more is not worse; use a check"
+                "`{metric}` cannot have a budget, as more is not worse; use a check"
             ));
         }
-        Ok(Self { number: number.to_owned(), most })
+        Ok(Self { number: metric.to_owned(), limit })
     }
 }
 
-impl fmt::Display for Most {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::More(value) => write!(f, "+{value}"),
-            Self::Percent(value) => write!(f, "+{value}%"),
-            Self::Total(value) => write!(f, "{value}"),
+impl Limit {
+    fn parse(text: &str) -> Option<Self> {
+        // `u64::from_str` alone would accept a second `+`.
+        let parse_digits = |digits: &str| {
+            digits.parse::<u64>().ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_digit()))
+        };
+        let Some(increase) = text.strip_prefix('+') else {
+            return parse_digits(text).map(Self::Absolute);
+        };
+        match increase.strip_suffix('%') {
+            Some(percent) => parse_digits(percent).map(Self::PercentIncrease),
+            None => parse_digits(increase).map(Self::Increase),
         }
     }
 }
 
-/// All budgets of a comparison.
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Increase(value) => write!(f, "+{value}"),
+            Self::PercentIncrease(value) => write!(f, "+{value}%"),
+            Self::Absolute(value) => write!(f, "{value}"),
+        }
+    }
+}
+
+/// The budgets of a comparison, by metric.
 #[derive(Debug, Clone)]
-pub struct Budgets(BTreeMap<String, Most>);
+pub struct Budgets(BTreeMap<String, Limit>);
 
 impl Budgets {
-    /// Those that are asked for, and no growth of what is exact.
-    pub fn with(asked: &[Budget]) -> Self {
-        let exact = EXACT.map(|name| (name.to_owned(), Most::More(0))).into_iter();
-        Self(exact.chain(asked.iter().map(|b| (b.number.clone(), b.most))).collect())
+    /// The requested budgets, and `+0` for `duplicates` and `lost` unless they have one.
+    pub fn with(requested: &[Budget]) -> Self {
+        let defaults = NO_GROWTH_BY_DEFAULT.map(|name| (name.to_owned(), Limit::Increase(0)));
+        let requested = requested.iter().map(|budget| (budget.number.clone(), budget.limit));
+        Self(defaults.into_iter().chain(requested).collect())
     }
 
-    /// The budget of a number, where the change goes beyond it.
+    /// The metric's budget, if the new value exceeds it. An unobserved value is not taken as zero.
     pub(super) fn exceeded(
         &self,
-        name: &str,
+        metric: &str,
         old: Option<u64>,
         new: Option<u64>,
     ) -> Option<String> {
-        let (most, new) = (self.0.get(name)?, new?);
-        let is_beyond = match *most {
-            Most::More(value) => new > old?.saturating_add(value),
-            Most::Percent(value) => {
-                u128::from(new) * 100 > u128::from(old?) * (100 + u128::from(value))
+        let limit = self.0.get(metric)?;
+        let is_exceeded = match *limit {
+            Limit::Increase(increase) => new? > old?.saturating_add(increase),
+            Limit::PercentIncrease(percent) => {
+                u128::from(new?) * 100 > u128::from(old?) * (100 + u128::from(percent))
             }
-            Most::Total(value) => new > value,
+            Limit::Absolute(max) => new? > max,
         };
-        is_beyond.then(|| most.to_string())
+        is_exceeded.then(|| limit.to_string())
     }
 }
 
@@ -98,14 +105,14 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    fn beyond(budget: &str, old: Option<u64>, new: Option<u64>) -> bool {
+    fn exceeds(budget: &str, old: Option<u64>, new: Option<u64>) -> bool {
         let budget: Budget = budget.parse().unwrap();
         Budgets::with(std::slice::from_ref(&budget)).exceeded(&budget.number, old, new).is_some()
     }
 
     #[test]
-    fn a_budget_holds_up_to_its_edge() {
-        for (budget, old, most) in [
+    fn a_budget_includes_its_limit() {
+        for (budget, old, max) in [
             ("deliveries=+2", 20, 22),
             ("deliveries=+20%", 20, 24),
             ("deliveries=+20%", 21, 25),
@@ -113,28 +120,28 @@ mod tests {
             ("deliveries=30", 20, 30),
             ("duplicates=+1", 0, 1),
         ] {
-            assert!(!beyond(budget, Some(old), Some(most)), "{budget} of {old}: {most}");
-            assert!(beyond(budget, Some(old), Some(most + 1)), "{budget} of {old}: {most} + 1");
+            assert!(!exceeds(budget, Some(old), Some(max)), "{budget} of {old}: {max}");
+            assert!(exceeds(budget, Some(old), Some(max + 1)), "{budget} of {old}: {max} + 1");
         }
     }
 
     #[test]
-    fn what_was_not_observed_is_no_zero() {
-        assert!(!beyond("retry_ms=+5", None, Some(9)));
-        assert!(!beyond("retry_ms=+5%", None, Some(9)));
-        assert!(!beyond("retry_ms=5", Some(9), None));
-        assert!(beyond("retry_ms=5", None, Some(9)));
+    fn an_unobserved_metric_is_not_treated_as_zero() {
+        assert!(!exceeds("retry_ms=+5", None, Some(9)));
+        assert!(!exceeds("retry_ms=+5%", None, Some(9)));
+        assert!(!exceeds("retry_ms=5", Some(9), None));
+        assert!(exceeds("retry_ms=5", None, Some(9)));
     }
 
     #[test]
-    fn what_is_exact_has_a_budget_of_its_own() {
+    fn lost_events_have_a_default_budget_but_deliveries_do_not() {
         let budgets = Budgets::with(&[]);
         assert_eq!(budgets.exceeded("lost", Some(0), Some(1)).as_deref(), Some("+0"));
         assert_eq!(budgets.exceeded("deliveries", Some(0), Some(99)), None);
     }
 
     #[test]
-    fn what_is_no_budget_is_refused() {
+    fn an_invalid_budget_is_rejected() {
         let wrong = ["", "lost", "lost=", "lost=+", "lost=20%", "lost=-1", "lost=++1", "lost=+1%%"];
         for text in wrong.into_iter().chain(["lost=1.5", "lost=+ 1", "effects=+1"]) {
             assert!(text.parse::<Budget>().is_err(), "{text}");

@@ -7,14 +7,14 @@ use crate::names::Outcome;
 use crate::plan::fingerprint::{Fingerprints, Key};
 
 /// Returns one difference per edited scenario, and marks its cells as not comparable unless the
-/// terms accept different suites.
+/// options accept different suites.
 pub(super) fn exclude(
     cells: &mut [Change],
     before: &Fingerprints,
-    now: &Fingerprints,
-    terms: &Terms,
+    after: &Fingerprints,
+    options: &Terms,
 ) -> Vec<Difference> {
-    let is_accepted = terms.accepted.contains(&Aspect::Suites);
+    let is_accepted = options.accepted.contains(&Aspect::Suites);
     let mut edited = BTreeMap::new();
     for change in cells {
         let (Some(old), Some(new)) = (&change.old, &change.new) else { continue };
@@ -22,16 +22,18 @@ pub(super) fn exclude(
         if [old.outcome, new.outcome].contains(&Outcome::Unsupported) {
             continue;
         }
-        // The keys differ if a control stands in for its scenario, or the producer is another one.
-        let keys = [old, new].map(|s| Key::of(&s.cell, &s.server.name, &s.client.name));
-        if keys.iter().any(|key| before.agree(now, key)) {
+        // The keys differ if a control stands in for its scenario, or if the producer changed.
+        let old_key = Key::of(&old.cell, &old.server.name, &old.client.name);
+        let new_key = Key::of(&new.cell, &new.server.name, &new.client.name);
+        if before.agree(after, &old_key) || before.agree(after, &new_key) {
             continue;
         }
-        let [old, new] = [(before, &keys[0]), (now, &keys[1])].map(|(all, key)| {
-            format!("{} {}", key.name, all.get(key).as_deref().unwrap_or("unknown"))
-        });
-        let [_, key] = keys;
-        edited.insert(key.name, Difference { what: Aspect::Suites, old, new, is_accepted });
+        let describe = |fingerprints: &Fingerprints, key: &Key| {
+            format!("{} {}", key.name, fingerprints.get(key).as_deref().unwrap_or("unknown"))
+        };
+        let old = describe(before, &old_key);
+        let new = describe(after, &new_key);
+        edited.insert(new_key.name, Difference { what: Aspect::Suites, old, new, is_accepted });
         if !is_accepted {
             change.verdict = Verdict::NotComparable;
         }

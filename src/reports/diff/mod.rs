@@ -1,6 +1,5 @@
-//! Two runs, one after the other: what is broken now and was not, and the way round.
-//! Their reports and the terms of the comparison come in; the change of every cell comes out.
-//! It must never take what is missing, or was not decided, for as good as before.
+//! Compares two runs cell by cell, for `ackproof diff`, and decides whether the new one has
+//! regressed. A cell that is missing or newly inconclusive makes the runs not comparable.
 
 mod budget;
 mod edited;
@@ -19,14 +18,13 @@ use crate::plan::fingerprint::Fingerprints;
 pub use budget::{Budget, Budgets};
 pub use read::{Cell, Report, Run};
 
-/// Version of the document.
+/// Version of the JSON format.
 pub const DIFF_VERSION: u32 = 1;
 
-/// What is compared how.
 #[derive(Debug)]
 pub struct Terms {
     pub budgets: Budgets,
-    /// In what the runs may differ.
+    /// The differences between the runs that `--accept` allows.
     pub accepted: BTreeSet<Aspect>,
 }
 
@@ -45,7 +43,7 @@ pub enum Aspect {
     Missing,
 }
 
-/// Two runs, held against each other.
+/// The comparison of two runs.
 #[derive(Debug, Serialize)]
 pub struct Diff {
     pub version: u32,
@@ -53,24 +51,24 @@ pub struct Diff {
     pub old: Run,
     pub new: Run,
     pub differs_in: Vec<Difference>,
-    /// How many cells went which way.
+    /// The number of cells with each transition.
     pub summary: BTreeMap<Transition, usize>,
-    /// Worst first; empty where the runs cannot be compared at all.
+    /// Worst first. Empty if the runs cannot be compared at all.
     pub cells: Vec<Change>,
 }
 
-/// What a comparison comes to, worst first.
+/// The result of a comparison, worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// Something is broken that was not, or a number is beyond its budget.
+    /// There is a new failure, or a metric is over its budget.
     Regression,
-    /// Nothing of the kind is seen, and something cannot be compared.
+    /// No regression was found, but the comparison is incomplete.
     NotComparable,
     NoRegression,
 }
 
-/// Something that both runs should have in common.
+/// A difference in an aspect that both runs should share.
 #[derive(Debug, Serialize)]
 pub struct Difference {
     pub what: Aspect,
@@ -79,19 +77,19 @@ pub struct Difference {
     pub is_accepted: bool,
 }
 
-/// Which way a cell went.
+/// How a cell's outcome changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Transition {
-    /// It fails, and did not; or a check fails that held.
+    /// The cell fails now and did not before, or a check that passed now fails.
     Regressed,
     NewlyInconclusive,
-    /// The new run does not have it.
+    /// The cell is only in the old run.
     Vanished,
     NewlyUnsupported,
-    /// The old run does not have it.
+    /// The cell is only in the new run.
     Appeared,
-    /// It holds, and was not shown to.
+    /// The cell passes now and did not before.
     Fixed,
     StableFail,
     /// Inconclusive or unsupported, as before.
@@ -107,9 +105,9 @@ pub struct Change {
     pub property: String,
     pub old: Option<Side>,
     pub new: Option<Side>,
-    /// Checks that are violated in the new run.
+    /// The checks that failed in the new run.
     pub violated: Vec<FindingPart>,
-    /// Numbers that are not the same.
+    /// The metrics that changed or are over budget.
     pub numbers: Vec<Number>,
 }
 
@@ -126,24 +124,24 @@ pub struct Side {
     pub reproduce: String,
 }
 
-/// A server or library with the version that was asked for.
+/// A server or library with its pinned version.
 #[derive(Debug, Clone, Serialize)]
 pub struct Pin {
     pub name: String,
     pub version: String,
 }
 
-/// A number by its name in the report document; null where nothing observed it.
+/// A metric in both runs, named as in `report.json`. A value is null if it was not observed.
 #[derive(Debug, Serialize)]
 pub struct Number {
     pub name: String,
     pub old: Option<u64>,
     pub new: Option<u64>,
-    /// The budget that it is beyond; null where it is inside, or has none.
+    /// The budget that the metric exceeds, if any.
     pub beyond: Option<String>,
 }
 
-/// What decides whether cells tell the same stories.
+/// The values that must match for two runs to have executed the same scenarios.
 pub type Basis = [(Aspect, String); 3];
 
 impl Run {
@@ -155,148 +153,153 @@ impl Run {
         ]
     }
 
-    /// In what another run differs, or one that is only planned.
-    pub fn differs_from(&self, new: Basis, accepted: &BTreeSet<Aspect>) -> Vec<Difference> {
-        let pairs = self.basis().into_iter().zip(new).filter(|(old, new)| old != new);
-        let difference = |((what, old), (_, new))| {
-            let is_accepted = accepted.contains(&what);
-            Difference { what, old, new, is_accepted }
-        };
-        pairs.map(difference).collect()
+    /// The differences from another run, which may be only planned.
+    pub fn differs_from(&self, new_basis: Basis, accepted: &BTreeSet<Aspect>) -> Vec<Difference> {
+        let mut differences = Vec::new();
+        for ((aspect, old), (new_aspect, new)) in self.basis().into_iter().zip(new_basis) {
+            if aspect != new_aspect || old != new {
+                let is_accepted = accepted.contains(&aspect);
+                differences.push(Difference { what: aspect, old, new, is_accepted });
+            }
+        }
+        differences
     }
 }
 
 impl Diff {
-    /// Holds a new run against an old one.
-    pub fn of(old: &Report, new: &Report, terms: &Terms) -> Self {
-        let [before, now] = [old, new].map(|own| Fingerprints::of_suites(&own.run.suite_hash));
-        Self::with_fingerprints(old, new, terms, before.as_ref().zip(now.as_ref()))
+    pub fn of(old: &Report, new: &Report, options: &Terms) -> Self {
+        let old_fingerprints = Fingerprints::of_suites(&old.run.suite_hash);
+        let new_fingerprints = Fingerprints::of_suites(&new.run.suite_hash);
+        let fingerprints = old_fingerprints.as_ref().zip(new_fingerprints.as_ref());
+        Self::with_fingerprints(old, new, options, fingerprints)
     }
 
     /// With the fingerprints of both runs, edited suites exclude only the scenarios that changed.
     pub(crate) fn with_fingerprints(
         old: &Report,
         new: &Report,
-        terms: &Terms,
+        options: &Terms,
         fingerprints: Option<(&Fingerprints, &Fingerprints)>,
     ) -> Self {
         let fingerprints = fingerprints.filter(|_| old.run.suite_hash != new.run.suite_hash);
-        let mut differs_in = old.run.differs_from(new.run.basis(), &terms.accepted);
-        differs_in.retain(|own| own.what != Aspect::Suites || fingerprints.is_none());
-        let is_same = differs_in.iter().all(|difference| difference.is_accepted);
-        let mut cells = if is_same { changes(old, new, terms) } else { Vec::new() };
-        if let Some((before, now)) = fingerprints {
-            differs_in.extend(edited::exclude(&mut cells, before, now, terms));
+        let mut differs_in = old.run.differs_from(new.run.basis(), &options.accepted);
+        differs_in.retain(|difference| difference.what != Aspect::Suites || fingerprints.is_none());
+        let is_comparable = differs_in.iter().all(|difference| difference.is_accepted);
+        let mut cells = if is_comparable { cell_changes(old, new, options) } else { Vec::new() };
+        if let Some((before, after)) = fingerprints {
+            differs_in.extend(edited::exclude(&mut cells, before, after, options));
         }
+        differs_in.extend(early_end_difference(old, new));
         cells.sort_by_key(|change| (change.verdict, change.transition));
-        let worst = cells.iter().map(|change| change.verdict).min();
-        let is_compared = cells.iter().any(Change::is_compared);
-        differs_in.extend(early_end(old, new));
-        let verdict = match worst {
+        let any_conclusive = cells.iter().any(Change::is_conclusive);
+        let verdict = match cells.iter().map(|change| change.verdict).min() {
             Some(Verdict::Regression) => Verdict::Regression,
-            Some(worst) if is_compared && !new.ended_early() => worst,
+            Some(worst) if any_conclusive && !new.ended_early() => worst,
             _ => Verdict::NotComparable,
         };
         let mut summary = BTreeMap::new();
         for change in &cells {
             *summary.entry(change.transition).or_insert(0) += 1;
         }
-        let (old, new) = (old.run.clone(), new.run.clone());
+        let old = old.run.clone();
+        let new = new.run.clone();
         Self { version: DIFF_VERSION, verdict, old, new, differs_in, summary, cells }
     }
 }
 
 /// A new run that ended early may have missed a regression. An old one cannot hide any.
-fn early_end(old: &Report, new: &Report) -> Option<Difference> {
-    let ending = |report: &Report| {
-        String::from(if report.ended_early() { "ended early" } else { "finished" })
-    };
+fn early_end_difference(old: &Report, new: &Report) -> Option<Difference> {
+    let ending = |report: &Report| if report.ended_early() { "ended early" } else { "finished" };
     (old.ended_early() || new.ended_early()).then(|| Difference {
         what: Aspect::Missing,
-        old: ending(old),
-        new: ending(new),
+        old: ending(old).to_owned(),
+        new: ending(new).to_owned(),
         is_accepted: !new.ended_early(),
     })
 }
 
-/// A change for every cell of both runs.
-fn changes(old: &Report, new: &Report, terms: &Terms) -> Vec<Change> {
-    let mut found = BTreeSet::new();
+/// One change for each new cell, and one for each old cell that no new cell matches.
+fn cell_changes(old: &Report, new: &Report, options: &Terms) -> Vec<Change> {
+    let mut matched_ids = BTreeSet::new();
     let mut changes = Vec::new();
-    for cell in &new.cells {
-        let before = counterpart(&old.cells, cell);
-        found.extend(before.map(|before| &before.id));
-        changes.push(Change::of(before, Some(cell), terms));
+    for new_cell in &new.cells {
+        let old_cell = closest_match(&old.cells, new_cell);
+        matched_ids.extend(old_cell.map(|cell| &cell.id));
+        changes.push(Change::between(old_cell, Some(new_cell), options));
     }
-    let missing = old.cells.iter().filter(|cell| !found.contains(&cell.id));
-    changes.extend(missing.map(|cell| Change::of(Some(cell), None, terms)));
+    let unmatched = old.cells.iter().filter(|cell| !matched_ids.contains(&cell.id));
+    changes.extend(unmatched.map(|cell| Change::between(Some(cell), None, options)));
     changes
 }
 
-/// The cell that told the same story with the same client before. Versions may have changed, and a
-/// control or repetition may stand for the scenario itself; where several are as near, one that
-/// held is taken: no regression hides behind an older failure.
-fn counterpart<'a>(cells: &'a [Cell], new: &Cell) -> Option<&'a Cell> {
-    let same_story = |old: &&Cell| {
+/// The old cell with the same scenario, broker and client library. Versions may differ, and a
+/// control or repetition may stand in for the scenario. Among equally close cells, a passing one
+/// is preferred, so that an old failure cannot hide a regression.
+fn closest_match<'a>(old_cells: &'a [Cell], new: &Cell) -> Option<&'a Cell> {
+    let is_candidate = |old: &&Cell| {
         old.scenario == new.scenario
             && old.broker.name == new.broker.name
             && old.client.family == new.client.family
     };
-    cells.iter().filter(same_story).max_by_key(|old| {
+    old_cells.iter().filter(is_candidate).max_by_key(|old| {
         (
             old.id == new.id,
             old.variant() == new.variant(),
             old.broker.pin == new.broker.pin,
             old.client.pin == new.client.pin,
             old.database.pin == new.database.pin,
-            holds(old.outcome),
+            counts_as_pass(old.outcome),
         )
     })
 }
 
-/// What is known and declared is as good as a pass: it may show in one run and not in the next.
-fn holds(outcome: Outcome) -> bool {
+/// A known deviation counts as a pass, because it may occur in one run and not in the next.
+fn counts_as_pass(outcome: Outcome) -> bool {
     matches!(outcome, Outcome::Pass | Outcome::Known)
 }
 
 impl Change {
-    fn of(old: Option<&Cell>, new: Option<&Cell>, terms: &Terms) -> Self {
-        let transition = transition(old, new);
-        let numbers = match (old, new) {
-            (Some(old), Some(new)) => numbers(old, new, &terms.budgets),
-            _ => Vec::new(),
+    fn between(old: Option<&Cell>, new: Option<&Cell>, options: &Terms) -> Self {
+        let (transition, metrics) = match (old, new) {
+            (Some(old), Some(new)) => {
+                (transition(old, new), changed_metrics(old, new, &options.budgets))
+            }
+            (None, _) => (Transition::Appeared, Vec::new()),
+            (_, None) => (Transition::Vanished, Vec::new()),
         };
-        let is_beyond = numbers.iter().any(|number| number.beyond.is_some());
-        let fails = new.is_some_and(|new| new.outcome == Outcome::Fail);
+        let is_over_budget = metrics.iter().any(|metric| metric.beyond.is_some());
+        let fails_now = new.is_some_and(|new| new.outcome == Outcome::Fail);
+        let accepts_missing = options.accepted.contains(&Aspect::Missing);
         let verdict = match transition {
             Transition::Regressed => Verdict::Regression,
-            Transition::Appeared if fails => Verdict::Regression,
-            _ if is_beyond => Verdict::Regression,
+            Transition::Appeared if fails_now => Verdict::Regression,
+            _ if is_over_budget => Verdict::Regression,
             Transition::NewlyInconclusive => Verdict::NotComparable,
-            Transition::Vanished if !terms.accepted.contains(&Aspect::Missing) => {
-                Verdict::NotComparable
-            }
+            Transition::Vanished if !accepts_missing => Verdict::NotComparable,
             _ => Verdict::NoRegression,
         };
-        let violated = new.into_iter().flat_map(violated).cloned().collect();
-        let property = new.or(old).map(|cell| cell.property.clone()).unwrap_or_default();
-        let (old, new) = (old.map(Side::of), new.map(Side::of));
-        Self { transition, verdict, property, old, new, violated, numbers }
+        Self {
+            transition,
+            verdict,
+            property: new.or(old).map(|cell| cell.property.clone()).unwrap_or_default(),
+            old: old.map(Side::from_cell),
+            new: new.map(Side::from_cell),
+            violated: new.into_iter().flat_map(failed_findings).cloned().collect(),
+            numbers: metrics,
+        }
     }
 
-    /// Whether both runs say something about the guarantee.
-    fn is_compared(&self) -> bool {
-        let decided = |side: &Option<Side>| {
-            side.as_ref().is_some_and(|s| holds(s.outcome) || s.outcome == Outcome::Fail)
-        };
-        decided(&self.old) && decided(&self.new)
+    /// Whether the cell has a conclusive outcome in both runs.
+    fn is_conclusive(&self) -> bool {
+        let conclusive =
+            |side: &Side| counts_as_pass(side.outcome) || side.outcome == Outcome::Fail;
+        self.old.as_ref().is_some_and(conclusive) && self.new.as_ref().is_some_and(conclusive)
     }
 }
 
 impl Side {
-    fn of(cell: &Cell) -> Self {
-        let pin =
-            |name: &str, version: &String| Pin { name: name.into(), version: version.clone() };
+    fn from_cell(cell: &Cell) -> Self {
+        let pin = |name: &str, version: &str| Pin { name: name.into(), version: version.into() };
         Self {
             cell: cell.id.clone(),
             server: pin(&cell.broker.name, &cell.broker.pin),
@@ -310,45 +313,42 @@ impl Side {
     }
 }
 
-fn transition(old: Option<&Cell>, new: Option<&Cell>) -> Transition {
-    let (old, new) = match (old, new) {
-        (Some(old), Some(new)) => (old, new),
-        (None, _) => return Transition::Appeared,
-        (_, None) => return Transition::Vanished,
-    };
-    let undecided = |o: Outcome| matches!(o, Outcome::Inconclusive | Outcome::Unsupported);
-    match (old.outcome, new.outcome) {
-        (Outcome::Fail, Outcome::Fail) if !breaks_more(old, new) => Transition::StableFail,
-        (_, Outcome::Fail) => Transition::Regressed,
-        (old, Outcome::Pass | Outcome::Known) if holds(old) => Transition::StablePass,
-        (_, Outcome::Pass | Outcome::Known) => Transition::Fixed,
-        (old, new) if undecided(old) && old == new => Transition::Undecided,
-        (_, Outcome::Inconclusive) => Transition::NewlyInconclusive,
-        (_, Outcome::Unsupported) => Transition::NewlyUnsupported,
+fn transition(old: &Cell, new: &Cell) -> Transition {
+    let is_unchanged = old.outcome == new.outcome;
+    match new.outcome {
+        Outcome::Fail if is_unchanged && !fails_new_check(old, new) => Transition::StableFail,
+        Outcome::Fail => Transition::Regressed,
+        Outcome::Pass | Outcome::Known if counts_as_pass(old.outcome) => Transition::StablePass,
+        Outcome::Pass | Outcome::Known => Transition::Fixed,
+        Outcome::Inconclusive | Outcome::Unsupported if is_unchanged => Transition::Undecided,
+        Outcome::Inconclusive => Transition::NewlyInconclusive,
+        Outcome::Unsupported => Transition::NewlyUnsupported,
     }
 }
 
-/// Whether a check is violated that held before.
-fn breaks_more(old: &Cell, new: &Cell) -> bool {
-    let held = |check: &str| {
-        let mut before = old.findings.iter().filter(|f| f.check == check).peekable();
-        before.peek().is_some() && before.all(|f| f.outcome == FindingResult::Holds)
+/// Whether a check fails that passed in the old run.
+fn fails_new_check(old: &Cell, new: &Cell) -> bool {
+    let passed_before = |check: &str| {
+        let mut findings = old.findings.iter().filter(|finding| finding.check == check).peekable();
+        findings.peek().is_some() && findings.all(|finding| finding.outcome == FindingResult::Holds)
     };
-    violated(new).any(|finding| held(&finding.check))
+    failed_findings(new).any(|finding| passed_before(&finding.check))
 }
 
-fn violated(cell: &Cell) -> impl Iterator<Item = &FindingPart> {
+fn failed_findings(cell: &Cell) -> impl Iterator<Item = &FindingPart> {
     cell.findings.iter().filter(|finding| finding.outcome == FindingResult::Violated)
 }
 
-/// Numbers that differ. Budgets are for stories that hold: a failure says more than its numbers.
-fn numbers(old: &Cell, new: &Cell, budgets: &Budgets) -> Vec<Number> {
-    let is_judged = holds(old.outcome) && holds(new.outcome);
-    let number = |(name, now): (&String, Option<u64>)| {
+fn changed_metrics(old: &Cell, new: &Cell, budgets: &Budgets) -> Vec<Number> {
+    // A failure matters more than its metrics, so budgets apply only if the cell passed twice.
+    let budgets_apply = counts_as_pass(old.outcome) && counts_as_pass(new.outcome);
+    let mut metrics = Vec::new();
+    for (name, after) in new.numbers() {
         let before = old.number(name);
-        let beyond = is_judged.then(|| budgets.exceeded(name, before, now)).flatten();
-        Number { name: name.clone(), old: before, new: now, beyond }
-    };
-    let all = new.numbers().map(number);
-    all.filter(|number| number.old != number.new || number.beyond.is_some()).collect()
+        let beyond = if budgets_apply { budgets.exceeded(name, before, after) } else { None };
+        if before != after || beyond.is_some() {
+            metrics.push(Number { name: name.clone(), old: before, new: after, beyond });
+        }
+    }
+    metrics
 }

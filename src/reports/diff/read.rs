@@ -1,6 +1,4 @@
-//! What a comparison of two runs needs of their reports, whichever version wrote them.
-//! The text of a `report.json` comes in; the run and its cells, with numbers by name, come out.
-//! It must never take another document for a report, nor fill in a number that is not there.
+//! Parses the fields of `report.json` that `diff` compares, from any supported format version.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -13,9 +11,8 @@ use crate::reports::story::variant;
 use crate::verdict::{Graded, REPORT_VERSION};
 
 /// The oldest version that has these fields.
-const OLDEST: u32 = 2;
+const OLDEST_VERSION: u32 = 2;
 
-/// A report document, without what is not compared.
 #[derive(Debug, Clone, Deserialize)]
 pub struct Report {
     pub run: Run,
@@ -47,7 +44,7 @@ pub struct Cell {
     pub findings: Vec<FindingPart>,
     pub reproduce: String,
     counts: BTreeMap<String, Option<Graded>>,
-    /// In milliseconds.
+    /// Durations in milliseconds.
     ages: BTreeMap<String, Option<u64>>,
     /// Whether its run ended early. `Run` and `Report` are public and cannot gain a field.
     #[serde(skip)]
@@ -56,20 +53,20 @@ pub struct Cell {
 
 /// The fields of `run` that record an early end.
 #[derive(Deserialize)]
-struct Ending {
+struct EarlyEnd {
     #[serde(default)]
     cancelled: bool,
     stopped_after: Option<String>,
 }
 
 impl Report {
-    fn read(text: &str) -> serde_json::Result<Self> {
+    fn parse(text: &str) -> serde_json::Result<Self> {
         #[derive(Deserialize)]
-        struct Ended {
-            run: Ending,
+        struct RunSection {
+            run: EarlyEnd,
         }
         let mut report: Self = serde_json::from_str(text)?;
-        let Ended { run } = serde_json::from_str(text)?;
+        let RunSection { run } = serde_json::from_str(text)?;
         for cell in &mut report.cells {
             cell.ended_early = run.cancelled || run.stopped_after.is_some();
         }
@@ -95,6 +92,7 @@ pub struct Database {
 
 #[derive(Debug, Clone, Deserialize)]
 pub struct Client {
+    /// The client library.
     pub family: String,
     pub pin: String,
 }
@@ -107,11 +105,12 @@ impl FromStr for Report {
         struct Versioned {
             version: Option<u32>,
         }
-        let broken = |error: serde_json::Error| format!("not a valid report: {error}");
-        match serde_json::from_str::<Versioned>(text).map_err(broken)?.version {
-            Some(OLDEST..=REPORT_VERSION) => Self::read(text).map_err(broken),
-            Some(other) => Err(format!(
-                "unsupported report version {other}: expected {OLDEST} to {REPORT_VERSION}"
+        let invalid = |error: serde_json::Error| format!("not a valid report: {error}");
+        match serde_json::from_str::<Versioned>(text).map_err(invalid)?.version {
+            Some(OLDEST_VERSION..=REPORT_VERSION) => Self::parse(text).map_err(invalid),
+            Some(version) => Err(format!(
+                "unsupported report version {version}: expected {OLDEST_VERSION} to \
+                 {REPORT_VERSION}"
             )),
             None => Err(String::from("missing `version`: expected the report.json of a run")),
         }
@@ -119,18 +118,18 @@ impl FromStr for Report {
 }
 
 impl Cell {
-    /// Counts, then ages, by their names in the document; `None` where nothing observed them.
+    /// The counts, then the durations, by name. A value is `None` if it was not observed.
     pub fn numbers(&self) -> impl Iterator<Item = (&String, Option<u64>)> {
-        let counts = self.counts.iter().map(|(name, count)| (name, count.map(|c| c.value)));
-        counts.chain(self.ages.iter().map(|(name, age)| (name, *age)))
+        let counts = self.counts.iter().map(|(name, count)| (name, count.map(|count| count.value)));
+        counts.chain(self.ages.iter().map(|(name, ms)| (name, *ms)))
     }
 
-    /// One of them; also `None` where this document has no such number.
+    /// `None` if the metric was not observed, or if this report does not have it.
     pub fn number(&self, name: &str) -> Option<u64> {
-        self.numbers().find(|(known, _)| *known == name)?.1
+        self.numbers().find(|(metric, _)| *metric == name)?.1
     }
 
-    /// Which control or repetition it is: `~no-inbox`, `#2`; empty for most.
+    /// The part of the id that names a control or repetition, such as `~no-inbox` or `#2`, if any.
     pub fn variant(&self) -> &str {
         variant(&self.id)
     }

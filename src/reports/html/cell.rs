@@ -1,54 +1,52 @@
-//! One cell on the page: its story, what was expected and observed, and all that this rests on.
-//! A cell's report and the ends of its logs come in; a section that can be folded comes out.
-//! It must never show a number without what supports it.
+//! Renders the collapsible section of one cell in the HTML report: its findings, faults, timeline,
+//! controls, metrics and evidence. Counts are shown with their evidence source.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 
 use maud::{Markup, html};
 
-use super::diagram::{self, row_of};
-use super::{badge, plots, words};
+use super::{badge, diagram, plots};
 use crate::checks::{Finding, FindingResult, counted};
 use crate::names::Outcome;
 use crate::reports::logs::LogTail;
 use crate::reports::story::{self, seconds};
-use crate::reports::{Diagnostics, control_kinds, long_runs, text};
+use crate::reports::text::{self, escape_line};
+use crate::reports::{Diagnostics, control_kinds, long_runs};
 use crate::verdict::{CellReport, Graded};
 
-/// Findings that are told before the others are folded.
-const CARDS: usize = 3;
-/// Receipts in the folded list of a cell with many faults.
-const RECEIPTS: usize = 200;
+/// Further findings are collapsed, because one failure often causes others.
+const MAX_VISIBLE_FINDINGS: usize = 3;
+const MAX_RECEIPTS: usize = 200;
 
-/// The section of the cell with this index; open where something is wrong.
-pub(super) fn section(index: usize, cell: &CellReport, more: &Diagnostics) -> Markup {
-    let open = matches!(cell.outcome, Outcome::Fail | Outcome::Inconclusive);
-    let broken = story::broken(cell);
+/// The section of a failed or inconclusive cell starts expanded.
+pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagnostics) -> Markup {
+    let findings = story::broken(cell);
     html! {
-        details.cell open[open] {
-            summary { (badge(cell.outcome, "")) h3 { (words(&cell.id)) } }
+        details.cell open[story::is_problem(cell)] {
+            summary { (badge(cell.outcome, "")) h3 { (escape_line(&cell.id)) } }
             div id={ "c" (index) } {
-                p.title { (words(&cell.title)) }
-                @if !cell.about.trim().is_empty() { p { (words(cell.about.trim())) } }
-                // The findings of a cell that fails say the same, and where.
-                @if broken.is_empty() || cell.outcome != Outcome::Fail {
-                    p { (words(story::reason(cell))) }
+                p.title { (escape_line(&cell.title)) }
+                @if !cell.about.trim().is_empty() { p { (escape_line(cell.about.trim())) } }
+                // The findings of a failed cell repeat its reason, in more detail.
+                @if findings.is_empty() || cell.outcome != Outcome::Fail {
+                    p { (escape_line(story::reason(cell))) }
                 }
-                (why_not(cell))
-                (cards(index, cell, &broken))
-                @if let Some(series) = more.series.get(&cell.id) { (plots::plots(cell, series)) }
+                (inconclusive_notes(cell))
+                (finding_cards(index, cell, &findings))
+                @if let Some(series) = diagnostics.series.get(&cell.id) {
+                    (plots::render(cell, series))
+                }
                 (receipts(cell))
                 (diagram::timeline(index, &cell.course))
-                (diagram::frames(&cell.course))
-                (balances(cell))
-                (attempts(cell))
-                (holding(cell))
+                (diagram::broker_traffic(&cell.course))
+                (final_states(cell))
+                (delivery_histogram(cell))
+                (passed_checks(cell))
                 (controls(cell))
-                (numbers(cell))
-                (known(cell))
+                (metrics(cell))
+                (values_and_deviations(cell))
                 (versions(cell))
-                (tails(more.logs.get(&cell.id)))
+                (log_tails(diagnostics.logs.get(&cell.id)))
                 (evidence(cell))
             }
         }
@@ -56,10 +54,10 @@ pub(super) fn section(index: usize, cell: &CellReport, more: &Diagnostics) -> Ma
 }
 
 /// The section of a cell for which the page has no room.
-pub(super) fn short(index: usize, cell: &CellReport) -> Markup {
+pub(super) fn short_section(index: usize, cell: &CellReport) -> Markup {
     html! {
         details.cell {
-            summary { (badge(cell.outcome, "")) h3 { (words(&cell.id)) } }
+            summary { (badge(cell.outcome, "")) h3 { (escape_line(&cell.id)) } }
             div id={ "c" (index) } {
                 p { (text::line(story::reason(cell), 200)) }
                 p.soft { "Shortened to limit the page size. See report.json." }
@@ -68,45 +66,43 @@ pub(super) fn short(index: usize, cell: &CellReport) -> Markup {
     }
 }
 
-/// What a reader does about a cell that was not decided, and what a client lacks.
-fn why_not(cell: &CellReport) -> Markup {
+/// The next step for an inconclusive cell, or the capability that an unsupported one lacks.
+fn inconclusive_notes(cell: &CellReport) -> Markup {
     html! {
-        @if let Some(advice) = story::advice(cell) {
-            p { b { "Next: " } (advice) }
+        @if let Some(step) = story::next_step_for_cell(cell) { p { b { "Next: " } (step) } }
+        @if let Some(missing) = &cell.unsupported {
+            p { b { "Missing capability: " } (escape_line(&missing.capability)) ", "
+                (escape_line(&missing.reason)) " (" (escape_line(&missing.url)) ")" }
         }
-        @if let Some(lack) = &cell.unsupported {
-            p { b { "Missing capability: " } (words(&lack.capability)) ", "
-                (words(&lack.reason)) " (" (words(&lack.url)) ")" }
+        @if story::cut_off(cell) {
+            p { "The scenario was interrupted; ignore its findings." }
         }
-        @if story::cut_off(cell) { p { "The scenario was interrupted; ignore its findings." } }
     }
 }
 
-/// The worst findings at once, the others folded: what follows from a failure fails as well.
-fn cards(index: usize, cell: &CellReport, broken: &[&Finding]) -> Markup {
-    let (first, others) = broken.split_at(broken.len().min(CARDS));
+fn finding_cards(index: usize, cell: &CellReport, findings: &[&Finding]) -> Markup {
+    let (visible, collapsed) = findings.split_at(findings.len().min(MAX_VISIBLE_FINDINGS));
     html! {
-        @for finding in first { (card(index, cell, finding)) }
-        @if !others.is_empty() {
+        @for finding in visible { (finding_card(index, cell, finding)) }
+        @if !collapsed.is_empty() {
             details {
-                summary { "Other failed or inconclusive checks: " (others.len()) }
-                @for finding in others { (card(index, cell, finding)) }
+                summary { "Other failed or inconclusive checks: " (collapsed.len()) }
+                @for finding in collapsed { (finding_card(index, cell, finding)) }
             }
         }
     }
 }
 
-/// A finding that does not hold: what was expected against what was observed.
-fn card(index: usize, cell: &CellReport, finding: &Finding) -> Markup {
+fn finding_card(index: usize, cell: &CellReport, finding: &Finding) -> Markup {
     html! {
         div.card.open[finding.result != FindingResult::Violated] {
-            h4 { (words(&finding.check)) " " (result(finding.result)) }
+            h4 { (escape_line(&finding.check)) " " (story::result_label(finding.result)) }
             dl {
-                dt { "expected" } dd { (words(&finding.expected)) }
-                dt { "observed" } dd { (words(&finding.observed)) }
+                dt { "expected" } dd { (escape_line(&finding.expected)) }
+                dt { "observed" } dd { (escape_line(&finding.observed)) }
                 dt { "events" }
                 dd {
-                    (events(index, cell, &finding.events)) " "
+                    (event_links(index, cell, &finding.events)) " "
                     span.soft { "of " (finding.examined) " checked, evidence source: "
                         code { (finding.grade) } }
                 }
@@ -115,60 +111,54 @@ fn card(index: usize, cell: &CellReport, finding: &Finding) -> Markup {
     }
 }
 
-fn result(result: FindingResult) -> &'static str {
-    match result {
-        FindingResult::Violated => "failed",
-        FindingResult::Indeterminate => "inconclusive",
-        FindingResult::Holds => "passed",
-    }
-}
-
-/// Events by name, each with a link to where the timeline begins to tell of it.
-fn events(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Markup {
+/// Event ids, each with a link to its first row in the timeline.
+fn event_links(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Markup {
     let more = events.len().saturating_sub(story::NAMED_EVENTS);
     html! {
         @if events.is_empty() { "none" }
         @for event in events.iter().take(story::NAMED_EVENTS) {
-            @match row_of(&cell.course, event) {
-                Some(row) => a href={ "#c" (index) "m" (row) } { (words(event)) },
-                None => (words(event)),
+            @match diagram::first_row_of(&cell.course, event) {
+                Some(row) => a href={ "#c" (index) "m" (row) } { (escape_line(event)) },
+                None => (escape_line(event)),
             }
             " "
         }
         @if more > 0 {
-            "and " @if events.len() == long_runs::LISTED_EVENTS { "at least " } (more) " more"
+            "and " @if events.len() == long_runs::EVENT_LIST_CAP { "at least " } (more) " more"
         }
     }
 }
 
 fn receipts(cell: &CellReport) -> Markup {
-    let listed = long_runs::listed(&cell.faults, RECEIPTS);
+    let faults = long_runs::select_faults(&cell.faults, MAX_RECEIPTS);
     html! {
         @if !cell.faults.is_empty() {
             h4 { "Injected faults and receipts" }
             @if let Some(totals) = long_runs::fault_totals(&cell.faults) {
                 p { (totals) }
                 details {
-                    summary { "Receipts: " (listed.len()) " of " (cell.faults.len()) }
+                    summary { "Receipts: " (faults.len()) " of " (cell.faults.len()) }
                     ul {
-                        @for fault in &listed {
-                            li { b { (words(&fault.id)) } " " (story::receipt(fault)) }
+                        @for fault in &faults {
+                            li { b { (escape_line(&fault.id)) } " " (story::receipt(fault)) }
                         }
                     }
                 }
             } @else {
-                ul { @for fault in &listed { li { (story::receipt(fault)) } } }
+                ul { @for fault in &faults { li { (story::receipt(fault)) } } }
             }
         }
     }
 }
 
-/// `20 published = 19 effect + 1 lost`, for each destination.
-fn balances(cell: &CellReport) -> Markup {
-    let part = |what: &str, Graded { value, grade }: Graded| {
-        let class = if what == "lost" { "part lost" } else { "part" };
+/// `20 published = 19 effect + 1 lost`, for each consumer group or subscription.
+fn final_states(cell: &CellReport) -> Markup {
+    let term = |state: &str, count: Graded| {
         html! {
-            span class=(class) { b { (value) } " " (words(what)) " " small { code { (grade) } } }
+            span class=(if state == "lost" { "part lost" } else { "part" }) {
+                b { (count.value) } " " (escape_line(state)) " "
+                small { code { (count.grade) } }
+            }
         }
     };
     html! {
@@ -177,9 +167,9 @@ fn balances(cell: &CellReport) -> Markup {
             @for balance in &cell.course.balances {
                 p.balance {
                     span.part { b { (balance.published) } " published for "
-                        (words(&balance.destination)) }
-                    @for (at, (what, events)) in balance.parts.iter().enumerate() {
-                        " " (if at == 0 { "=" } else { "+" }) " " (part(what, *events))
+                        (escape_line(&balance.destination)) }
+                    @for (index, (state, count)) in balance.parts.iter().enumerate() {
+                        " " (if index == 0 { "=" } else { "+" }) " " (term(state, *count))
                     }
                 }
             }
@@ -187,21 +177,21 @@ fn balances(cell: &CellReport) -> Markup {
     }
 }
 
-/// Bars as long as the number of events that were handed over so many times.
-fn attempts(cell: &CellReport) -> Markup {
+/// The number of events that were delivered once, twice and so on.
+fn delivery_histogram(cell: &CellReport) -> Markup {
     const WIDTH: u64 = 160;
-    let most = cell.course.attempts.values().copied().max().unwrap_or(1).max(1);
+    let peak = cell.course.attempts.values().copied().max().unwrap_or(1).max(1);
     html! {
         @if !cell.course.attempts.is_empty() {
             h4 { "Deliveries per event" }
             table.bars {
                 thead.unseen { tr { th scope="col" { "deliveries" } th scope="col" { "events" } } }
-                @for (times, events) in &cell.course.attempts {
+                @for (deliveries, events) in &cell.course.attempts {
                     tr {
-                        th scope="row" { (times) " ×" }
+                        th scope="row" { (deliveries) " ×" }
                         td {
                             svg width=(WIDTH) height="10" aria-hidden="true" {
-                                rect width=((events * WIDTH / most).max(2)) height="10" rx="2" {}
+                                rect width=((events * WIDTH / peak).max(2)) height="10" rx="2" {}
                             }
                             " " (events) @if *events == 1 { " event" } @else { " events" }
                         }
@@ -212,13 +202,13 @@ fn attempts(cell: &CellReport) -> Markup {
     }
 }
 
-fn holding(cell: &CellReport) -> Markup {
-    let holds = |finding: &&Finding| finding.result == FindingResult::Holds;
-    let holding: Vec<_> = cell.findings.iter().filter(holds).collect();
+fn passed_checks(cell: &CellReport) -> Markup {
+    let passed: Vec<_> =
+        cell.findings.iter().filter(|finding| finding.result == FindingResult::Holds).collect();
     html! {
-        @if !holding.is_empty() && !story::cut_off(cell) {
+        @if !passed.is_empty() && !story::cut_off(cell) {
             details {
-                summary { "Passed checks: " (holding.len()) }
+                summary { "Passed checks: " (passed.len()) }
                 div.scroll tabindex="0" role="group" aria-label="Passed checks" {
                     table {
                         thead { tr {
@@ -226,10 +216,10 @@ fn holding(cell: &CellReport) -> Markup {
                             th scope="col" { "observed" } th scope="col" { "items checked" }
                             th scope="col" { "evidence source" }
                         } }
-                        @for finding in holding {
+                        @for finding in passed {
                             tr {
-                                th scope="row" { (words(&finding.check)) }
-                                td { (words(&finding.expected)) }
+                                th scope="row" { (escape_line(&finding.check)) }
+                                td { (escape_line(&finding.expected)) }
                                 td { (text::line(&finding.observed, 300)) }
                                 td { (finding.examined) }
                                 td { code { (finding.grade) } }
@@ -252,9 +242,10 @@ fn controls(cell: &CellReport) -> Markup {
             ul {
                 @for control in &cell.controls {
                     li {
-                        b { (words(&control.id)) } " (" (control_kinds::label(control)) ")"
+                        b { (escape_line(&control.id)) } " (" (control_kinds::label(control)) ")"
                         @if control.caught { " was caught by " } @else { " was NOT caught by " }
-                        (words(&control.caught_by)) ": " (text::line(&control.reason, 300))
+                        (escape_line(&control.caught_by)) ": "
+                        (text::line(&control.reason, 300))
                     }
                 }
             }
@@ -262,22 +253,22 @@ fn controls(cell: &CellReport) -> Markup {
     }
 }
 
-fn numbers(cell: &CellReport) -> Markup {
+fn metrics(cell: &CellReport) -> Markup {
     let counts = story::counts(&cell.counts);
-    let ages = story::ages(&cell.ages);
-    let name = |wire: &str| wire.replace("_ms", "").replace('_', " ");
+    let label = |json_name: &str| json_name.replace("_ms", "").replace('_', " ");
     html! {
-        @if counts.iter().any(|(_, number)| number.is_some()) {
+        @if counts.iter().any(|(_, count)| count.is_some()) {
             details {
                 summary { "Metrics" }
                 dl.facts {
-                    @for (own, number) in counts {
-                        @if let Some(number) = number {
-                            dt { (name(own)) } dd { (number.value) " " code { (number.grade) } }
+                    @for (name, count) in counts {
+                        @if let Some(count) = count {
+                            dt { (label(name)) }
+                            dd { (count.value) " " code { (count.grade) } }
                         }
                     }
-                    @for (own, age) in ages {
-                        @if let Some(ms) = age { dt { (name(own)) " (max)" } dd { (ms) " ms" } }
+                    @for (name, ms) in story::ages(&cell.ages) {
+                        @if let Some(ms) = ms { dt { (label(name)) " (max)" } dd { (ms) " ms" } }
                     }
                     dt { "duration" } dd { (seconds(cell.duration_ms)) }
                 }
@@ -286,33 +277,35 @@ fn numbers(cell: &CellReport) -> Markup {
     }
 }
 
-fn known(cell: &CellReport) -> Markup {
-    let values: Vec<String> =
-        cell.values.iter().map(|(n, value)| format!("{n}: {value}")).collect();
+fn values_and_deviations(cell: &CellReport) -> Markup {
     html! {
-        @if !values.is_empty() { p { b { "Values: " } (words(&values.join(", "))) } }
-        @for issue in &cell.known { p { b { "Known deviation: " } (story::known(issue)) } }
-        @for own in &cell.expectations { p { b { "Expected: " } (story::expectation(own)) } }
+        @if let Some(values) = story::variable_values(cell) { p { b { "Values: " } (values) } }
+        @for issue in &cell.known {
+            p { b { "Known deviation: " } (story::known(issue)) }
+        }
+        @for expected in &cell.expectations {
+            p { b { "Expected: " } (story::expectation(expected)) }
+        }
     }
 }
 
 fn versions(cell: &CellReport) -> Markup {
     html! {
         p.soft {
-            (story::broker(cell)) " · " (story::client(cell)) " · " (story::database(cell))
-            " · worker " (words(&cell.worker))
-            @if !cell.pattern.is_empty() { " (" (words(&cell.pattern)) ")" }
-            @if !cell.clauses.is_empty() { " · clauses " (words(&cell.clauses.join(" "))) }
+            (story::broker(cell)) " · " (story::client(cell)) " · "
+            (story::database(cell)) " · worker " (escape_line(&cell.worker))
+            @if !cell.pattern.is_empty() { " (" (escape_line(&cell.pattern)) ")" }
+            @if !cell.clauses.is_empty() { " · clauses " (escape_line(&cell.clauses.join(" "))) }
         }
     }
 }
 
-fn tails(logs: Option<&Vec<LogTail>>) -> Markup {
+fn log_tails(tails: Option<&Vec<LogTail>>) -> Markup {
     html! {
-        @for LogTail { path, text } in logs.into_iter().flatten() {
+        @for tail in tails.into_iter().flatten() {
             details {
-                summary { "Log tail: " (words(path)) }
-                pre tabindex="0" { (text::block(text, text::BLOCK)) }
+                summary { "Log tail: " (escape_line(&tail.path)) }
+                pre tabindex="0" { (text::block(&tail.text, text::BLOCK)) }
             }
         }
     }
@@ -321,15 +314,15 @@ fn tails(logs: Option<&Vec<LogTail>>) -> Markup {
 fn evidence(cell: &CellReport) -> Markup {
     html! {
         h4 { "Reproduce" }
-        pre.command tabindex="0" { (words(&cell.reproduce)) }
+        pre.command tabindex="0" { (escape_line(&cell.reproduce)) }
         @if !cell.histories.is_empty() {
             details {
                 summary { "Evidence: " (counted(cell.histories.len() as u64, "history")) }
                 ul.evidence {
                     @for history in &cell.histories {
                         li {
-                            a href=(relative(&history.path)) { (words(&history.path)) } " "
-                            code { (words(&history.sha256)) }
+                            a href=(relative_url(&history.path)) { (escape_line(&history.path)) }
+                            " " code { (escape_line(&history.sha256)) }
                         }
                     }
                 }
@@ -338,17 +331,15 @@ fn evidence(cell: &CellReport) -> Markup {
     }
 }
 
-/// A path below this page as an address: nothing in it can begin another scheme or host.
-fn relative(path: &str) -> String {
-    let mut address = String::from("./");
+/// Percent-encodes a path, so that it cannot introduce another scheme or host.
+fn relative_url(path: &str) -> String {
+    let mut url = String::from("./");
     for byte in path.trim_start_matches('/').bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'/' => {
-                address.push(char::from(byte));
-            }
-            // Writing into a String cannot fail.
-            other => drop(write!(address, "%{other:02X}")),
+        if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'/') {
+            url.push(char::from(byte));
+        } else {
+            url.push_str(&format!("%{byte:02X}"));
         }
     }
-    address
+    url
 }

@@ -1,94 +1,96 @@
-//! The timeline of a cell: time goes down, and everybody who took part has a lane.
-//! The course of a story comes in; an SVG drawing comes out whose text is a list to be read aloud.
-//! It must never tell by colour or place alone: every moment has its words.
+//! Draws a cell's timeline as an SVG sequence diagram, with a column for each participant and a
+//! row for each entry. Every row has a caption, so that a screen reader can read it as a list.
 
 use maud::{Markup, html};
 
-use super::words;
 use crate::checks::counted;
-use crate::reports::text;
+use crate::reports::text::{self, escape_line};
 use crate::verdict::course::{Course, Moment, MomentKind};
 
-/// Distance of two lanes, in pixels, as everything here. On narrow screens `style.css` takes the
-/// lanes out, and counts with these numbers.
-const LANE: usize = 92;
-/// Where the first lane is; before it stands the time.
-const FIRST: usize = 112;
-const ROW: usize = 24;
-const HEAD: usize = 36;
-/// Characters of a moment's words, and the width of one.
-const WORDS: usize = 120;
-const CHARACTER: usize = 7;
-const BOLD: usize = 8;
-/// Events that are named in a moment.
-const NAMED: usize = 3;
+// Sizes are in pixels. `style.css` depends on them to hide the columns on narrow screens.
+const COLUMN_WIDTH: usize = 92;
+/// The time is to the left of the first column.
+const FIRST_COLUMN_X: usize = 112;
+const ROW_HEIGHT: usize = 24;
+const HEADER_HEIGHT: usize = 36;
+const CHAR_WIDTH: usize = 7;
+const BOLD_CHAR_WIDTH: usize = 8;
 
-/// The moment in which an event is first told of.
-pub(super) fn row_of(course: &Course, event: &str) -> Option<usize> {
-    course.moments.iter().position(|moment| moment.events.iter().any(|own| own == event))
+const MAX_CAPTION_CHARS: usize = 120;
+/// The most events, or ranges of events, that a caption names.
+const MAX_NAMED: usize = 3;
+
+pub(super) fn first_row_of(course: &Course, event: &str) -> Option<usize> {
+    course.moments.iter().position(|entry| entry.events.iter().any(|id| id == event))
 }
 
-/// The drawing of the events that matter, with what it leaves out.
-pub(super) fn timeline(index: usize, course: &Course) -> Markup {
-    if course.moments.is_empty() {
-        return html! {};
-    }
+pub(super) fn timeline(cell_index: usize, course: &Course) -> Markup {
+    let subject = match course.told.as_slice() {
+        [] => String::from("the run"),
+        [event] => escape_line(event),
+        events => format!("{} events", events.len()),
+    };
+    let row_id = |row: usize| Some(format!("c{cell_index}m{row}"));
     html! {
-        h4 { "Timeline of " (told(course)) }
-        (drawing("Timeline", course, &course.moments, |row| Some(format!("c{index}m{row}"))))
-        p.soft {
-            "Hollow markers are self-reported by a worker; filled ones were observed by the "
-            "runner. Times are seconds since the first entry, on the runner's clock."
-            @if course.untold > 0 { " Not shown: " (counted(course.untold, "more event")) "." }
-        }
-    }
-}
-
-/// What passed the link to the broker around the faults.
-pub(super) fn frames(course: &Course) -> Markup {
-    html! {
-        @if !course.frames.is_empty() {
-            details {
-                summary { "Broker traffic at the proxy around the fault" }
-                (drawing("Broker traffic", course, &course.frames, |_| None))
+        @if !course.moments.is_empty() {
+            h4 { "Timeline of " (subject) }
+            (draw("Timeline", course, &course.moments, row_id))
+            p.soft {
+                "Hollow markers are self-reported by a worker; filled ones were observed by the "
+                "runner. Times are seconds since the first entry, on the runner's clock."
+                @if course.untold > 0 { " Not shown: " (counted(course.untold, "more event")) "." }
             }
         }
     }
 }
 
-/// Moments below each other, each with the id that links to it have.
-fn drawing(
+pub(super) fn broker_traffic(course: &Course) -> Markup {
+    html! {
+        @if !course.frames.is_empty() {
+            details {
+                summary { "Broker traffic at the proxy around the fault" }
+                (draw("Broker traffic", course, &course.frames, |_| None))
+            }
+        }
+    }
+}
+
+/// `row_id` gives the HTML id of a row, for links to it.
+fn draw(
     name: &str,
     course: &Course,
-    moments: &[Moment],
-    id: impl Fn(usize) -> Option<String>,
+    entries: &[Moment],
+    row_id: impl Fn(usize) -> Option<String>,
 ) -> Markup {
-    // Both drawings of a cell count from the same moment.
-    let first = course.moments.first().map_or(0, |moment| moment.at_us);
-    let said: Vec<String> = moments.iter().map(|moment| said(moment, &course.told)).collect();
-    let width_of = |(moment, words): (&Moment, &String)| {
-        words.chars().count() * if moment.kind == MomentKind::End { BOLD } else { CHARACTER }
+    // Both diagrams of a cell have the same time origin.
+    let start_us = course.moments.first().map_or(0, |entry| entry.at_us);
+    let captions: Vec<String> = entries.iter().map(|entry| caption(entry, &course.told)).collect();
+    let caption_width = |(entry, caption): (&Moment, &String)| {
+        let char_width = if entry.kind == MomentKind::End { BOLD_CHAR_WIDTH } else { CHAR_WIDTH };
+        caption.chars().count() * char_width
     };
-    let longest = moments.iter().zip(&said).map(width_of).max().unwrap_or(0);
-    let label = x(course.lanes.len()) - LANE / 3;
-    let (width, height) = (label + longest, HEAD + ROW * moments.len() + 8);
+    let caption_x = column_x(course.lanes.len()) - COLUMN_WIDTH / 3;
+    let width = caption_x + entries.iter().zip(&captions).map(caption_width).max().unwrap_or(0);
+    let height = HEADER_HEIGHT + ROW_HEIGHT * entries.len() + 8;
     html! {
         div.scroll tabindex="0" role="group" aria-label=(name) {
             svg class={ "timeline lanes" (course.lanes.len()) } width=(width) height=(height)
                 viewBox={ "0 0 " (width) " " (height) } {
                 g aria-hidden="true" {
-                    @for (at, lane) in course.lanes.iter().enumerate() {
-                        text.lane x=(x(at)) y="16" { (text::line(lane, 8)) }
-                        path.life d={ "M" (x(at)) " 24V" (height) } {}
+                    @for (column, participant) in course.lanes.iter().enumerate() {
+                        @let x = column_x(column);
+                        text.lane x=(x) y="16" { (text::line(participant, 8)) }
+                        path.life d={ "M" (x) " 24V" (height) } {}
                     }
                 }
                 g role="list" {
-                    @for (row, (moment, said)) in moments.iter().zip(&said).enumerate() {
-                        g role="listitem" id=[id(row)] class=[class(moment.kind)]
-                            transform={ "translate(0 " (HEAD + ROW * row + ROW / 2) ")" } {
-                            text.at x="76" { (clock(moment.at_us.saturating_sub(first))) }
-                            (sign(moment, course.lanes.len()))
-                            text x=(label) { (said) }
+                    @for (row, (entry, caption)) in entries.iter().zip(&captions).enumerate() {
+                        @let y = HEADER_HEIGHT + ROW_HEIGHT * row + ROW_HEIGHT / 2;
+                        g role="listitem" id=[row_id(row)] class=[css_class(entry.kind)]
+                            transform={ "translate(0 " (y) ")" } {
+                            text.at x="76" { (format_time(entry.at_us.saturating_sub(start_us))) }
+                            (marker(entry, course.lanes.len()))
+                            text x=(caption_x) { (caption) }
                         }
                     }
                 }
@@ -97,20 +99,12 @@ fn drawing(
     }
 }
 
-fn told(course: &Course) -> String {
-    match course.told.as_slice() {
-        [] => String::from("the run"),
-        [one] => words(one),
-        several => format!("{} events", several.len()),
-    }
+fn column_x(column: usize) -> usize {
+    FIRST_COLUMN_X + COLUMN_WIDTH * column
 }
 
-fn x(lane: usize) -> usize {
-    FIRST + LANE * lane
-}
-
-/// The most frequent kind has none: a page has thousands of them.
-fn class(kind: MomentKind) -> Option<&'static str> {
+/// The most frequent kind has no class, because a page has thousands of such rows.
+fn css_class(kind: MomentKind) -> Option<&'static str> {
     match kind {
         MomentKind::Claim => None,
         MomentKind::Phase => Some("phase"),
@@ -121,59 +115,60 @@ fn class(kind: MomentKind) -> Option<&'static str> {
     }
 }
 
-/// The events that a moment is about, and what it says.
-fn said(moment: &Moment, told: &[String]) -> String {
-    let said = match moment.events.as_slice() {
-        [] => moment.words.clone(),
-        events => format!("{}: {}", event_list(events, told), moment.words),
+fn caption(entry: &Moment, featured_events: &[String]) -> String {
+    let caption = match entry.events.as_slice() {
+        [] => entry.words.clone(),
+        events => format!("{}: {}", event_list(events, featured_events), entry.words),
     };
-    text::line(&said, WORDS)
+    text::line(&caption, MAX_CAPTION_CHARS)
 }
 
-/// Shortens a list of events. Consecutive ids become a range, and those in `first` lead.
-fn event_list(events: &[String], first: &[String]) -> String {
-    let number = |event: &str| event.strip_prefix("e-")?.parse::<u32>().ok().map(u64::from);
-    let runs = events.chunk_by(|a, b| number(a).is_some_and(|n| number(b) == Some(n + 1)));
-    let mut parts: Vec<&[String]> =
-        runs.flat_map(|run| run.chunks(if run.len() > NAMED { run.len() } else { 1 })).collect();
-    if parts.len() > NAMED {
-        parts.sort_by_key(|part| first.iter().take_while(|event| !part.contains(event)).count());
-        parts.truncate(NAMED);
+/// Shortens a list of events. Many consecutive ids become a range. If the list is still too long,
+/// the `featured` events come first.
+fn event_list(events: &[String], featured: &[String]) -> String {
+    let ordinal = |event: &str| event.strip_prefix("e-")?.parse::<u32>().ok().map(u64::from);
+    let mut parts: Vec<&[String]> = Vec::new();
+    for run in events.chunk_by(|a, b| ordinal(a).is_some_and(|n| ordinal(b) == Some(n + 1))) {
+        if run.len() > MAX_NAMED { parts.push(run) } else { parts.extend(run.chunks(1)) }
     }
-    let named = parts.iter().map(|part| match *part {
+    if parts.len() > MAX_NAMED {
+        parts.sort_by_key(|part| featured.iter().take_while(|event| !part.contains(event)).count());
+        parts.truncate(MAX_NAMED);
+    }
+    let names = parts.iter().map(|part| match *part {
         [from, .., to] => format!("{from} to {to}"),
         single => text::line(&single.concat(), 24),
     });
-    let named = named.collect::<Vec<_>>().join(", ");
+    let list = names.collect::<Vec<_>>().join(", ");
     match events.len() - parts.iter().map(|part| part.len()).sum::<usize>() {
-        0 => named,
-        more => format!("{named} and {more} more"),
+        0 => list,
+        more => format!("{list} and {more} more"),
     }
 }
 
-/// An arrow from who did it to whom, a dot where it concerns one lane, a line where all.
-fn sign(moment: &Moment, lanes: usize) -> Markup {
-    let (from, to) = (moment.lane.map(x), moment.to.map(x));
+/// An arrow between two participants, a dot for one, or a line across all of them.
+fn marker(entry: &Moment, columns: usize) -> Markup {
+    let last_column_x = column_x(columns) - COLUMN_WIDTH;
     html! {
-        @match (from, to) {
-            // Two places that were looked at: nothing went from one to the other.
-            (Some(from), Some(to)) if moment.kind == MomentKind::Seen => {
+        @match (entry.lane.map(column_x), entry.to.map(column_x)) {
+            // The runner read both, but nothing was sent from one to the other.
+            (Some(from), Some(to)) if entry.kind == MomentKind::Seen => {
                 circle cx=(from) r="4" {}
                 circle cx=(to) r="4" {}
             }
             (Some(from), Some(to)) => {
-                path d={ "M" (from) " 0H" (to) (if to > from { "m-6-4l6 4l-6 4" }
-                    else { "m6-4l-6 4l6 4" }) } {}
+                @let arrowhead = if to > from { "m-6-4l6 4l-6 4" } else { "m6-4l-6 4l6 4" };
+                path d={ "M" (from) " 0H" (to) (arrowhead) } {}
                 circle cx=(from) r="4" {}
             }
-            (Some(at), None) | (None, Some(at)) => circle cx=(at) r="5" {},
-            (None, None) => path d={ "M" (FIRST - 12) " 0H" (x(lanes) - LANE + 12) } {},
+            (Some(x), None) | (None, Some(x)) => circle cx=(x) r="5" {},
+            (None, None) => path d={ "M" (FIRST_COLUMN_X - 12) " 0H" (last_column_x + 12) } {},
         }
     }
 }
 
-/// `12.345`
-fn clock(us: u64) -> String {
+/// Seconds, as `12.345`.
+fn format_time(us: u64) -> String {
     format!("{}.{:03}", us / 1_000_000, us % 1_000_000 / 1000)
 }
 

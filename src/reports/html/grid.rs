@@ -1,34 +1,31 @@
-//! The table of a run: scenarios down, clients on servers across, an outcome where they meet.
-//! Verdicts come in; a table of links to the sections of the cells comes out.
-//! It must never leave out a cell: those that share a place stand below each other.
+//! Renders the grid of the HTML report, with a row per scenario and a column per broker and client
+//! version. Each entry links to its cell's section. Cells at the same position are stacked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 
-use super::{badge, words};
+use super::{IndexedCell, badge};
+use crate::reports::text::escape_line;
 use crate::reports::{long_runs, story};
 use crate::verdict::{CellReport, RunReport};
 
-/// `kafka 4.3.1`, then `rdkafka 0.39.0`.
+/// The broker and the client, such as `kafka 4.3.1` and `rdkafka 0.39.0`.
 type Column = (String, String);
+type CellsByScenario<'a> = BTreeMap<&'a str, Vec<IndexedCell<'a>>>;
 
-/// Cells with their places in the report, by scenario.
-type Scenarios<'a> = BTreeMap<&'a str, Vec<(usize, &'a CellReport)>>;
-
-fn column(cell: &CellReport) -> Column {
+fn column_of(cell: &CellReport) -> Column {
     let server = format!("{} {}", cell.broker, cell.server_pin);
     (server, format!("{} {}", cell.client.library, cell.client.version))
 }
 
-/// The whole table.
-pub(super) fn grid(report: &RunReport) -> Markup {
-    let columns: BTreeSet<Column> = report.cells.iter().map(column).collect();
-    let mut servers: BTreeMap<&str, usize> = BTreeMap::new();
+pub(super) fn render(report: &RunReport) -> Markup {
+    let columns: BTreeSet<Column> = report.cells.iter().map(column_of).collect();
+    let mut column_counts: BTreeMap<&str, usize> = BTreeMap::new();
     for (server, _) in &columns {
-        *servers.entry(server).or_default() += 1;
+        *column_counts.entry(server).or_default() += 1;
     }
-    let mut properties: BTreeMap<&str, Scenarios<'_>> = BTreeMap::new();
+    let mut properties: BTreeMap<&str, CellsByScenario<'_>> = BTreeMap::new();
     for (index, cell) in report.cells.iter().enumerate() {
         let scenarios = properties.entry(&cell.property).or_default();
         scenarios.entry(&cell.scenario).or_default().push((index, cell));
@@ -46,16 +43,20 @@ pub(super) fn grid(report: &RunReport) -> Markup {
                     thead {
                         tr {
                             td rowspan="2" {}
-                            @for (server, clients) in &servers {
-                                th scope="colgroup" colspan=(clients) { (words(server)) }
+                            @for (server, count) in &column_counts {
+                                th scope="colgroup" colspan=(count) { (escape_line(server)) }
                             }
                         }
-                        tr { @for (_, client) in &columns { th scope="col" { (words(client)) } } }
+                        tr {
+                            @for (_, client) in &columns {
+                                th scope="col" { (escape_line(client)) }
+                            }
+                        }
                     }
                     @for (property, scenarios) in &properties {
                         tbody {
                             @for (scenario, cells) in scenarios {
-                                (row(property, scenario, cells, &columns))
+                                (scenario_row(property, scenario, cells, &columns))
                             }
                         }
                     }
@@ -70,23 +71,23 @@ pub(super) fn grid(report: &RunReport) -> Markup {
     }
 }
 
-fn row(
+fn scenario_row(
     property: &str,
     scenario: &str,
-    cells: &[(usize, &CellReport)],
+    cells: &[IndexedCell<'_>],
     columns: &BTreeSet<Column>,
 ) -> Markup {
     let name = scenario.strip_prefix(property).and_then(|name| name.strip_prefix('/'));
     html! {
         tr {
             th scope="row" {
-                @if name.is_some() { span.soft { (words(property)) "/" } }
-                (words(name.unwrap_or(scenario)))
+                @if name.is_some() { span.soft { (escape_line(property)) "/" } }
+                (escape_line(name.unwrap_or(scenario)))
             }
-            @for own in columns {
+            @for column in columns {
                 td {
-                    @for (index, cell) in cells.iter().filter(|(_, cell)| column(cell) == *own) {
-                        (place(*index, cell))
+                    @for (index, cell) in cells {
+                        @if column_of(cell) == *column { (grid_entry(*index, cell)) }
                     }
                 }
             }
@@ -94,26 +95,27 @@ fn row(
     }
 }
 
-fn place(index: usize, cell: &CellReport) -> Markup {
-    let special = story::variant(&cell.id);
-    let numbers = [cell.counts.effects, cell.counts.deliveries].map(story::bare);
+fn grid_entry(index: usize, cell: &CellReport) -> Markup {
+    let variant = story::variant(&cell.id);
+    let effects = story::bare(cell.counts.effects);
+    let deliveries = story::bare(cell.counts.deliveries);
     let marks = [
         ("L", "lost", cell.marks.lost.len()),
         ("D", "duplicated", cell.marks.doubled.len()),
         ("R", "reordered", cell.marks.reordered.len()),
     ];
-    let marks = marks.into_iter().filter(|(_, _, events)| *events > 0 && !story::cut_off(cell));
+    let marks = marks.into_iter().filter(|(_, _, count)| *count > 0 && !story::cut_off(cell));
     html! {
         div class={ "place in-" (cell.outcome) } {
             a href={ "#c" (index) } { (badge(cell.outcome, "")) }
-            @if !special.is_empty() { span.special { (words(special)) } }
+            @if !variant.is_empty() { span.special { (escape_line(variant)) } }
             span.numbers {
-                @if cell.counts.deliveries.is_some() { (numbers[0]) "/" (numbers[1]) }
-                @for (sign, word, events) in marks {
-                    @let events = long_runs::listed_count(events);
+                @if cell.counts.deliveries.is_some() { (effects) "/" (deliveries) }
+                @for (initial, kind, count) in marks {
+                    @let count = long_runs::format_event_count(count);
                     " " b.mark {
-                        span aria-hidden="true" { (sign) (events) }
-                        span.unseen { (events) " " (word) }
+                        span aria-hidden="true" { (initial) (count) }
+                        span.unseen { (count) " " (kind) }
                     }
                 }
             }

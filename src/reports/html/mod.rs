@@ -1,6 +1,7 @@
-//! `index.html`: the run for people, one file that needs no network and no JavaScript.
-//! Verdicts and the ends of logs come in; a page comes out, with each cell's story in a section.
-//! It must never show foreign text but through `words`, nor load anything from anywhere.
+//! Renders `index.html`: one self-contained page with a summary, a grid of outcomes and a section
+//! for each cell. It needs neither a network nor JavaScript.
+//!
+//! maud escapes markup. External text also needs `escape_line`, which escapes control characters.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,8 @@ use sha2::{Digest, Sha256};
 
 use super::logs::LogTail;
 use super::story::{self, seconds};
-use super::{Diagnostics, JSON, control_kinds, crash_map, text};
+use super::text::{self, escape_line, escape_short};
+use super::{Diagnostics, JSON, control_kinds, crash_map};
 use crate::checks::FindingResult;
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
@@ -24,23 +26,25 @@ mod plots;
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("page.js");
-/// Cells that are named at the top; the grid has all of them.
-const NAMED: usize = 20;
-/// Bytes for all cells, which keeps the page under 5 MB.
-const CELLS_BYTES: usize = 4_700_000;
-/// Of these, reserved for each cell's place in the grid and its short section.
-const SHORT_BYTES: usize = 1_000;
+/// The most failed and inconclusive cells that are listed at the top. The grid has all of them.
+const MAX_PROBLEMS: usize = 20;
+/// The size limit for all cells together, which keeps the page under 5 MB.
+const MAX_CELLS_BYTES: usize = 4_700_000;
+/// The part of that limit which is reserved for each cell's grid entry and short section.
+const RESERVED_BYTES_PER_CELL: usize = 1_000;
 
-/// Ends of logs by the id of the cell that they help to understand.
+/// Log tails by cell id.
 pub type Logs = BTreeMap<String, Vec<LogTail>>;
 
-/// Renders the whole page.
+/// A cell with its index in the report. The HTML id of its section is `c` and that index.
+type IndexedCell<'a> = (usize, &'a CellReport);
+
 pub fn render(report: &RunReport, logs: &Logs) -> String {
     render_with(report, &Diagnostics { logs: logs.clone(), ..Diagnostics::default() })
 }
 
-pub(super) fn render_with(report: &RunReport, more: &Diagnostics) -> String {
-    let mut cells: Vec<(usize, &CellReport)> = report.cells.iter().enumerate().collect();
+pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> String {
+    let mut cells: Vec<IndexedCell<'_>> = report.cells.iter().enumerate().collect();
     cells.sort_by_key(|(_, cell)| cell.outcome);
     let headline = story::headline(report);
     let page = html! {
@@ -48,24 +52,24 @@ pub(super) fn render_with(report: &RunReport, more: &Diagnostics) -> String {
         html lang="en" {
             head {
                 meta charset="utf-8";
-                meta http-equiv="Content-Security-Policy" content=(policy());
+                meta http-equiv="Content-Security-Policy" content=(content_security_policy());
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
                 title { "ackproof: " (headline) }
                 style { (PreEscaped(STYLE)) }
             }
             body {
-                (head(report, headline))
+                (page_header(report, headline))
                 main {
-                    (wrong(&cells))
-                    (crashes(report))
-                    (grid::grid(report))
+                    (problem_list(&cells))
+                    (crash_points(report))
+                    (grid::render(report))
                     section aria-labelledby="cells" {
                         h2 id="cells" { "Cells by severity" }
-                        (sections(&cells, more))
+                        (cell_sections(&cells, diagnostics))
                     }
-                    (broker_errors(more))
-                    (run(report))
+                    (broker_errors(diagnostics))
+                    (run_details(report))
                 }
                 script { (PreEscaped(SCRIPT)) }
             }
@@ -75,29 +79,28 @@ pub(super) fn render_with(report: &RunReport, more: &Diagnostics) -> String {
 }
 
 /// Full sections for the worst cells, and short ones once the page is full.
-fn sections(cells: &[(usize, &CellReport)], more: &Diagnostics) -> Markup {
-    let mut left = CELLS_BYTES.checked_sub(cells.len() * SHORT_BYTES);
+fn cell_sections(cells: &[IndexedCell<'_>], diagnostics: &Diagnostics) -> Markup {
+    let mut bytes_left = MAX_CELLS_BYTES.checked_sub(cells.len() * RESERVED_BYTES_PER_CELL);
     let sections = cells.iter().map(|&(index, cell)| {
-        let full = cell::section(index, cell, more).into_string();
-        left = left.and_then(|left| left.checked_sub(full.len()));
-        if left.is_some() { full } else { cell::short(index, cell).into_string() }
+        let full = cell::full_section(index, cell, diagnostics).into_string();
+        bytes_left = bytes_left.and_then(|bytes| bytes.checked_sub(full.len()));
+        if bytes_left.is_some() { full } else { cell::short_section(index, cell).into_string() }
     });
     PreEscaped(sections.collect())
 }
 
-fn broker_errors(more: &Diagnostics) -> Markup {
+fn broker_errors(diagnostics: &Diagnostics) -> Markup {
+    let Some(summary) = diagnostics.broker_errors.summary() else { return html! {} };
     html! {
-        @if let Some(summary) = more.errors.summary() {
-            section aria-labelledby="errors" {
-                h2 id="errors" { "Errors in broker logs" }
-                p { (summary) }
-                dl.facts {
-                    @for group in more.errors.shown() {
-                        dt { (group.count) " ×" }
-                        dd {
-                            code { (text::line(&group.example, 300)) } " "
-                            small { "first at " (words(&group.place)) }
-                        }
+        section aria-labelledby="errors" {
+            h2 id="errors" { "Errors in broker logs" }
+            p { (summary) }
+            dl.facts {
+                @for group in diagnostics.broker_errors.top_groups() {
+                    dt { (group.count) " ×" }
+                    dd {
+                        code { (text::line(&group.example, 300)) } " "
+                        small { "first at " (escape_line(&group.location)) }
                     }
                 }
             }
@@ -105,63 +108,62 @@ fn broker_errors(more: &Diagnostics) -> Markup {
     }
 }
 
-/// Foreign text on one line, of which nothing acts.
-fn words(foreign: &str) -> String {
-    text::line(foreign, text::LINE)
-}
-
-/// Nothing is loaded, and no script or style runs but the page's own: whatever a payload says.
-fn policy() -> String {
+/// Forbids loading anything, and allows only the page's own script and style, in case a payload
+/// injects markup.
+fn content_security_policy() -> String {
     let hash = |text: &str| format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text)));
     format!("default-src 'none'; style-src {}; script-src {}", hash(STYLE), hash(SCRIPT))
 }
 
-fn head(report: &RunReport, headline: &str) -> Markup {
-    let (run, sum) = (&report.run, &report.summary);
-    let started = run.started.split(['.', 'Z']).next().unwrap_or_default();
+fn page_header(report: &RunReport, headline: &str) -> Markup {
+    let RunReport { run, summary, .. } = report;
+    let profile = escape_line(&run.profile);
+    let started = run.started.split(['.', 'Z']).next().unwrap_or_default().replace('T', " ");
     let counts = [
-        (Outcome::Fail, sum.fail),
-        (Outcome::Inconclusive, sum.inconclusive),
-        (Outcome::Known, sum.known),
-        (Outcome::Unsupported, sum.unsupported),
-        (Outcome::Pass, sum.pass),
+        (Outcome::Fail, summary.fail),
+        (Outcome::Inconclusive, summary.inconclusive),
+        (Outcome::Known, summary.known),
+        (Outcome::Unsupported, summary.unsupported),
+        (Outcome::Pass, summary.pass),
     ];
     html! {
         header {
             p.brand { "ackproof" }
             h1 { (headline) }
             ul.sum aria-label="Cells by outcome" {
-                @for (outcome, number) in counts.into_iter().filter(|(_, number)| *number > 0) {
-                    li { (badge(outcome, &number.to_string())) }
+                @for (outcome, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+                    li { (badge(outcome, &count.to_string())) }
                 }
                 li {
                     "negative controls caught: " b { (story::controls_of_run(report)) }
                     (control_kinds::breakdown(report))
                 }
             }
-            @if let Some(why) = story::early_end(report) { p.note { "Ended early: " (why) } }
-            @if let Some(what) = story::left_out(report) {
-                p.note { "The profile " (words(&run.profile)) " is partial: " (what) }
+            @if let Some(reason) = story::early_end(report) {
+                p.note { "Ended early: " (reason) }
+            }
+            @if let Some(skipped) = story::left_out(report) {
+                p.note { "The profile " (profile) " is partial: " (skipped) }
             }
             p.soft {
-                "Profile " (words(&run.profile)) ", started " (words(&started.replace('T', " ")))
-                " UTC, took " (minutes(run.duration_ms)) ", seed " (run.seed)
+                "Profile " (profile) ", started " (escape_line(&started))
+                " UTC, took " (format_duration(run.duration_ms)) ", seed " (run.seed)
             }
         }
     }
 }
 
-/// `4 min 12 s`; seconds alone where they say enough.
-fn minutes(ms: u64) -> String {
+/// `4 min 12 s`, or only seconds below two minutes.
+fn format_duration(ms: u64) -> String {
     match ms / 1000 {
         0..120 => seconds(ms),
-        s => format!("{} min {} s", s / 60, s % 60),
+        total_s => format!("{} min {} s", total_s / 60, total_s % 60),
     }
 }
 
-/// An outcome by colour, sign and word; `before` stands in front of the word.
-fn badge(outcome: Outcome, before: &str) -> Markup {
-    let sign = match outcome {
+/// An outcome as a colour, a symbol and a word. A non-empty `count` precedes the word.
+fn badge(outcome: Outcome, count: &str) -> Markup {
+    let symbol = match outcome {
         Outcome::Fail => "✗",
         Outcome::Inconclusive => "?",
         Outcome::Known => "≈",
@@ -170,31 +172,30 @@ fn badge(outcome: Outcome, before: &str) -> Markup {
     };
     html! {
         span class={ "badge " (outcome) } {
-            span aria-hidden="true" { (sign) } " "
-            @if !before.is_empty() { (before) " " }
+            span aria-hidden="true" { (symbol) } " "
+            @if !count.is_empty() { (count) " " }
             (outcome)
         }
     }
 }
 
-/// What somebody wants to know who was woken up: the cells that did not pass, each in a sentence.
-fn wrong(cells: &[(usize, &CellReport)]) -> Markup {
-    let bad = |outcome| matches!(outcome, Outcome::Fail | Outcome::Inconclusive);
-    let wrong: Vec<_> = cells.iter().filter(|(_, cell)| bad(cell.outcome)).collect();
+/// The failed and inconclusive cells, with one sentence each.
+fn problem_list(cells: &[IndexedCell<'_>]) -> Markup {
+    let problems: Vec<_> = cells.iter().filter(|(_, cell)| story::is_problem(cell)).collect();
     html! {
-        @if !wrong.is_empty() {
+        @if !problems.is_empty() {
             section aria-labelledby="wrong" {
                 h2 id="wrong" { "Failed and inconclusive cells" }
                 ul.wrong {
-                    @for (index, cell) in wrong.iter().take(NAMED) {
+                    @for (index, cell) in problems.iter().take(MAX_PROBLEMS) {
                         li {
                             (badge(cell.outcome, "")) " "
-                            a href={ "#c" (index) } { (words(&cell.id)) }
-                            p { (words(&cell.title)) ": " b { (trouble(cell)) } }
+                            a href={ "#c" (index) } { (escape_line(&cell.id)) }
+                            p { (escape_line(&cell.title)) ": " b { (problem_summary(cell)) } }
                         }
                     }
-                    @if wrong.len() > NAMED {
-                        li { "and " (wrong.len() - NAMED) " more, in the table below" }
+                    @if problems.len() > MAX_PROBLEMS {
+                        li { "and " (problems.len() - MAX_PROBLEMS) " more, in the table below" }
                     }
                 }
             }
@@ -202,27 +203,51 @@ fn wrong(cells: &[(usize, &CellReport)]) -> Markup {
     }
 }
 
-/// The map of a sweep, each moment with a way to its cell.
-fn crashes(report: &RunReport) -> Markup {
+/// The lost, duplicated and reordered events, or else the first failed check, or else the reason.
+fn problem_summary(cell: &CellReport) -> String {
+    let marks = &cell.marks;
+    let anomalies: Vec<String> =
+        [("lost", &marks.lost), ("duplicated", &marks.doubled), ("reordered", &marks.reordered)]
+            .into_iter()
+            .filter(|(_, events)| !events.is_empty())
+            .map(|(kind, events)| format!("{kind}: {}", story::events(events)))
+            .collect();
+    let failed: Vec<_> =
+        cell.findings.iter().filter(|finding| finding.result == FindingResult::Violated).collect();
+    let summary = match (cell.outcome, failed.as_slice()) {
+        (Outcome::Fail, _) if !anomalies.is_empty() => anomalies.join("; "),
+        (Outcome::Fail, [only]) => format!("{}: {}", only.check, only.observed),
+        (Outcome::Fail, [first, rest @ ..]) => {
+            let observed = escape_short(&first.observed);
+            let checks = if rest.len() == 1 { "check" } else { "checks" };
+            format!("{}: {observed}, and {} more {checks}", first.check, rest.len())
+        }
+        _ => cell.reason.clone(),
+    };
+    text::line(&summary, 240)
+}
+
+/// The table of a sweep, in which each crash point links to its cell.
+fn crash_points(report: &RunReport) -> Markup {
     let Some(map) = &report.crash_map else { return html! {} };
-    let place = |id: &String| report.cells.iter().position(|cell| cell.id == *id);
+    let cell_index = |id: &String| report.cells.iter().position(|cell| cell.id == *id);
     html! {
         section aria-labelledby="crashes" {
             h2 id="crashes" { "Crash points" }
-            @for said in crash_map::sentences(map) { p { (said) } }
+            @for sentence in crash_map::sentences(map) { p { (sentence) } }
             div.scroll role="group" aria-labelledby="crashes" tabindex="0" {
                 table.grid {
-                    thead { tr { @for head in crash_map::HEADS { th scope="col" { (head) } } } }
+                    thead { tr { @for name in crash_map::HEADS { th scope="col" { (name) } } } }
                     tbody {
-                        @for (row, cells) in map.rows.iter().zip(crash_map::rows(map)) {
+                        @for (row, values) in map.rows.iter().zip(crash_map::rows(map)) {
                             tr {
                                 th scope="row" {
-                                    @match place(&row.cell) {
-                                        Some(index) => a href={ "#c" (index) } { (cells[0]) },
-                                        None => (cells[0]),
+                                    @match cell_index(&row.cell) {
+                                        Some(index) => a href={ "#c" (index) } { (values[0]) },
+                                        None => (values[0]),
                                     }
                                 }
-                                @for cell in &cells[1..] { td { (cell) } }
+                                @for value in &values[1..] { td { (value) } }
                             }
                         }
                     }
@@ -232,62 +257,39 @@ fn crashes(report: &RunReport) -> Markup {
     }
 }
 
-/// What is wrong in a few words: the events of the marks, else what the first check saw, else the
-/// reason.
-fn trouble(cell: &CellReport) -> String {
-    let marks = &cell.marks;
-    let marks =
-        [("lost", &marks.lost), ("duplicated", &marks.doubled), ("reordered", &marks.reordered)];
-    let marks = marks.into_iter().filter(|(_, events)| !events.is_empty());
-    let marks = marks.map(|(word, events)| format!("{word}: {}", story::events(events)));
-    let marks: Vec<String> = marks.collect();
-    let broken = story::broken(cell);
-    let violated: Vec<_> =
-        broken.into_iter().filter(|own| own.result == FindingResult::Violated).collect();
-    let said = match (cell.outcome, violated.as_slice()) {
-        (Outcome::Fail, _) if !marks.is_empty() => marks.join("; "),
-        (Outcome::Fail, [only]) => format!("{}: {}", only.check, only.observed),
-        (Outcome::Fail, [first, others @ ..]) => {
-            let observed = text::line(&first.observed, 120);
-            let checks = if others.len() == 1 { "check" } else { "checks" };
-            format!("{}: {observed}, and {} more {checks}", first.check, others.len())
-        }
-        _ => cell.reason.clone(),
-    };
-    text::line(&said, 240)
-}
-
-fn run(report: &RunReport) -> Markup {
+fn run_details(report: &RunReport) -> Markup {
     let run = &report.run;
     html! {
         section aria-labelledby="run" {
             h2 id="run" { "Run details" }
             dl.facts {
-                dt { "root hash" } dd { code { (words(&run.root_hash)) } }
-                dt { "suite hash" } dd { code { (words(&run.suite_hash)) } }
-                dt { "run" } dd { (words(&run.id)) " by ackproof " (words(&run.ackproof)) }
-                dt { "command" } dd { code { (words(&shell_line(&run.command))) } }
+                dt { "root hash" } dd { code { (escape_line(&run.root_hash)) } }
+                dt { "suite hash" } dd { code { (escape_line(&run.suite_hash)) } }
+                dt { "run" }
+                dd { (escape_line(&run.id)) " by ackproof " (escape_line(&run.ackproof)) }
+                dt { "command" } dd { code { (escape_line(&shell_line(&run.command))) } }
                 dt { "host" }
                 dd {
-                    (words(&run.host.os)) ", kernel " (words(&run.host.kernel)) ", "
+                    (escape_line(&run.host.os)) ", kernel " (escape_line(&run.host.kernel)) ", "
                     (run.host.cpus) " CPUs, " (run.host.memory_mb) " MB, "
-                    (words(&run.host.engine))
+                    (escape_line(&run.host.engine))
                 }
                 @for server in &run.servers {
-                    dt { (server.kind) " " (words(&server.pin)) }
+                    dt { (server.kind) " " (escape_line(&server.pin)) }
                     dd {
-                        (words(&server.image)) " (" (words(&server.source)) "), ready after "
-                        (seconds(server.boot_ms)) " " code { (words(&server.digest)) }
+                        (escape_line(&server.image)) " (" (escape_line(&server.source))
+                        "), ready after " (seconds(server.boot_ms)) " "
+                        code { (escape_line(&server.digest)) }
                     }
                 }
                 @for worker in &run.workers {
-                    dt { "worker " (words(&worker.name)) }
+                    dt { "worker " (escape_line(&worker.name)) }
                     dd { "ready after " (seconds(worker.build_ms)) }
                 }
             }
             p {
                 "To check these verdicts against the evidence in this directory, run "
-                code { "ackproof verify " (JSON) " --expect " (words(&run.root_hash)) }
+                code { "ackproof verify " (JSON) " --expect " (escape_line(&run.root_hash)) }
                 "."
             }
         }

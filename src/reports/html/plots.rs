@@ -1,11 +1,11 @@
-//! Plots of a long unit as inline SVG, with its faults shaded.
+//! Plots a long unit's throughput, backlog and latency as inline SVG, with its faults shaded.
 
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 
-use super::words;
-use crate::reports::long_runs::{self, clock};
+use crate::reports::long_runs::{self, format_clock};
+use crate::reports::text::escape_line;
 use crate::verdict::CellReport;
 use crate::verdict::series::{Series, Values};
 
@@ -14,18 +14,18 @@ const TOP: f64 = 10.0;
 const WIDTH: f64 = 900.0;
 const HEIGHT: f64 = 110.0;
 /// With more faults than this, neighbouring ones share a band.
-const BANDS: usize = 200;
+const MAX_SEPARATE_BANDS: usize = 200;
 
 /// The shading of one or more faults.
-struct Band {
+struct FaultBand {
     from: f64,
     to: f64,
     title: String,
-    others: u32,
+    merged_faults: u32,
 }
 
-pub(super) fn plots(cell: &CellReport, series: &Series) -> Markup {
-    let bands = bands(cell, series);
+pub(super) fn render(cell: &CellReport, series: &Series) -> Markup {
+    let bands = fault_bands(cell, series);
     let span_s = series.interval_s * series.backlog.len() as u64;
     let rates = [("effects", &series.effects_per_s), ("published", &series.published_per_s)];
     let latencies = [("median", &series.median_ms), ("maximum", &series.max_ms)];
@@ -41,38 +41,44 @@ pub(super) fn plots(cell: &CellReport, series: &Series) -> Markup {
                 " The publish rate and latency use 1 in " (series.stride) " events."
             }
         }
-        @if let Some(text) = long_runs::recovery(series) { p { b { "Recovery: " } (words(&text)) } }
+        @if let Some(times) = long_runs::recovery_summary(series) {
+            p { b { "Recovery: " } (escape_line(&times)) }
+        }
     }
 }
 
-fn bands(cell: &CellReport, series: &Series) -> Vec<Band> {
+fn fault_bands(cell: &CellReport, series: &Series) -> Vec<FaultBand> {
     let span_us = series.interval_s as f64 * series.backlog.len() as f64 * 1e6;
     let x = |at_us: u64| {
         (LEFT + WIDTH * (at_us.saturating_sub(series.start_us) as f64 / span_us).min(1.0)).round()
     };
     let confirmed = cell.faults.iter().filter(|fault| fault.landed);
     let kinds: BTreeMap<_, _> = confirmed.map(|fault| (&fault.id, &fault.kind)).collect();
-    let mut bands: Vec<Band> = Vec::new();
+    let mut bands: Vec<FaultBand> = Vec::new();
     for window in &series.faults {
         let Some(kind) = kinds.get(&window.fault) else { continue };
         let from = x(window.from_us);
         let to = x(window.to_us).max(from + 2.0);
-        match bands.last_mut().filter(|last| kinds.len() > BANDS && from <= last.to) {
-            Some(last) => (last.to, last.others) = (last.to.max(to), last.others + 1),
-            None => {
-                let title = words(&format!("{kind} ({})", window.fault));
-                bands.push(Band { from, to, title, others: 0 });
+        match bands.last_mut() {
+            Some(last) if kinds.len() > MAX_SEPARATE_BANDS && from <= last.to => {
+                last.to = last.to.max(to);
+                last.merged_faults += 1;
+            }
+            _ => {
+                let title = escape_line(&format!("{kind} ({})", window.fault));
+                bands.push(FaultBand { from, to, title, merged_faults: 0 });
             }
         }
     }
     bands
 }
 
-fn plot(title: &str, lines: &[(&str, &Values)], bands: &[Band], span_s: u64) -> Markup {
+fn plot(title: &str, lines: &[(&str, &Values)], bands: &[FaultBand], span_s: u64) -> Markup {
     let Some(peak) = lines.iter().flat_map(|(_, values)| values.iter().flatten()).max() else {
         return html! {};
     };
-    let (step, tick_s) = (round_step(peak.div_ceil(4)), time_step(span_s));
+    let step = round_step(peak.div_ceil(4));
+    let tick_s = time_step(span_s);
     let top = peak.div_ceil(step).max(1).saturating_mul(step);
     html! {
         figure.plot {
@@ -87,20 +93,21 @@ fn plot(title: &str, lines: &[(&str, &Values)], bands: &[Band], span_s: u64) -> 
                     @for band in bands {
                         rect x=(band.from) y=(TOP) width=(band.to - band.from) height=(HEIGHT) {
                             title {
-                                (band.title) @if band.others > 0 { " and " (band.others) " more" }
+                                (band.title)
+                                @if band.merged_faults > 0 { " and " (band.merged_faults) " more" }
                             }
                         }
                     }
                     @for value in (0..=top / step).map(|nth| nth * step) {
-                        path.rule d={ "M" (LEFT) " " (y(value, top)) "h" (WIDTH) } {}
-                        text.value x=(LEFT - 8.0) y=(y(value, top) + 4.0) { (value) }
+                        path.rule d={ "M" (LEFT) " " (value_y(value, top)) "h" (WIDTH) } {}
+                        text.value x=(LEFT - 8.0) y=(value_y(value, top) + 4.0) { (value) }
                     }
                     @for second in (0..=span_s / tick_s).map(|nth| nth * tick_s) {
-                        @let at = (LEFT + WIDTH * second as f64 / span_s as f64).round();
-                        text x=(at) y="138" { (clock(second)) }
+                        @let x = (LEFT + WIDTH * second as f64 / span_s as f64).round();
+                        text x=(x) y="138" { (format_clock(second)) }
                     }
                     @for (index, (_, values)) in lines.iter().enumerate().rev() {
-                        path class={ "line" (index) } d=(line(values, top)) {}
+                        path class={ "line" (index) } d=(svg_path(values, top)) {}
                     }
                 }
             }
@@ -108,14 +115,14 @@ fn plot(title: &str, lines: &[(&str, &Values)], bands: &[Band], span_s: u64) -> 
     }
 }
 
-fn y(value: u64, top: u64) -> f64 {
+fn value_y(value: u64, top: u64) -> f64 {
     (TOP + HEIGHT * (1.0 - value as f64 / top as f64)).round()
 }
 
-fn line(values: &[Option<u64>], top: u64) -> String {
+fn svg_path(values: &[Option<u64>], top: u64) -> String {
     let points = values.iter().enumerate().filter_map(|(index, value)| {
         let x = (LEFT + WIDTH * (index as f64 + 0.5) / values.len() as f64).round();
-        let y = y((*value)?, top);
+        let y = value_y((*value)?, top);
         // A single empty interval is sampling jitter. `h1` keeps an isolated point visible.
         let continues = values[index.saturating_sub(2)..index].iter().any(Option::is_some);
         Some(if continues { format!("L{x} {y}") } else { format!("M{x} {y}h1") })
@@ -123,12 +130,13 @@ fn line(values: &[Option<u64>], top: u64) -> String {
     points.collect()
 }
 
-/// The first of 1, 2, 5, 10, 20 and so on that is at least `least`.
-fn round_step(least: u64) -> u64 {
+/// The first of 1, 2, 5, 10, 20 and so on that is at least `minimum`.
+fn round_step(minimum: u64) -> u64 {
     let mut steps = (0..19).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
-    steps.find(|step| *step >= least).unwrap_or(least)
+    steps.find(|step| *step >= minimum).unwrap_or(minimum)
 }
 
+/// The interval between ticks on the time axis, for at most ten intervals.
 fn time_step(span_s: u64) -> u64 {
     let mut steps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800].into_iter();
     steps.find(|step| step * 10 >= span_s).unwrap_or(span_s.div_ceil(36_000) * 3600)
@@ -141,8 +149,8 @@ mod tests {
     #[test]
     fn a_line_breaks_where_nothing_was_measured() {
         let values = [Some(0), Some(10), None, None, Some(5)];
-        assert_eq!(line(&values, 10), "M154 120h1L334 10M874 65h1");
-        assert_eq!(line(&[Some(0), None, Some(10)], 10), "M214 120h1L814 10");
+        assert_eq!(svg_path(&values, 10), "M154 120h1L334 10M874 65h1");
+        assert_eq!(svg_path(&[Some(0), None, Some(10)], 10), "M214 120h1L814 10");
     }
 
     #[test]

@@ -6,7 +6,6 @@ use std::str::FromStr;
 
 use crate::verdict::CellReport;
 
-/// How test cases are named.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Names {
     /// The cell id.
@@ -29,53 +28,53 @@ impl FromStr for Names {
 
 impl Names {
     /// One unique name for each cell, in the same order.
-    pub(super) fn of(self, cells: &[&CellReport]) -> Vec<String> {
+    pub(super) fn test_names(self, cells: &[&CellReport]) -> Vec<String> {
         match self {
             Self::Versioned => cells.iter().map(|cell| cell.id.clone()).collect(),
-            Self::Stable => stable(cells),
+            Self::Stable => stable_names(cells),
         }
     }
 }
 
 /// Cells that differ only in versions are numbered from the newest. Their order in the report
 /// would not do: after a merge it depends on the shards, which change with the pins.
-fn stable(cells: &[&CellReport]) -> Vec<String> {
+fn stable_names(cells: &[&CellReport]) -> Vec<String> {
     let mut order: Vec<usize> = (0..cells.len()).collect();
     order.sort_by_cached_key(|&index| {
         let cell = cells[index];
         let pins = [&cell.server_pin, &cell.database_pin, &cell.client.version, &cell.id];
-        (Reverse(pins.map(String::as_str).map(numbers)), cell.id.clone())
+        (Reverse(pins.map(String::as_str).map(version_numbers)), cell.id.clone())
     });
     let mut names = vec![String::new(); cells.len()];
-    let mut seen: BTreeMap<String, usize> = BTreeMap::new();
+    let mut counts_by_name: BTreeMap<String, usize> = BTreeMap::new();
     for index in order {
         let name = without_versions(&cells[index].id);
-        let count = seen.entry(name.clone()).or_default();
+        let count = counts_by_name.entry(name.clone()).or_default();
         *count += 1;
         names[index] = if *count == 1 { name } else { format!("{name} ({count})") };
     }
     names
 }
 
-fn numbers(text: &str) -> Vec<u64> {
+fn version_numbers(text: &str) -> Vec<u64> {
     text.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
 }
 
 /// A cell id is `scenario@name-version[+name-version]...[~control][#repetition]`.
 fn without_versions(id: &str) -> String {
     let Some((scenario, rest)) = id.split_once('@') else { return id.to_owned() };
-    let (place, tail) = rest.split_at(rest.find(['~', '#']).unwrap_or(rest.len()));
+    let (pins, variant) = rest.split_at(rest.find(['~', '#']).unwrap_or(rest.len()));
     // An id names the database only while two sets have the same broker version.
-    let parts: Vec<String> =
-        place.split('+').map(component).filter(|name| name != "postgres").collect();
-    format!("{scenario}@{}{tail}", parts.join("+"))
+    let names: Vec<String> =
+        pins.split('+').map(pin_name).filter(|name| name != "postgres").collect();
+    format!("{scenario}@{}{variant}", names.join("+"))
 }
 
 /// `kafka` for `kafka-4.3.1`, and `kafka-upgrade` for `kafka-4.1.2-to-4.3.1`.
-fn component(pinned: &str) -> String {
-    let starts_version = |at: &usize| pinned[at + 1..].starts_with(|c: char| c.is_ascii_digit());
-    let end = pinned.match_indices('-').map(|(at, _)| at).find(starts_version);
-    let (name, version) = pinned.split_at(end.unwrap_or(pinned.len()));
+fn pin_name(pin: &str) -> String {
+    let precedes_digit = |dash: &usize| pin[dash + 1..].starts_with(|c: char| c.is_ascii_digit());
+    let name_end = pin.match_indices('-').map(|(index, _)| index).find(precedes_digit);
+    let (name, version) = pin.split_at(name_end.unwrap_or(pin.len()));
     if version.contains("-to-") { format!("{name}-upgrade") } else { name.to_owned() }
 }
 
@@ -101,7 +100,7 @@ mod tests {
     fn names(pins: &[&str]) -> Vec<String> {
         let report = report(pins);
         let cells: Vec<&CellReport> = report.cells.iter().collect();
-        Names::Stable.of(&cells)
+        Names::Stable.test_names(&cells)
     }
 
     #[test]
@@ -120,7 +119,8 @@ mod tests {
 
     #[test]
     fn names_are_unique_and_survive_new_pins_and_reordering() {
-        let (newer, older) = ("a/b@kafka+rdkafka", "a/b@kafka+rdkafka (2)");
+        let newer = "a/b@kafka+rdkafka";
+        let older = "a/b@kafka+rdkafka (2)";
         assert_eq!(names(&["4.3.1", "4.1.2"]), [newer, older]);
         assert_eq!(names(&["4.9.0", "4.10.0"]), [older, newer]);
     }
