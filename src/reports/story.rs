@@ -7,7 +7,7 @@ use super::text::{self, escape_line, escape_short};
 use super::{control_kinds, long_runs};
 use crate::checks::{Finding, FindingResult};
 use crate::names::settings::SettingNames;
-use crate::names::{Cause, Outcome};
+use crate::names::{Cause, Grade, Outcome};
 use crate::verdict::{
     Ages, CellReport, Counts, ExpectationReport, FaultReport, Graded, KnownReport, KnownStatus,
     RunReport,
@@ -113,7 +113,12 @@ pub fn nothing_decided(report: &RunReport) -> bool {
     report.summary.cells == report.summary.unsupported
 }
 
-/// `10 (ledger)`, or `not observed`.
+/// The name of an evidence source for people. Pulsar users would take `ledger` for BookKeeper's.
+pub(super) fn source_label(grade: Grade) -> String {
+    if grade == Grade::Ledger { String::from("database") } else { grade.to_string() }
+}
+
+/// `10 (ledger)`, or `not observed`. Programs read this value, so the source has its JSON name.
 pub fn graded(count: Option<Graded>) -> String {
     match count {
         Some(Graded { value, grade }) => format!("{value} ({grade})"),
@@ -367,7 +372,7 @@ pub fn finding_lines(finding: &Finding) -> [String; 4] {
     let check = escape_short(&finding.check);
     let result = result_label(finding.result);
     let examined = finding.examined;
-    let source = finding.grade;
+    let source = source_label(finding.grade);
     let event_count = long_runs::format_event_count(finding.events.len());
     [
         format!("{check} {result} (items checked: {examined}, evidence source: `{source}`)"),

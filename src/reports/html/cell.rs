@@ -9,7 +9,7 @@ use super::{badge, diagram, plots};
 use crate::checks::{Finding, FindingResult, counted};
 use crate::names::Outcome;
 use crate::reports::logs::LogTail;
-use crate::reports::story::{self, seconds};
+use crate::reports::story::{self, seconds, source_label};
 use crate::reports::text::{self, escape_line};
 use crate::reports::{Diagnostics, control_kinds, long_runs};
 use crate::verdict::{CellReport, Graded};
@@ -104,7 +104,7 @@ fn finding_card(index: usize, cell: &CellReport, finding: &Finding) -> Markup {
                 dd {
                     (event_links(index, cell, &finding.events)) " "
                     span.soft { "of " (finding.examined) " checked, evidence source: "
-                        code { (finding.grade) } }
+                        code { (source_label(finding.grade)) } }
                 }
             }
         }
@@ -157,7 +157,7 @@ fn final_states(cell: &CellReport) -> Markup {
         html! {
             span class=(if state == "lost" { "part lost" } else { "part" }) {
                 b { (count.value) } " " (escape_line(state)) " "
-                small { code { (count.grade) } }
+                small { code { (source_label(count.grade)) } }
             }
         }
     };
@@ -222,7 +222,7 @@ fn passed_checks(cell: &CellReport) -> Markup {
                                 td { (escape_line(&finding.expected)) }
                                 td { (text::line(&finding.observed, 300)) }
                                 td { (finding.examined) }
-                                td { code { (finding.grade) } }
+                                td { code { (source_label(finding.grade)) } }
                             }
                         }
                     }
@@ -264,7 +264,7 @@ fn metrics(cell: &CellReport) -> Markup {
                     @for (name, count) in counts {
                         @if let Some(count) = count {
                             dt { (label(name)) }
-                            dd { (count.value) " " code { (count.grade) } }
+                            dd { (count.value) " " code { (source_label(count.grade)) } }
                         }
                     }
                     @for (name, ms) in story::ages(&cell.ages) {
