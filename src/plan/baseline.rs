@@ -1,9 +1,9 @@
-//! The baseline: the same server and client without any fault, so that a failure is the fault's.
-//! A broker comes in; a small scenario comes out, the same for every plan.
-//! It must never have a fault, nor a setting that the stories do not share.
+//! Defines the baseline: a small fault-free scenario that shows whether a server and a client
+//! work at all, so that a failure in another scenario can be attributed to its fault.
 
 use std::collections::BTreeMap;
 
+use super::unit::FixedParts;
 use crate::checks::conserved::ConservedSpec;
 use crate::checks::drained::DrainedSpec;
 use crate::checks::effects::EffectsSpec;
@@ -18,8 +18,8 @@ use crate::suite::model::{
 const EVENTS: u32 = 10;
 const DESTINATION: &str = "baseline";
 
-/// A story without any fault; it says whether this server and this client work at all.
-pub(super) fn story(place: &Topology) -> Story {
+/// Copies only the server settings from a scenario, so that scenarios can share their baseline.
+pub(super) fn scenario(scenario_topology: &Topology) -> Story {
     let destination =
         Destination { subscription: SubscriptionType::Shared, group: BTreeMap::new() };
     let topology = Topology {
@@ -27,9 +27,9 @@ pub(super) fn story(place: &Topology) -> Story {
         partitions: 1,
         destinations: BTreeMap::from([(DESTINATION.to_owned(), destination)]),
         dead_letter: None,
-        nodes: place.nodes,
-        server: place.server.clone(),
-        database: place.database.clone(),
+        nodes: scenario_topology.nodes,
+        server: scenario_topology.server.clone(),
+        database: scenario_topology.database.clone(),
         settings: BTreeMap::new(),
     };
     let consumer = WorkerSpec {
@@ -71,29 +71,25 @@ fn worker(role: Role) -> WorkerSpec {
     }
 }
 
-pub(super) fn workload() -> Workload {
-    Workload {
-        amounts: Vec::new(),
-        events: EVENTS,
-        keys: 3,
-        payload_bytes: 128,
-        poison: Vec::new(),
-        marked: Vec::new(),
-        bytes: Vec::new(),
-        again: Vec::new(),
-        attributes: Vec::new(),
+pub(super) fn fixed_parts() -> FixedParts {
+    FixedParts {
+        workload: Workload {
+            amounts: Vec::new(),
+            events: EVENTS,
+            keys: 3,
+            payload_bytes: 128,
+            poison: Vec::new(),
+            marked: Vec::new(),
+            bytes: Vec::new(),
+            again: Vec::new(),
+            attributes: Vec::new(),
+        },
+        phases: vec![Phase {
+            name: "flow".to_owned(),
+            start: vec!["consumer".to_owned(), "producer".to_owned()],
+            until: Until::Drained,
+            stop: Vec::new(),
+        }],
+        limits: Limits { deadline_s: 60, deliveries: u64::from(EVENTS) * 4 },
     }
-}
-
-pub(super) fn phases() -> Vec<Phase> {
-    vec![Phase {
-        name: "flow".to_owned(),
-        start: vec!["consumer".to_owned(), "producer".to_owned()],
-        until: Until::Drained,
-        stop: Vec::new(),
-    }]
-}
-
-pub(super) fn limits() -> Limits {
-    Limits { deadline_s: 60, deliveries: u64::from(EVENTS) * 4 }
 }

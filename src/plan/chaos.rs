@@ -16,6 +16,8 @@ const CONTROL_EVENTS: u32 = 20;
 /// Up to this size, a `state` control is cheaper than a small one with two references of its own.
 const STATE_CONTROL_EVENTS: u32 = 1000;
 
+type UnitsById<'a> = BTreeMap<&'a str, &'a Unit>;
+
 impl Unit {
     pub(crate) fn chaos(&self) -> Option<&ChaosSpec> {
         ChaosSpec::of(&self.faults)
@@ -23,17 +25,18 @@ impl Unit {
 }
 
 /// Fills in the steps, so that a saved plan does not depend on the generator.
-pub(super) fn schedule(story: &mut Story, broker: BrokerKind, events: u32) {
-    for fault in &mut story.faults {
+pub(super) fn generate_schedules(variant: &mut Story, broker: BrokerKind, events: u32) {
+    for fault in &mut variant.faults {
         if let FaultSpec::Chaos(spec) = fault
-            && let Some(consumer) = story.workers.get(&spec.worker)
+            && let Some(consumer) = variant.workers.get(&spec.worker)
         {
-            spec.steps = spec.schedule(Setting::of(broker, &story.topology, consumer), events);
+            spec.steps = spec.schedule(Setting::of(broker, &variant.topology, consumer), events);
         }
     }
 }
 
-pub(super) fn attach(mut plan: Plan) -> Plan {
+/// Moves chaos units to the shared broker, and replaces their controls with small ones.
+pub(super) fn adapt_units(mut plan: Plan) -> Plan {
     if plan.units.iter().all(|unit| unit.chaos().is_none()) {
         return plan;
     }
@@ -43,58 +46,79 @@ pub(super) fn attach(mut plan: Plan) -> Plan {
             unit.lease = LeaseKind::Shared;
         }
     }
-    let units: BTreeMap<&str, &Unit> = plan.units.iter().map(|own| (&*own.id, own)).collect();
-    let mut added = BTreeMap::new();
-    let mut add = |mut unit: Unit, suffix: &str| {
-        let hash = sha256_of(json!(unit).to_string().as_bytes());
-        unit.id = format!("small-{}@{}-{}{suffix}", &hash[..12], unit.broker, unit.server.pin);
-        added.entry(unit.id.clone()).or_insert(unit).id.clone()
-    };
+    let units: UnitsById<'_> = plan.units.iter().map(|unit| (unit.id.as_str(), unit)).collect();
+    let mut small_units = BTreeMap::new();
     for cell in &mut plan.cells {
-        if units.get(&*cell.subject).is_none_or(|unit| unit.chaos().is_none()) {
+        if units.get(cell.subject.as_str()).is_none_or(|unit| unit.chaos().is_none()) {
             continue;
         }
-        let controls = cell.controls.iter_mut().map(|own| (&mut own.unit, Some(&own.caught_by)));
-        // With `--only-controls`, the subject is a control.
-        for (id, caught_by) in controls.chain([(&mut cell.subject, None)]) {
-            let Some(full) = units.get(id.as_str()) else { continue };
-            let UnitKind::Control(name) = &full.kind else { continue };
-            let mut unit = small(full);
-            unit.checks.retain(|check| caught_by.is_none_or(|own| *own == check.name()));
-            if let Some(state) = unit.state() {
-                if full.chaos().is_none() && full.workload.events <= STATE_CONTROL_EVENTS {
-                    continue;
-                }
-                let mut references = Vec::new();
-                for reference in state.references.iter().filter_map(|id| units.get(id.as_str())) {
-                    let mut own = Unit { seed: reference.seed, ..small(reference) };
-                    own.change_state(|spec| spec.references.clone_from(&references));
-                    references.push(add(own, ""));
-                }
-                unit.change_state(|spec| spec.references.clone_from(&references));
-            }
-            *id = add(unit, &format!("~{name}"));
+        for control in &mut cell.controls {
+            let caught_by = Some(control.caught_by.as_str());
+            replace_control(&mut control.unit, caught_by, &units, &mut small_units);
         }
+        // With `--only-controls`, the subject is a control.
+        replace_control(&mut cell.subject, None, &units, &mut small_units);
     }
-    plan.units.splice(..0, added.into_values());
-    let cells = plan.cells.iter().map(|cell| cell.id.clone()).collect();
-    plan.only(&cells)
+    plan.units.splice(..0, small_units.into_values());
+    plan.without_unused_units()
+}
+
+/// If `unit_id` names a control, adds a small version of it and points `unit_id` there.
+fn replace_control(
+    unit_id: &mut String,
+    caught_by: Option<&str>,
+    units: &UnitsById<'_>,
+    small_units: &mut BTreeMap<String, Unit>,
+) {
+    let Some(full) = units.get(unit_id.as_str()) else { return };
+    let UnitKind::Control(control_id) = &full.kind else { return };
+    let mut control = small_version(full);
+    control.checks.retain(|check| caught_by.is_none_or(|name| name == check.name()));
+    if let Some(state) = control.state() {
+        if full.chaos().is_none() && full.workload.events <= STATE_CONTROL_EVENTS {
+            return;
+        }
+        let mut reference_ids = Vec::new();
+        for full_reference in state.references.iter().filter_map(|id| units.get(id.as_str())) {
+            let mut reference = Unit { seed: full_reference.seed, ..small_version(full_reference) };
+            reference.change_state(|spec| spec.references.clone_from(&reference_ids));
+            reference_ids.push(add_small_unit(small_units, reference, ""));
+        }
+        control.change_state(|spec| spec.references.clone_from(&reference_ids));
+    }
+    *unit_id = add_small_unit(small_units, control, &format!("~{control_id}"));
+}
+
+/// Returns the unit's id, which is a hash of its content, so that cells share equal units.
+fn add_small_unit(
+    small_units: &mut BTreeMap<String, Unit>,
+    mut unit: Unit,
+    suffix: &str,
+) -> String {
+    let hash = sha256_of(json!(unit).to_string().as_bytes());
+    unit.id = format!("small-{}@{}-{}{suffix}", &hash[..12], unit.broker, unit.server.pin);
+    small_units.entry(unit.id.clone()).or_insert(unit).id.clone()
 }
 
 /// The unit without its schedule, on a few events, and without anything that names its cell.
-fn small(full: &Unit) -> Unit {
+fn small_version(full: &Unit) -> Unit {
     let mut unit = Unit { id: String::new(), seed: 1, waits: Vec::new(), ..full.clone() };
     unit.faults.retain(|fault| !matches!(fault, FaultSpec::Chaos(_)));
     unit.scope.faults.clone_from(&unit.faults);
     unit.database_lease = LeaseKind::Shared;
-    (unit.limits.deadline_s, unit.limits.deliveries, unit.scope.delivery_cap) = (120, 2000, 2000);
-    let (workload, events) = (&mut unit.workload, full.workload.events.min(CONTROL_EVENTS));
-    (workload.events, workload.keys) = (events, workload.keys.min(events));
-    workload.poison.retain(|event| *event <= events);
-    workload.marked.retain(|event| *event <= events);
-    workload.bytes.retain(|own| own.event <= events);
-    workload.again.retain(|own| own.event <= events);
+    unit.limits.deadline_s = 120;
+    unit.limits.deliveries = 2000;
+    unit.scope.delivery_cap = unit.limits.deliveries;
+
+    let events = full.workload.events.min(CONTROL_EVENTS);
+    unit.workload.events = events;
+    unit.workload.keys = full.workload.keys.min(events);
+    unit.workload.poison.retain(|event| *event <= events);
+    unit.workload.marked.retain(|event| *event <= events);
+    unit.workload.bytes.retain(|payload| payload.event <= events);
+    unit.workload.again.retain(|duplicate| duplicate.event <= events);
     unit.change_state(|spec| spec.withheld = spec.withheld.map(|event| event.min(events)));
+
     for worker in unit.workers.values_mut() {
         let has_database = worker.pattern.as_deref() != Some(WITHOUT_DATABASE);
         for options in worker.options.values_mut() {
@@ -106,7 +130,8 @@ fn small(full: &Unit) -> Unit {
         }
         // A second process would only add a rebalance, and the pattern refuses a provider.
         if !has_database {
-            (worker.count, unit.topology.provider) = (1, None);
+            worker.count = 1;
+            unit.topology.provider = None;
         }
     }
     unit

@@ -1,11 +1,10 @@
-//! Which versions of client libraries a plan is for: sets of pins files, and `--pin`.
-//! Loaded files, names and the workers at hand come in; a choice, or located problems, comes out.
-//! It must never choose a version in silence that no worker can be built with.
+//! Chooses the client libraries and versions of a plan, from the client sets in pins files and from
+//! `--pin`. A version that no worker can be built with is an error.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::request::Request;
-use super::unit::Place;
+use super::unit::UnitTarget;
 use super::{ClientPin, OtherClient};
 use crate::names::{BrokerKind, Role};
 use crate::suite::Loaded;
@@ -16,188 +15,210 @@ use crate::suite::problem::{Problem, Words, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::source::Route;
 
-/// Who takes part in a cell.
+/// A client library in one version, with the worker that provides it.
 #[derive(Clone, Copy)]
-pub(super) struct Cast<'r> {
+pub(super) struct WorkerClient<'r> {
     pub(super) manifest: &'r Manifest,
     pub(super) client: &'r ClientManifest,
-    /// The version before, where some workers have that.
-    pub(super) earlier: Option<(&'r Manifest, &'r ClientManifest)>,
 }
 
-impl Cast<'_> {
-    /// Both versions, where there are two.
-    pub(super) fn clients(&self) -> impl Iterator<Item = &ClientManifest> {
-        std::iter::once(self.client).chain(self.earlier.map(|(_, client)| client))
+impl WorkerClient<'_> {
+    pub(super) fn to_other_client(self) -> OtherClient {
+        let client = ClientPin::from_manifest(self.client);
+        OtherClient { client, manifest: self.manifest.name.clone() }
+    }
+}
+
+impl ClientPin {
+    pub(super) fn from_manifest(client: &ClientManifest) -> Self {
+        Self { library: client.library.clone(), version: client.version.clone() }
+    }
+}
+
+/// The client under test in a cell.
+#[derive(Clone, Copy)]
+pub(super) struct CellClient<'r> {
+    pub(super) current: WorkerClient<'r>,
+    /// The older version, which workers with `client: old` use.
+    pub(super) old: Option<WorkerClient<'r>>,
+}
+
+impl CellClient<'_> {
+    pub(super) fn versions(&self) -> impl Iterator<Item = &ClientManifest> {
+        std::iter::once(self.current.client).chain(self.old.map(|old| old.client))
     }
 
     /// The first option that a worker is given and that its client version does not have.
-    pub(super) fn lacks_option(
+    pub(super) fn missing_option(
         &self,
-        story: &Story,
-        place: &Place,
+        variant: &Story,
+        target: &UnitTarget,
         request: &Request,
     ) -> Option<Lack> {
-        let producer = place.producer.as_ref().and_then(|other| {
-            let mut manifests = request.manifests.iter().chain(&request.publisher);
-            manifests.find(|own| own.name == other.manifest)?.clients.get(&place.broker)
+        let producer = target.producer.as_ref().and_then(|producer| {
+            let manifest =
+                request.all_manifests().find(|worker| worker.name == producer.manifest)?;
+            manifest.clients.get(&target.broker)
         });
-        story.workers.values().find_map(|spec| {
-            let publisher = producer.filter(|_| spec.role.publishes());
-            spec.options.get(&place.broker)?.keys().find_map(|option| match publisher {
+        variant.workers.values().find_map(|worker| {
+            let publisher = producer.filter(|_| worker.role.publishes());
+            worker.options.get(&target.broker)?.keys().find_map(|option| match publisher {
                 Some(client) => client.lacks_option(option),
-                None => self.clients().find_map(|client| client.lacks_option(option)),
+                None => self.versions().find_map(|client| client.lacks_option(option)),
             })
         })
     }
-
-    /// What workers with the version before are.
-    pub(super) fn earlier(&self) -> Option<OtherClient> {
-        self.earlier.map(|(manifest, client)| other(manifest, client))
-    }
 }
 
-fn other(manifest: &Manifest, client: &ClientManifest) -> OtherClient {
-    let ClientManifest { library, version, .. } = client;
-    let client = ClientPin { library: library.clone(), version: version.clone() };
-    OtherClient { client, manifest: manifest.name.clone() }
-}
+/// One or more sets of versions by library. A library that a set omits has its default version.
+pub(super) struct ClientSets(Vec<BTreeMap<String, String>>);
 
-/// The clients of all workers at hand on a broker.
-fn at_hand(
-    request: &Request,
-    broker: BrokerKind,
-) -> impl Iterator<Item = (&Manifest, &ClientManifest)> {
-    request.manifests.iter().filter_map(move |m| Some((m, m.clients.get(&broker)?)))
-}
-
-/// Sets of versions by library, one at least; what a set does not name is as the workers have it.
-pub(super) struct Clients(Vec<BTreeMap<String, String>>);
-
-impl Clients {
-    /// Each client that one of the sets wants on a broker.
-    pub(super) fn casts<'r>(&self, request: &'r Request, broker: BrokerKind) -> Vec<Cast<'r>> {
-        let taken = at_hand(request, broker).filter(|(m, client)| self.take(m, client));
-        taken.map(|(manifest, client)| Cast { manifest, client, earlier: None }).collect()
-    }
-
-    /// The same libraries, with each way between two versions that workers at hand have.
-    pub(super) fn casts_on_paths<'r>(
-        &self,
-        request: &'r Request,
-        broker: BrokerKind,
-        paths: &[ClientPath],
-    ) -> Vec<Cast<'r>> {
-        let with = |library: &str, version: &str| {
-            at_hand(request, broker).find(|(_, c)| c.library == library && c.version == version)
-        };
-        let on = |path: &ClientPath| {
-            let (manifest, client) = with(&path.library, &path.to)?;
-            Some(Cast { manifest, client, earlier: Some(with(&path.library, &path.from)?) })
-        };
-        let mut casts = Vec::new();
-        let mut known = BTreeSet::new();
-        for cast in self.casts(request, broker) {
-            if !known.insert(&cast.client.library) {
-                continue;
-            }
-            let own: Vec<_> =
-                paths.iter().filter(|path| path.library == cast.client.library).collect();
-            let ways: Vec<_> = own.iter().filter_map(|path| on(path)).collect();
-            // What is missing is to be seen: without an older version the cell is unsupported.
-            let is_whole = !ways.is_empty() && ways.len() == own.len();
-            casts.extend(ways);
-            casts.extend((!is_whole).then_some(cast));
-        }
-        casts
-    }
-
-    /// Whether one of the sets wants this client.
-    fn take(&self, manifest: &Manifest, client: &ClientManifest) -> bool {
-        self.0.iter().any(|set| match set.get(&client.library) {
-            Some(version) => *version == client.version,
-            None => manifest.is_usual,
-        })
-    }
-
-    /// The client that publishes on a broker for a worker: the one that is to do so for all others,
-    /// or one that plays the roles which the worker cannot.
-    pub(super) fn producer<'r>(
-        &self,
-        request: &'r Request,
-        broker: BrokerKind,
-        worker: &Manifest,
-        roles: &[Role],
-    ) -> Option<(&'r Manifest, OtherClient)> {
-        let plays = |manifest: &Manifest| roles.iter().all(|role| manifest.plays(*role));
-        let is_wanted = |manifest: &Manifest, client: &ClientManifest| match &request.producer {
-            Some(library) => client.library == *library,
-            None => !plays(worker) && plays(manifest),
-        };
-        let mut own = at_hand(request, broker).filter(|(m, client)| is_wanted(m, client));
-        let hired = || {
-            let manifest = request.publisher.as_ref()?;
-            manifest.clients.get(&broker).map(|client| (manifest, client))
-        };
-        let (manifest, client) = own.find(|(m, client)| self.take(m, client)).or_else(hired)?;
-        Some((manifest, other(manifest, client)))
-    }
-
-    /// The sets that were asked for, with the versions of `--pin` in each.
+impl ClientSets {
+    /// Reads the requested sets, and applies the versions of `--pin` to each.
     pub(super) fn read(
         loaded: &Loaded,
         request: &Request,
-        pinned: BTreeMap<String, String>,
+        overrides: &BTreeMap<String, String>,
         problems: &mut Vec<Problem>,
     ) -> Self {
         let mut sets = Vec::new();
         for name in &request.clients {
-            let named = loaded.pins.iter().find(|read| read.file.clients.contains_key(name));
-            let Some(read) = named else {
-                let known = loaded.pins.iter().flat_map(|read| read.file.clients.keys());
-                let help = suggest(name, known.map(String::as_str));
-                let words = Words::new(format!("unknown client set `{name}`")).help(help);
-                problems.push(Problem::of_request(Rule::UnknownSet, words));
-                continue;
-            };
-            let versions = &read.file.clients[name];
-            for (library, version) in versions {
-                // A set is for all workers that there are, whichever of them are at hand.
-                let is_away = !libraries(request).any(|own| own == library);
-                if is_away && loaded.libraries.get(library).is_some() {
-                    continue;
-                }
-                if let Some((message, help)) = unknown(library, &version.value, request) {
-                    let route = Route::default().key("clients").key(name).key(library);
-                    let source = &read.source;
-                    problems.push(source.problem_with_help(Rule::BadPin, &route, message, help));
-                }
-            }
-            let versions = versions.iter().map(|(library, v)| (library.clone(), v.value.clone()));
-            sets.push(versions.collect());
+            sets.extend(read_set(name, loaded, request, problems));
         }
         if request.clients.is_empty() {
             sets.push(BTreeMap::new());
         }
         if let Some(library) = &request.producer
             && request.publisher.is_none()
-            && !libraries(request).any(|own| own == library)
+            && !has_library(request, library)
         {
-            let (message, help) = nobody_has(library, libraries(request));
-            let words = Words::new(message).help(help);
-            let range = 0..library.len();
-            problems.push(Problem::at(Rule::BadOption, "--producer", library, range, words));
+            let diagnostic = unknown_library(library, request);
+            let span = 0..library.len();
+            problems.push(Problem::at(Rule::BadOption, "--producer", library, span, diagnostic));
         }
         for set in &mut sets {
-            set.extend(pinned.clone());
+            set.extend(overrides.clone());
         }
         Self(sets)
     }
+
+    fn selects(&self, worker: WorkerClient<'_>) -> bool {
+        self.0.iter().any(|set| match set.get(&worker.client.library) {
+            Some(version) => *version == worker.client.version,
+            None => worker.manifest.is_usual,
+        })
+    }
+
+    /// Each client for this broker that one of the sets selects.
+    pub(super) fn selected<'r>(
+        &self,
+        request: &'r Request,
+        broker: BrokerKind,
+    ) -> Vec<CellClient<'r>> {
+        let selected = available_clients(request, broker).filter(|worker| self.selects(*worker));
+        selected.map(|current| CellClient { current, old: None }).collect()
+    }
+
+    /// For each selected library, the upgrade paths whose two versions are available.
+    pub(super) fn selected_upgrades<'r>(
+        &self,
+        request: &'r Request,
+        broker: BrokerKind,
+        paths: &[ClientPath],
+    ) -> Vec<CellClient<'r>> {
+        let find_version = |library: &str, version: &str| {
+            available_clients(request, broker)
+                .find(|worker| worker.client.library == library && worker.client.version == version)
+        };
+        let resolve_path = |path: &ClientPath| {
+            let current = find_version(&path.library, &path.to)?;
+            let old = find_version(&path.library, &path.from)?;
+            Some(CellClient { current, old: Some(old) })
+        };
+        let mut clients = Vec::new();
+        let mut seen_libraries = BTreeSet::new();
+        for selected in self.selected(request, broker) {
+            let library = &selected.current.client.library;
+            if !seen_libraries.insert(library) {
+                continue;
+            }
+            let declared = paths.iter().filter(|path| path.library == *library);
+            let upgrades: Vec<_> = declared.clone().filter_map(resolve_path).collect();
+            let is_complete = !upgrades.is_empty() && upgrades.len() == declared.count();
+            clients.extend(upgrades);
+            // A cell without an older version is reported as unsupported, which shows the gap.
+            if !is_complete {
+                clients.push(selected);
+            }
+        }
+        clients
+    }
+
+    /// The client that publishes in place of `worker`: the one that `--producer` names, or else
+    /// one that supports the roles that `worker` does not.
+    pub(super) fn producer<'r>(
+        &self,
+        request: &'r Request,
+        broker: BrokerKind,
+        worker: &Manifest,
+        roles: &[Role],
+    ) -> Option<WorkerClient<'r>> {
+        let has_all_roles = |manifest: &Manifest| roles.iter().all(|role| manifest.plays(*role));
+        let is_wanted = |candidate: &WorkerClient<'_>| match &request.producer {
+            Some(library) => candidate.client.library == *library,
+            None => !has_all_roles(worker) && has_all_roles(candidate.manifest),
+        };
+        available_clients(request, broker)
+            .find(|candidate| is_wanted(candidate) && self.selects(*candidate))
+            .or_else(|| client_for(request.publisher.as_ref()?, broker))
+    }
 }
 
-/// Libraries of the workers at hand.
-pub(super) fn libraries(request: &Request) -> impl Iterator<Item = &str> {
+fn read_set(
+    name: &str,
+    loaded: &Loaded,
+    request: &Request,
+    problems: &mut Vec<Problem>,
+) -> Option<BTreeMap<String, String>> {
+    let Some(pins) = loaded.pins.iter().find(|pins| pins.file.clients.contains_key(name)) else {
+        let known_names = loaded.pins.iter().flat_map(|pins| pins.file.clients.keys());
+        let help = suggest(name, known_names.map(String::as_str));
+        let diagnostic = Words::new(format!("unknown client set `{name}`")).help(help);
+        problems.push(Problem::of_request(Rule::UnknownSet, diagnostic));
+        return None;
+    };
+    let mut versions = BTreeMap::new();
+    for (library, version) in &pins.file.clients[name] {
+        versions.insert(library.clone(), version.value.clone());
+        // A set may name the library of a known worker that is not part of this run.
+        if !has_library(request, library) && loaded.libraries.get(library).is_some() {
+            continue;
+        }
+        if let Some(diagnostic) = unavailable_version(library, &version.value, request) {
+            let yaml_path = Route::default().key("clients").key(name).key(library);
+            problems.push(pins.source.said(Rule::BadPin, &yaml_path, diagnostic));
+        }
+    }
+    Some(versions)
+}
+
+fn client_for(manifest: &Manifest, broker: BrokerKind) -> Option<WorkerClient<'_>> {
+    Some(WorkerClient { manifest, client: manifest.clients.get(&broker)? })
+}
+
+fn available_clients(
+    request: &Request,
+    broker: BrokerKind,
+) -> impl Iterator<Item = WorkerClient<'_>> {
+    request.manifests.iter().filter_map(move |manifest| client_for(manifest, broker))
+}
+
+pub(super) fn available_libraries(request: &Request) -> impl Iterator<Item = &str> {
     request.manifests.iter().flat_map(Manifest::libraries)
+}
+
+fn has_library(request: &Request, library: &str) -> bool {
+    available_libraries(request).any(|available| available == library)
 }
 
 /// The library with this name or alias.
@@ -206,37 +227,32 @@ pub(super) fn library_named<'r>(request: &'r Request, name: &str) -> Option<&'r 
     Some(client.library.as_str())
 }
 
-fn nobody_has<'a>(
-    library: &str,
-    known: impl IntoIterator<Item = &'a str>,
-) -> (String, Option<String>) {
-    (format!("no worker has the client library `{library}`"), suggest(library, known))
+fn unknown_library(library: &str, request: &Request) -> Words {
+    let help = suggest(library, available_libraries(request));
+    Words::new(format!("no worker has the client library `{library}`")).help(help)
 }
 
-/// Why no worker can have this version, with what there is.
-pub(super) fn unknown(
+/// A diagnostic that lists the alternatives, if no worker can be built with this version.
+pub(super) fn unavailable_version(
     library: &str,
     version: &str,
     request: &Request,
-) -> Option<(String, Option<String>)> {
-    let clients = request.manifests.iter().flat_map(|manifest| manifest.clients.values());
-    let of_library: Vec<_> = clients.filter(|client| client.library == library).collect();
-    if of_library.iter().any(|client| client.version == version) {
+) -> Option<Words> {
+    let all_clients = request.manifests.iter().flat_map(|manifest| manifest.clients.values());
+    let clients: Vec<_> = all_clients.filter(|client| client.library == library).collect();
+    let versions: Vec<&str> = clients.iter().map(|client| client.version.as_str()).collect();
+    if versions.contains(&version) {
         return None;
     }
-    if of_library.is_empty() {
-        return Some(nobody_has(library, libraries(request)));
-    }
-    let versions: Vec<&str> = of_library.iter().map(|client| client.version.as_str()).collect();
-    let message = format!("no worker can be built with {library} {version}");
-    if let Some(releases) = of_library.iter().find_map(|client| client.releases.as_ref()) {
-        let (range, example) = (&releases.versions, versions[0]);
-        let help = format!("use a full version in the range `{range}`, such as {example}");
-        return Some((message, Some(help)));
-    }
-    let help = format!(
-        "available versions: {}; add more under `others` in worker.yaml",
-        versions.join(", ")
-    );
-    Some((message, Some(help)))
+    let Some(example) = versions.first() else { return Some(unknown_library(library, request)) };
+    let help = match clients.iter().find_map(|client| client.releases.as_ref()) {
+        Some(releases) => {
+            format!("use a full version in the range `{}`, such as {example}", releases.versions)
+        }
+        None => format!(
+            "available versions: {}; add more under `others` in worker.yaml",
+            versions.join(", ")
+        ),
+    };
+    Some(Words::new(format!("no worker can be built with {library} {version}")).help(help))
 }

@@ -1,40 +1,39 @@
-//! What deviates in which versions: known issues and expectations, resolved for one cell.
-//! A scenario, the files of deviations and a place come in; entries that hold there come out.
-//! It must never look at a version that nobody pinned: what was attested, the verdict compares.
+//! Finds the known issues and the version-specific checks (`expect_for`) that apply to a cell.
+//! Only pinned versions count here. The verdict compares the versions that were actually reported.
 
-use super::unit::Place;
+use super::slot::LoadedScenario;
+use super::unit::UnitTarget;
 use super::{Expectation, KnownIssue};
 use crate::checks::{CHECKS, CheckSpec, PinSubject};
 use crate::names::ServerKind;
 use crate::suite::Loaded;
-use crate::suite::deviations::{DeviationSpec, ExpectFor, KnownSpec};
+use crate::suite::deviations::{DeviationSpec, KnownSpec};
 use crate::suite::model::Scenario;
 use crate::suite::pins::Globs;
-use crate::suite::problem::Problem;
+use crate::suite::problem::{Problem, Words};
 use crate::suite::rule::Rule;
 use crate::suite::server_pin;
-use crate::suite::source::{Route, Source};
 use crate::suite::versions::{Coverage, VersionRange};
 
-/// The deviations of all files, each with its globs.
-pub(super) fn of_files(loaded: &Loaded) -> Vec<(Globs, &DeviationSpec)> {
+/// The entries of all deviations files, each with the globs that select its scenarios.
+pub(super) fn file_deviations(loaded: &Loaded) -> Vec<(Globs, &DeviationSpec)> {
     let deviations = loaded.deviations.iter().flat_map(|read| &read.file.deviations);
     deviations.map(|deviation| (deviation.globs(), deviation)).collect()
 }
 
-/// Every known issue of a scenario, whatever the versions: its own, then those of the files.
-pub(super) fn declared(
-    of_files: &[(Globs, &DeviationSpec)],
+/// A scenario's known issues for all versions: first its `known` entries, then those from files.
+pub(super) fn declared_issues(
+    file_deviations: &[(Globs, &DeviationSpec)],
     scenario: &Scenario,
-    id: &str,
+    scenario_id: &str,
 ) -> Vec<KnownIssue> {
-    let files = of_files.iter().filter(|(globs, _)| globs.take(id));
-    let files = files.map(|(_, deviation)| KnownSpec::from(*deviation));
-    scenario.known.iter().cloned().chain(files).filter_map(resolved).collect()
+    let matching = file_deviations.iter().filter(|(globs, _)| globs.take(scenario_id));
+    let from_files = matching.map(|(_, deviation)| KnownSpec::from(*deviation));
+    scenario.known.iter().cloned().chain(from_files).filter_map(parse_issue).collect()
 }
 
-/// Nothing of a validated entry is lost here.
-fn resolved(spec: KnownSpec) -> Option<KnownIssue> {
+/// Always succeeds for a validated entry.
+fn parse_issue(spec: KnownSpec) -> Option<KnownIssue> {
     Some(KnownIssue {
         of: spec.versions_of.subject()?,
         versions: spec.versions_of.versions.parse().ok()?,
@@ -46,128 +45,110 @@ fn resolved(spec: KnownSpec) -> Option<KnownIssue> {
     })
 }
 
-/// The issues that may show at a place, of checks that are run there.
-pub(super) fn known(
+/// The issues that may occur with the target's versions, in a check that runs.
+pub(super) fn applicable_issues(
     declared: &[KnownIssue],
-    place: &Place,
+    target: &UnitTarget,
     checks: &[CheckSpec],
 ) -> Vec<KnownIssue> {
     let is_run =
         |check: &str| checks.iter().any(|spec| spec.name() == check) || !CHECKS.contains(&check);
-    let may_show = |issue: &&KnownIssue| {
-        is_run(&issue.check) && coverage(place, &issue.of, &issue.versions) != Coverage::Nothing
+    let may_occur = |issue: &&KnownIssue| {
+        is_run(&issue.check) && coverage(target, &issue.of, &issue.versions) != Coverage::Nothing
     };
-    declared.iter().filter(may_show).cloned().collect()
+    declared.iter().filter(may_occur).cloned().collect()
 }
 
-/// A place with the expectations that hold there.
-pub(super) struct Spot {
-    pub(super) place: Place,
-    /// They replace the scenario's checks of the same kind.
+/// A target with the `expect_for` entries that apply to its versions.
+pub(super) struct ResolvedTarget {
+    pub(super) target: UnitTarget,
+    /// These replace the scenario's checks of the same kind.
     pub(super) checks: Vec<CheckSpec>,
     pub(super) expectations: Vec<Expectation>,
 }
 
-/// The place with its expectations; one that cannot be told or stands twice is a problem.
-pub(super) fn spot(
-    place: &Place,
-    scenario: &Scenario,
-    at: (&Source, &Route),
+/// Reports a range that covers only part of a pin, and two entries that replace the same check.
+pub(super) fn resolve_expectations(
+    target: UnitTarget,
+    scenario: &LoadedScenario<'_>,
     problems: &mut Vec<Problem>,
-) -> Spot {
-    let mut spot = Spot { place: place.clone(), checks: Vec::new(), expectations: Vec::new() };
-    for (index, expect) in scenario.expect_for.iter().enumerate() {
-        let route = at.1.key("expect_for").item(index);
-        let (Some(of), Ok(versions)) = (expect.subject(), expect.versions.parse()) else {
-            continue;
-        };
-        match coverage(place, &of, &versions) {
-            Coverage::Nothing => {}
+) -> ResolvedTarget {
+    let mut checks = Vec::new();
+    let mut expectations: Vec<Expectation> = Vec::new();
+    for (index, entry) in scenario.spec.expect_for.iter().enumerate() {
+        let yaml_path = scenario.yaml_path.key("expect_for").item(index);
+        let Some(subject) = entry.subject() else { continue };
+        let Ok(versions) = entry.versions.parse::<VersionRange>() else { continue };
+        match coverage(&target, &subject, &versions) {
+            Coverage::Nothing => continue,
             Coverage::Part => {
-                let pin = pin(place, &of).unwrap_or_default();
-                let message =
-                    format!("cannot determine whether the pin {pin} is in the range `{versions}`");
-                let help = "pin a full version, or use only major versions in the range".to_owned();
-                let route = route.key("versions");
-                let problem =
-                    at.0.problem_with_help(Rule::UnclearRange, &route, message, Some(help));
-                // Several clients share a server: it is said once.
+                let diagnostic = unclear_range(&target, &subject, &versions);
+                let yaml_path = yaml_path.key("versions");
+                let problem = scenario.source.said(Rule::UnclearRange, &yaml_path, diagnostic);
+                // Several targets can have the same pin.
                 if !problems.contains(&problem) {
                     problems.push(problem);
                 }
+                continue;
             }
-            Coverage::All => {
-                let entry = Entry { expect, of, versions, route };
-                entry.expected(&mut spot, at.0, problems);
+            Coverage::All => {}
+        }
+        let mut names: Vec<&str> = Vec::new();
+        for (check_index, check) in entry.checks.iter().enumerate() {
+            let name = check.name();
+            if let Some(earlier) = expectations.iter().find(|earlier| earlier.check == name) {
+                let diagnostic = duplicate_expectation(&target, earlier);
+                let yaml_path = yaml_path.key("checks").item(check_index).key(name);
+                problems.push(scenario.source.said(Rule::DuplicateItem, &yaml_path, diagnostic));
+            } else if !names.contains(&name) {
+                names.push(name);
             }
         }
-    }
-    spot
-}
-
-/// One entry of `expect_for` that holds at a place.
-struct Entry<'a> {
-    expect: &'a ExpectFor,
-    of: PinSubject,
-    versions: VersionRange,
-    route: Route,
-}
-
-impl Entry<'_> {
-    fn expected(&self, spot: &mut Spot, source: &Source, problems: &mut Vec<Problem>) {
-        let mut kinds: Vec<&str> = Vec::new();
-        for (n, check) in self.expect.checks.iter().enumerate() {
-            let kind = check.name();
-            let twin = spot.expectations.iter().find(|earlier| earlier.check == kind);
-            if let Some(twin) = twin {
-                let message =
-                    format!("duplicate expectation for `{kind}` on {}", spot.place.long());
-                let help =
-                    format!("it overlaps with the expectation for {} {}", twin.of, twin.versions);
-                let route = self.route.key("checks").item(n).key(kind);
-                problems.push(source.problem_with_help(
-                    Rule::DuplicateItem,
-                    &route,
-                    message,
-                    Some(help),
-                ));
-            } else if !kinds.contains(&kind) {
-                kinds.push(kind);
-            }
-        }
-        spot.checks.extend(self.expect.checks.iter().cloned());
-        let (of, versions) = (&self.of, &self.versions);
-        spot.expectations.extend(kinds.into_iter().map(|kind| Expectation {
-            check: kind.to_owned(),
-            of: of.clone(),
+        checks.extend(entry.checks.iter().cloned());
+        expectations.extend(names.into_iter().map(|name| Expectation {
+            check: name.to_owned(),
+            of: subject.clone(),
             versions: versions.clone(),
         }));
     }
+    ResolvedTarget { target, checks, expectations }
 }
 
-fn coverage(place: &Place, of: &PinSubject, versions: &VersionRange) -> Coverage {
-    pin(place, of).map_or(Coverage::Nothing, |pin| match of {
+fn unclear_range(target: &UnitTarget, subject: &PinSubject, versions: &VersionRange) -> Words {
+    let pin = pinned_version(target, subject).unwrap_or_default();
+    Words::new(format!("cannot determine whether the pin {pin} is in the range `{versions}`"))
+        .help("pin a full version, or use only major versions in the range".to_owned())
+}
+
+fn duplicate_expectation(target: &UnitTarget, earlier: &Expectation) -> Words {
+    let Expectation { check, of, versions } = earlier;
+    Words::new(format!("duplicate expectation for `{check}` on {}", target.cell_id_part()))
+        .help(format!("it overlaps with the expectation for {of} {versions}"))
+}
+
+fn coverage(target: &UnitTarget, subject: &PinSubject, versions: &VersionRange) -> Coverage {
+    let Some(pin) = pinned_version(target, subject) else { return Coverage::Nothing };
+    match subject {
         PinSubject::Server(server) => server_pin::coverage(versions, *server, pin),
         _ => versions.covers(pin),
-    })
+    }
 }
 
-/// The pin of this client or server at a place, if it is there at all.
-fn pin<'a>(place: &'a Place, of: &PinSubject) -> Option<&'a str> {
-    match of {
+/// The version of this client or server, if the target uses it.
+fn pinned_version<'a>(target: &'a UnitTarget, subject: &PinSubject) -> Option<&'a str> {
+    match subject {
         PinSubject::Client(library) => {
-            (place.client.library == *library).then_some(place.client.version.as_str())
+            (target.client.library == *library).then_some(target.client.version.as_str())
         }
         PinSubject::Producer(library) => {
-            let producer = place.producer.as_ref().map(|producer| &producer.client);
-            let own = producer.filter(|client| client.library == *library);
-            own.map(|client| client.version.as_str())
+            let client = &target.producer.as_ref()?.client;
+            (client.library == *library).then_some(client.version.as_str())
         }
-        // Nobody declares anything of it: it is there to be replaced.
+        // The old client of an upgrade is there to be replaced, so no entry refers to it.
         PinSubject::Worker { .. } => None,
-        PinSubject::Server(ServerKind::Postgres) => Some(&place.database_pin),
+        PinSubject::Server(ServerKind::Postgres) => Some(&target.database_pin),
         PinSubject::Server(kind) => {
-            (ServerKind::from(place.broker) == *kind).then_some(place.server_pin.as_str())
+            (ServerKind::from(target.broker) == *kind).then_some(target.server_pin.as_str())
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Restricts a plan to the cells that can run on an existing cluster.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ use crate::suite::model::SubscriptionType;
 
 /// The entry of `ServerKey::settings` that holds the path of the cluster file. It is not a valid
 /// setting name, so older releases reject the plan instead of starting a container.
-const FILE: &str = "ackproof:cluster";
+const CLUSTER_FILE_KEY: &str = "ackproof:cluster";
 /// `ServerRun::source` of an existing cluster.
 pub(crate) const SOURCE: &str = "external";
 
@@ -34,38 +34,39 @@ pub(crate) struct BrokerSettings {
 
 /// The cluster file of a server that the runner does not start.
 pub(crate) fn file_of(key: &ServerKey) -> Option<&str> {
-    key.settings.get(FILE).map(String::as_str)
+    key.settings.get(CLUSTER_FILE_KEY).map(String::as_str)
 }
 
 /// Rejects a suite that sets the reserved entry, which would bypass [`restrict`].
 pub(crate) fn check_origin(plan: &Plan) -> Result<(), String> {
-    let topologies = || plan.units.iter().map(|unit| &unit.topology);
-    let mut settings = topologies().flat_map(|own| own.server.values().chain([&own.database]));
-    match settings.any(|own| own.contains_key(FILE)) {
-        true => Err(format!("the server setting `{FILE}` is reserved; use --cluster")),
-        false => Ok(()),
+    let topologies = plan.units.iter().map(|unit| &unit.topology);
+    let mut all_settings =
+        topologies.flat_map(|topology| topology.server.values().chain([&topology.database]));
+    if all_settings.any(|settings| settings.contains_key(CLUSTER_FILE_KEY)) {
+        return Err(format!("the server setting `{CLUSTER_FILE_KEY}` is reserved; use --cluster"));
     }
+    Ok(())
 }
 
 /// Drops the other broker's cells, and marks those that the cluster cannot run as unsupported.
 pub(crate) fn restrict(
     mut plan: Plan,
-    file: &str,
+    cluster_file: &str,
     broker: BrokerKind,
     settings: &BrokerSettings,
 ) -> Plan {
-    let mut needs = BTreeMap::new();
+    let mut unmet_by_unit = BTreeMap::new();
     for unit in &mut plan.units {
         unit.server.settings.retain(|name, _| !super::images::is_entry(name));
         if let Some(need) = unmet_need(unit, settings) {
-            needs.insert(unit.id.clone(), need);
+            unmet_by_unit.insert(unit.id.clone(), need);
         }
-        unit.server.settings.insert(FILE.to_owned(), file.to_owned());
+        unit.server.settings.insert(CLUSTER_FILE_KEY.to_owned(), cluster_file.to_owned());
     }
     plan.cells.retain(|cell| cell.broker == broker);
     for cell in &mut plan.cells {
         let controls = cell.controls.iter().map(|control| &control.unit);
-        let need = cell.subjects().chain(controls).find_map(|id| needs.get(id));
+        let need = cell.subjects().chain(controls).find_map(|id| unmet_by_unit.get(id));
         let Some(need) = need else { continue };
         cell.unsupported = Some(Lack {
             capability: String::from("broker control"),
@@ -79,10 +80,10 @@ pub(crate) fn restrict(
         cell.expectations.clear();
         cell.rate = None;
     }
-    let cells: BTreeSet<String> = plan.cells.iter().map(|cell| cell.id.clone()).collect();
-    plan.only(&cells)
+    plan.without_unused_units()
 }
 
+/// Describes what the unit needs and the cluster does not offer.
 fn unmet_need(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
     let restarts = unit.faults.iter().any(|fault| fault.takes_down(unit.server.kind));
     if unit.lease != LeaseKind::Shared || restarts {
@@ -91,8 +92,9 @@ fn unmet_need(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
     if let Some(name) = unit.server.settings.keys().next() {
         return Some(format!("to change the broker setting `{name}`"));
     }
-    let mut ids = options(unit, "transactional.id").chain(options(unit, "group.id"));
-    if unit.has_fixed_names() || ids.next().is_some() {
+    let mut fixed_ids =
+        option_values(unit, "transactional.id").chain(option_values(unit, "group.id"));
+    if unit.has_fixed_names() || fixed_ids.next().is_some() {
         return Some("a topic, group or transactional id without the run's prefix".into());
     }
     match unit.broker {
@@ -102,45 +104,47 @@ fn unmet_need(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
 }
 
 fn unmet_on_kafka(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
-    let mut groups = unit.topology.destinations.values();
-    if groups.any(|own| own.subscription == SubscriptionType::ShareGroup || !own.group.is_empty()) {
+    let leaves_group_configs = unit.topology.destinations.values().any(|destination| {
+        destination.subscription == SubscriptionType::ShareGroup || !destination.group.is_empty()
+    });
+    if leaves_group_configs {
         return Some("a share group or group configs, which outlive their group".into());
     }
-    let sessions = options(unit, "session.timeout.ms");
-    if let Some(shortest) = sessions.filter_map(|ms| ms.trim().parse::<u64>().ok()).min()
+    let timeouts = option_values(unit, "session.timeout.ms");
+    if let Some(shortest) = timeouts.filter_map(|ms| ms.trim().parse::<u64>().ok()).min()
         && shortest < settings.min_session_ms.unwrap_or(6000)
     {
-        return Some(declared(&format!("group.min.session.timeout.ms: {shortest}")));
+        return Some(required_setting(&format!("group.min.session.timeout.ms: {shortest}")));
     }
-    let withholds = unit.faults.iter().any(
+    let withholds_dlq = unit.faults.iter().any(
         |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == Piece::DeadLetterTopic),
     );
-    (withholds && settings.creates_topics.unwrap_or(true))
-        .then(|| declared("auto.create.topics.enable: false"))
+    (withholds_dlq && settings.creates_topics.unwrap_or(true))
+        .then(|| required_setting("auto.create.topics.enable: false"))
 }
 
 /// The deadlines of scenarios assume the timers of the runner's own Pulsar.
 fn unmet_on_pulsar(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
-    let goes_silent = unit.faults.iter().any(|fault| {
-        if let FaultSpec::Cut(cut) = fault {
-            return cut.link == Server::Broker
-                && !matches!(cut.how, HowCut::Refused | HowCut::Slow(_));
+    let goes_silent = unit.faults.iter().any(|fault| match fault {
+        FaultSpec::Cut(cut) => {
+            cut.link == Server::Broker && !matches!(cut.how, HowCut::Refused | HowCut::Slow(_))
         }
-        matches!(fault, FaultSpec::Freeze(_))
+        FaultSpec::Freeze(_) => true,
+        _ => false,
     });
     if goes_silent && settings.keep_alive_s != Some(5) {
-        return Some(declared("keepAliveIntervalSeconds: 5"));
+        return Some(required_setting("keepAliveIntervalSeconds: 5"));
     }
     (unit.puts_off().is_some() && settings.delay_tick_ms.unwrap_or(1000) > 100)
-        .then(|| declared("delayedDeliveryTickTimeMillis: 100"))
+        .then(|| required_setting("delayedDeliveryTickTimeMillis: 100"))
 }
 
-fn declared(setting: &str) -> String {
+fn required_setting(setting: &str) -> String {
     format!("`{setting}` on the brokers and under `settings` in the cluster file")
 }
 
 /// The workers' values of a client option, which can have a prefix such as `producer.`.
-fn options<'a>(unit: &'a Unit, name: &'a str) -> impl Iterator<Item = &'a String> {
-    let all = unit.workers.values().filter_map(move |spec| spec.options.get(&unit.broker));
-    all.flatten().filter(move |(key, _)| key.ends_with(name)).map(|(_, value)| value)
+fn option_values<'a>(unit: &'a Unit, name: &'a str) -> impl Iterator<Item = &'a String> {
+    let options = unit.workers.values().filter_map(move |spec| spec.options.get(&unit.broker));
+    options.flatten().filter(move |(key, _)| key.ends_with(name)).map(|(_, value)| value)
 }

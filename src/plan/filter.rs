@@ -1,13 +1,10 @@
-//! Filter expressions: which cells a person wants, as `property(redrive) and not broker(kafka)`.
-//! Texts of the command line come in; a `Filter` that cells are held against comes out.
-//! It must never take a predicate that fits no cell for an empty choice: that is a misspelling.
+//! Matches cells against `--filter` expressions such as `property(redrive) and not broker(kafka)`.
 
 mod parse;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::ops::Range;
 
 use globset::GlobMatcher;
@@ -17,56 +14,57 @@ use crate::suite::problem::{Problem, Words, suggest};
 use crate::suite::rule::Rule;
 use parse::parse;
 
-/// What problems call the place of a filter.
-const WHERE: &str = "--filter";
+/// Takes the place of a file name in problems.
+const FLAG: &str = "--filter";
 
-/// The choice among the cells of a profile; without an expression, all of them.
+/// Matches a cell if one of its expressions does, or if it has none.
 #[derive(Debug, Default)]
 pub(super) struct Filter {
+    /// Each with its source text.
     expressions: Vec<(String, Expr)>,
 }
 
-/// A parsed expression. Lists have two parts at least.
+/// A parsed expression. `And` and `Or` have at least two operands.
 #[derive(Debug, Clone, PartialEq)]
 enum Expr {
     All,
     None,
-    Is(Predicate),
+    Predicate(Predicate),
     Not(Box<Expr>),
     And(Vec<Expr>),
     Or(Vec<Expr>),
 }
 
-/// `broker(kafka-*)`.
+/// For example `broker(kafka-*)`.
 #[derive(Debug, Clone)]
 struct Predicate {
     field: Field,
-    /// As it is written between the parentheses, without white space around it.
+    /// The trimmed text between the parentheses.
     pattern: String,
     glob: GlobMatcher,
-    /// Bytes of the pattern in the text.
-    place: Range<usize>,
+    /// The pattern's byte range in the expression.
+    span: Range<usize>,
 }
 
 impl PartialEq for Predicate {
     fn eq(&self, other: &Self) -> bool {
-        (self.field, &self.pattern) == (other.field, &other.pattern)
+        self.field == other.field && self.pattern == other.pattern
     }
 }
 
-/// Ids of the cells of a plan that one of these expressions takes; all of them without any.
+/// Ids of the plan's cells that match one of the expressions, or of all cells if there are none.
 ///
 /// # Errors
-/// Every problem of every expression.
+/// Returns the syntax errors, and the predicates that match no cell.
 pub fn taken(plan: &Plan, expressions: &[String]) -> Result<BTreeSet<String>, Vec<Problem>> {
     let mut problems = Vec::new();
-    let filter = Filter::read(expressions, &mut problems);
-    problems.extend(filter.unmatched(plan.cells.iter()));
-    let cells = plan.cells.iter().filter(|cell| filter.takes(cell)).map(|cell| cell.id.clone());
-    if problems.is_empty() { Ok(cells.collect()) } else { Err(problems) }
+    let filter = Filter::parse(expressions, &mut problems);
+    problems.extend(filter.unmatched_predicates(plan.cells.iter()));
+    let ids = plan.cells.iter().filter(|cell| filter.matches(cell)).map(|cell| cell.id.clone());
+    if problems.is_empty() { Ok(ids.collect()) } else { Err(problems) }
 }
 
-/// What of a cell a predicate looks at.
+/// The attribute of a cell that a predicate tests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Field {
     Id,
@@ -92,7 +90,7 @@ impl Field {
         }
     }
 
-    /// What the glob is held against; one value that fits is enough. The first ones are suggested.
+    /// The glob must match one of these.
     fn values(self, cell: &Cell) -> Vec<String> {
         let with_version =
             |name: &str, version: &str| vec![name.to_owned(), format!("{name}-{version}")];
@@ -105,51 +103,52 @@ impl Field {
             Self::Level => vec![cell.level.to_string()],
         }
     }
+
+    /// The values to suggest for a misspelt pattern: every clause, or else the shortest form.
+    fn suggestions(self, cell: &Cell) -> Vec<String> {
+        let mut values = self.values(cell);
+        if self != Self::Clause {
+            values.truncate(1);
+        }
+        values
+    }
 }
 
 impl Filter {
-    /// Reads every expression; each problem of each is told.
-    pub(super) fn read(texts: &[String], problems: &mut Vec<Problem>) -> Self {
+    pub(super) fn parse(texts: &[String], problems: &mut Vec<Problem>) -> Self {
         let mut expressions = Vec::new();
         for text in texts {
             match parse(text) {
                 Ok(expression) => expressions.push((text.clone(), expression)),
-                Err(more) => problems.extend(more),
+                Err(errors) => problems.extend(errors),
             }
         }
         Self { expressions }
     }
 
-    /// Whether one of the expressions takes the cell.
-    pub(super) fn takes(&self, cell: &Cell) -> bool {
+    pub(super) fn matches(&self, cell: &Cell) -> bool {
         self.expressions.is_empty()
-            || self.expressions.iter().any(|(_, expression)| expression.takes(cell))
+            || self.expressions.iter().any(|(_, expression)| expression.matches(cell))
     }
 
-    /// A problem for each predicate that fits none of the cells that there are.
-    pub(super) fn unmatched<'a>(
+    /// A problem for each predicate that matches none of the cells, which is probably misspelt.
+    pub(super) fn unmatched_predicates<'a>(
         &self,
         cells: impl Iterator<Item = &'a Cell> + Clone,
     ) -> Vec<Problem> {
         let mut problems = Vec::new();
         for (text, expression) in &self.expressions {
-            expression.predicates(&mut |predicate| {
-                if cells.clone().any(|cell| predicate.fits(cell)) {
+            expression.visit_predicates(&mut |predicate| {
+                if cells.clone().any(|cell| predicate.matches(cell)) {
                     return;
                 }
-                let (field, pattern) = (predicate.field, &predicate.pattern);
+                let Predicate { field, pattern, span, .. } = predicate;
                 let message = format!("no cells selected: no {} matches `{pattern}`", field.name());
-                let first = |cell| {
-                    field.values(cell).into_iter().take(match field {
-                        Field::Clause => usize::MAX,
-                        _ => 1,
-                    })
-                };
-                let known: BTreeSet<String> = cells.clone().flat_map(first).collect();
+                let known: BTreeSet<String> =
+                    cells.clone().flat_map(|cell| field.suggestions(cell)).collect();
                 let help = suggest(pattern, known.iter().map(String::as_str));
-                let words = Words::new(message).help(help);
-                let place = predicate.place.clone();
-                problems.push(Problem::at(Rule::BadFilter, WHERE, text, place, words));
+                let diagnostic = Words::new(message).help(help);
+                problems.push(Problem::at(Rule::BadFilter, FLAG, text, span.clone(), diagnostic));
             });
         }
         problems
@@ -157,60 +156,31 @@ impl Filter {
 }
 
 impl Expr {
-    fn takes(&self, cell: &Cell) -> bool {
+    fn matches(&self, cell: &Cell) -> bool {
         match self {
             Self::All => true,
             Self::None => false,
-            Self::Is(predicate) => predicate.fits(cell),
-            Self::Not(inner) => !inner.takes(cell),
-            Self::And(parts) => parts.iter().all(|part| part.takes(cell)),
-            Self::Or(parts) => parts.iter().any(|part| part.takes(cell)),
+            Self::Predicate(predicate) => predicate.matches(cell),
+            Self::Not(inner) => !inner.matches(cell),
+            Self::And(operands) => operands.iter().all(|operand| operand.matches(cell)),
+            Self::Or(operands) => operands.iter().any(|operand| operand.matches(cell)),
         }
     }
 
-    fn predicates(&self, visit: &mut impl FnMut(&Predicate)) {
+    fn visit_predicates(&self, visit: &mut impl FnMut(&Predicate)) {
         match self {
             Self::All | Self::None => {}
-            Self::Is(predicate) => visit(predicate),
-            Self::Not(inner) => inner.predicates(visit),
-            Self::And(parts) | Self::Or(parts) => {
-                parts.iter().for_each(|part| part.predicates(visit));
+            Self::Predicate(predicate) => visit(predicate),
+            Self::Not(inner) => inner.visit_predicates(visit),
+            Self::And(operands) | Self::Or(operands) => {
+                operands.iter().for_each(|operand| operand.visit_predicates(visit));
             }
         }
     }
 }
 
 impl Predicate {
-    fn fits(&self, cell: &Cell) -> bool {
+    fn matches(&self, cell: &Cell) -> bool {
         self.field.values(cell).iter().any(|value| self.glob.is_match(value))
-    }
-}
-
-/// The canonical spelling: it reads back as the same expression.
-impl fmt::Display for Expr {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |f: &mut fmt::Formatter<'_>, parts: &[Self], operator: &str| {
-            for (index, part) in parts.iter().enumerate() {
-                if index > 0 {
-                    write!(f, " {operator} ")?;
-                }
-                match part {
-                    Self::And(_) | Self::Or(_) => write!(f, "({part})")?,
-                    _ => write!(f, "{part}")?,
-                }
-            }
-            Ok(())
-        };
-        match self {
-            Self::All => f.write_str("all()"),
-            Self::None => f.write_str("none()"),
-            Self::Is(Predicate { field, pattern, .. }) => write!(f, "{}({pattern})", field.name()),
-            Self::Not(inner) => match **inner {
-                Self::And(_) | Self::Or(_) => write!(f, "not ({inner})"),
-                _ => write!(f, "not {inner}"),
-            },
-            Self::And(parts) => list(f, parts, "and"),
-            Self::Or(parts) => list(f, parts, "or"),
-        }
     }
 }

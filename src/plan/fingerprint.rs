@@ -1,4 +1,5 @@
-//! Fingerprints of what a scenario does, independent of its wording, seed and version pins.
+//! Hashes what a scenario does, independently of its wording, seed and version pins, so that
+//! reports can detect an edited scenario.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,14 +21,11 @@ pub(crate) struct Key {
 impl Key {
     /// The key of a cell's subject. Reports have the producer and the control only in the cell id:
     /// `scenario@server+client[+by-library-version][~control][#repetition]`.
-    pub(crate) fn of(cell: &str, broker: &str, client: &str) -> Self {
-        let cell = cell.split_once('#').map_or(cell, |(first, _)| first);
-        let (scenario, place) = cell.split_once('@').unwrap_or((cell, ""));
-        let (place, control) = place.split_at(place.find('~').unwrap_or(place.len()));
-        let producer = place.split_once("+by-").and_then(|(_, pin)| {
-            let is_version = |at: &usize| pin[at + 1..].starts_with(|c: char| c.is_ascii_digit());
-            pin.match_indices('-').map(|(at, _)| at).find(is_version).map(|at| &pin[..at])
-        });
+    pub(crate) fn of(cell_id: &str, broker: &str, client: &str) -> Self {
+        let cell_id = cell_id.split_once('#').map_or(cell_id, |(id, _repetition)| id);
+        let (scenario, rest) = cell_id.split_once('@').unwrap_or((cell_id, ""));
+        let (target, control) = rest.split_at(rest.find('~').unwrap_or(rest.len()));
+        let producer = target.split_once("+by-").and_then(|(_, pin)| library_of_pin(pin));
         Self {
             name: format!("{scenario}@{broker}{control}"),
             client: client.to_owned(),
@@ -38,6 +36,13 @@ impl Key {
     pub(crate) fn control(&self, id: &str) -> Self {
         Self { name: format!("{}~{id}", self.name), ..self.clone() }
     }
+}
+
+/// The library in `franz-go-1.22.4`: the text before the first dash that a digit follows.
+fn library_of_pin(pin: &str) -> Option<&str> {
+    let starts_version = |dash: &usize| pin[dash + 1..].starts_with(|c: char| c.is_ascii_digit());
+    let dash = pin.match_indices('-').map(|(index, _)| index).find(starts_version)?;
+    Some(&pin[..dash])
 }
 
 /// The fingerprints of a run's scenarios and controls.
@@ -51,21 +56,23 @@ pub(crate) enum Fingerprints {
 
 impl Fingerprints {
     pub(crate) fn of(plan: &Plan) -> Self {
-        let units: BTreeMap<&String, &Unit> = plan.units.iter().map(|u| (&u.id, u)).collect();
-        let mut all: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
+        let units: BTreeMap<&String, &Unit> =
+            plan.units.iter().map(|unit| (&unit.id, unit)).collect();
+        let mut by_key: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
         for cell in &plan.cells {
             let key = Key::of(&cell.id, &cell.broker.to_string(), &cell.client.library);
             let repeat = cell.rate.as_ref().map(|rate| (rate.others.len() + 1, rate.at_least));
-            let criteria = Criteria { hazard: cell.hazard, repeat };
-            let subjects = cell.subjects().map(|unit| (key.clone(), unit));
-            let controls = cell.controls.iter().map(|c| (key.control(&c.id), &c.unit));
-            for (key, unit) in subjects.chain(controls) {
-                if let Some(unit) = units.get(unit) {
-                    all.entry(key).or_default().insert(hashes(unit, criteria).concat());
+            let criteria = PassCriteria { hazard: cell.hazard, repeat };
+            let subjects = cell.subjects().map(|unit_id| (key.clone(), unit_id));
+            let controls =
+                cell.controls.iter().map(|control| (key.control(&control.id), &control.unit));
+            for (key, unit_id) in subjects.chain(controls) {
+                if let Some(unit) = units.get(unit_id) {
+                    by_key.entry(key).or_default().insert(unit_hashes(unit, criteria).concat());
                 }
             }
         }
-        Self::Planned(all)
+        Self::Planned(by_key)
     }
 
     /// For a report without its plan. Only the shipped suites are known by their hash.
@@ -75,20 +82,20 @@ impl Fingerprints {
 
     pub(crate) fn get(&self, key: &Key) -> Option<String> {
         match self {
-            Self::Planned(all) => all.get(key).map(|own| own.iter().map(String::as_str).collect()),
+            Self::Planned(by_key) => Some(by_key.get(key)?.iter().map(String::as_str).collect()),
             Self::Official(official) => official.fingerprint(key),
         }
     }
 
     /// Whether both know this scenario and it does the same in both.
     pub(crate) fn agree(&self, other: &Self, key: &Key) -> bool {
-        self.get(key).is_some_and(|own| Some(own) == other.get(key))
+        self.get(key).is_some_and(|fingerprint| Some(fingerprint) == other.get(key))
     }
 }
 
 /// What a subject must meet in addition to its checks.
 #[derive(Clone, Copy)]
-pub(super) struct Criteria {
+pub(super) struct PassCriteria {
     pub(super) hazard: bool,
     /// The number of repetitions, and how many must pass.
     pub(super) repeat: Option<(usize, u32)>,
@@ -97,12 +104,12 @@ pub(super) struct Criteria {
 /// Hashes the publishing workers (second) apart from the rest (first), because they can use
 /// another client library. Released lists store these hashes, so a new field of a unit must be
 /// null or omitted by default.
-pub(super) fn hashes(unit: &Unit, criteria: Criteria) -> [String; 2] {
+pub(super) fn unit_hashes(unit: &Unit, criteria: PassCriteria) -> [String; 2] {
     let mut topology = unit.topology.clone();
     let mut workers = unit.workers.clone();
     let options = workers.values_mut().map(|worker| &mut worker.options);
-    for settings in options.chain([&mut topology.server, &mut topology.settings]) {
-        settings.retain(|broker, own| *broker == unit.broker && !own.is_empty());
+    for by_broker in options.chain([&mut topology.server, &mut topology.settings]) {
+        by_broker.retain(|broker, settings| *broker == unit.broker && !settings.is_empty());
     }
     let (publishers, others): (BTreeMap<_, _>, BTreeMap<_, _>) =
         workers.into_iter().partition(|(_, worker)| worker.role.publishes());
@@ -123,6 +130,7 @@ pub(super) fn hashes(unit: &Unit, criteria: Criteria) -> [String; 2] {
     })
 }
 
+/// Removes null fields and sorts keys, recursively.
 fn normalize(value: &mut Value) {
     match value {
         Value::Object(fields) => {

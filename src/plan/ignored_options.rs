@@ -15,7 +15,7 @@ pub(crate) fn remove(plan: &mut Plan, manifests: &[&Manifest]) -> BTreeSet<Strin
             unit.workers.values().map(|worker| unit.manifest_of(worker).clone()).collect();
         for (worker, manifest_name) in unit.workers.values_mut().zip(manifest_names) {
             let manifest = manifests.iter().find(|manifest| manifest.name == manifest_name);
-            let Some(client) = manifest.and_then(|found| found.clients.get(&broker)) else {
+            let Some(client) = manifest.and_then(|manifest| manifest.clients.get(&broker)) else {
                 continue;
             };
             let role = worker.role;

@@ -10,21 +10,21 @@ use crate::suite::problem::{Problem, Words};
 use crate::suite::rule::Rule;
 use crate::suite::server_pin::{self, IMAGE_HELP};
 
-/// Followed by a pin, the entry of `ServerKey::settings` that holds its image as JSON. It is not a
+/// `ServerKey::settings` holds a pin's image as JSON, under this prefix and the pin. That is not a
 /// valid setting name, so older releases fail instead of testing the upstream image.
-const ENTRY: &str = "ackproof:image:";
+const KEY_PREFIX: &str = "ackproof:image:";
 
 pub(crate) fn is_entry(setting: &str) -> bool {
-    setting.starts_with(ENTRY)
+    setting.starts_with(KEY_PREFIX)
 }
 
 /// The image of a server's current version, unless it is the default one.
 pub(crate) fn image_of(key: &ServerKey) -> serde_json::Result<Option<ServerImage>> {
-    let json = key.settings.get(&format!("{ENTRY}{}", key.pin));
+    let json = key.settings.get(&format!("{KEY_PREFIX}{}", key.pin));
     json.map(|json| serde_json::from_str(json)).transpose()
 }
 
-/// Visits the command and the variables of each image in a plan.
+/// Visits the command and the environment variables of each image in a plan.
 pub(crate) fn each_process(
     plan: &mut Plan,
     mut visit: impl FnMut(&mut [String], &mut BTreeMap<String, String>),
@@ -59,35 +59,40 @@ impl Images {
         loaded: &Loaded,
         request: &Request,
     ) -> Result<(Self, Request), Vec<Problem>> {
-        let (mut images, mut plain) = (Self::default(), request.clone());
-        let files = || loaded.pins.iter().map(|read| &read.file);
+        let mut images = Self::default();
+        let files = || loaded.pins.iter().map(|pins| &pins.file);
         for image in files().flat_map(|file| &file.images) {
             let earlier = images.0.insert((image.server, image.version.clone()), image.clone());
             if earlier.is_some_and(|earlier| earlier != *image) {
-                return Err(ambiguous(image.server, &image.version));
+                return Err(conflicting_images(image.server, &image.version));
             }
         }
+
         let sets = files().flat_map(|file| &file.sets);
-        let sets = sets.filter(|(name, _)| request.sets.contains(name)).flat_map(|(_, set)| set);
-        let mut pins: Vec<_> = sets.map(|(server, pin)| (*server, pin.value.as_str())).collect();
-        for (text, rewritten) in request.overrides.iter().zip(&mut plain.overrides) {
+        let selected =
+            sets.filter(|(name, _)| request.sets.contains(name)).flat_map(|(_, set)| set);
+        let mut pins: Vec<_> =
+            selected.map(|(server, pin)| (*server, pin.value.as_str())).collect();
+        let mut plain_request = request.clone();
+        for (text, rewritten) in request.overrides.iter().zip(&mut plain_request.overrides) {
             let Some((name, pin)) = text.split_once('=') else { continue };
             let Ok(server) = serde_json::from_value::<ServerKind>(name.into()) else { continue };
             if server_pin::names_image(pin) && server_pin::with_image(pin).is_none() {
-                let words = Words::new(format!("`{pin}` is not a valid image with a version"));
-                let (words, range) =
-                    (words.help(IMAGE_HELP.to_owned()), name.len() + 1..text.len());
-                return Err(vec![Problem::at(Rule::BadImage, "--pin", text, range, words)]);
+                let message = format!("`{pin}` is not a valid image with a version");
+                let diagnostic = Words::new(message).help(IMAGE_HELP.to_owned());
+                let span = name.len() + 1..text.len();
+                return Err(vec![Problem::at(Rule::BadImage, "--pin", text, span, diagnostic)]);
             }
-            pins.retain(|(other, _)| *other != server);
+            pins.retain(|(pinned_server, _)| *pinned_server != server);
             pins.push((server, pin));
             *rewritten = without_image(text);
         }
+
         let mut seen = BTreeMap::new();
         for (server, pin) in pins {
             let version = server_pin::version(pin);
-            if seen.insert((server, version), pin).is_some_and(|other| other != pin) {
-                return Err(ambiguous(server, version));
+            if seen.insert((server, version), pin).is_some_and(|earlier| earlier != pin) {
+                return Err(conflicting_images(server, version));
             }
             if let Some((_, name)) = server_pin::with_image(pin) {
                 let entry = images.0.entry((server, version.to_owned()));
@@ -95,7 +100,7 @@ impl Images {
                 entry.or_insert_with(|| ServerImage::plain(server, version, name));
             }
         }
-        Ok((images, plain))
+        Ok((images, plain_request))
     }
 
     pub(super) fn attach(&self, mut plan: Plan) -> Plan {
@@ -103,7 +108,7 @@ impl Images {
             for pin in std::iter::once(&key.pin).chain(&key.then) {
                 if let Some(image) = self.0.get(&(key.kind, pin.clone())) {
                     let json = serde_json::json!(image).to_string();
-                    key.settings.insert(format!("{ENTRY}{pin}"), json);
+                    key.settings.insert(format!("{KEY_PREFIX}{pin}"), json);
                 }
             }
         }
@@ -112,9 +117,9 @@ impl Images {
 }
 
 /// Cell ids contain only the version, so one of the two images would go untested.
-fn ambiguous(server: ServerKind, version: &str) -> Vec<Problem> {
+fn conflicting_images(server: ServerKind, version: &str) -> Vec<Problem> {
     let numbers = version.split('-').next().unwrap_or(version);
-    let words = Words::new(format!("{server} {version} is pinned to two different images"))
+    let diagnostic = Words::new(format!("{server} {version} is pinned to two different images"))
         .help(format!("give each image its own label, such as `{numbers}-acme`"));
-    vec![Problem::of_request(Rule::BadPin, words)]
+    vec![Problem::of_request(Rule::BadPin, diagnostic)]
 }

@@ -1,6 +1,6 @@
-//! The plan: suites × pins × filter, resolved into cells and units with nothing optional left.
-//! Validated suites, pins and the command line come in; a `Plan` comes out that a run only obeys.
-//! It must never look at a server or a clock: the same input gives the same plan, byte for byte.
+//! Expands suites, version pins and command-line options into a `Plan`: the cells that get a
+//! verdict, and the units that run for them. Planning uses no server and no clock, so the same
+//! input gives the same plan, byte for byte.
 
 mod baseline;
 mod build;
@@ -20,6 +20,7 @@ pub(crate) mod official;
 mod optional;
 mod reference;
 mod request;
+mod selection;
 mod server_features;
 mod shard;
 mod slot;
@@ -56,13 +57,13 @@ pub use request::{Request, Subjects, idle_pins, scenarios};
 /// Logical name of the redriver's subscription or group on the dead letter topic.
 pub const REDRIVER: &str = "redriver";
 
-/// Version of the plan document; a reader refuses any other.
+/// Format version of `plan.json`. Readers reject any other version.
 pub const PLAN_VERSION: u32 = 2;
 
-/// Resolves everything that was asked for.
+/// Builds the plan for a request.
 ///
 /// # Errors
-/// Every problem of the files, or else every problem of the request.
+/// Returns all problems in the suite files or, if there are none, all problems in the request.
 pub fn build(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
     build_with_warnings(loaded, request).map(|(plan, _)| plan)
 }
@@ -72,8 +73,8 @@ pub(crate) fn build_with_warnings(
     loaded: &Loaded,
     request: &Request,
 ) -> Result<(Plan, BTreeSet<String>), Vec<Problem>> {
-    let mut plan = build::resolve(loaded, request)?;
-    let manifests: Vec<_> = request.manifests.iter().chain(&request.publisher).collect();
+    let mut plan = build::build_plan(loaded, request)?;
+    let manifests: Vec<_> = request.all_manifests().collect();
     let warnings = ignored_options::remove(&mut plan, &manifests);
     Ok((plan, warnings))
 }
@@ -87,51 +88,55 @@ pub struct Plan {
     pub suite_hash: String,
     pub seed: u64,
     pub profile: String,
-    /// What `--without` took away: with an entry, the profile is only partly shown.
+    /// The cells excluded by `--without`. If there are any, the profile is only partly covered.
     pub left_out: Vec<LeftOut>,
     pub cells: Vec<Cell>,
     pub units: Vec<Unit>,
 }
 
 impl Plan {
-    /// The part of a plan that gives these cells their outcomes.
-    pub fn only(mut self, cells: &BTreeSet<String>) -> Self {
-        self.cells.retain(|cell| cells.contains(&cell.id));
+    /// Keeps only the cells with these ids, and the units that they need.
+    pub fn only(mut self, cell_ids: &BTreeSet<String>) -> Self {
+        self.cells.retain(|cell| cell_ids.contains(&cell.id));
+        self.without_unused_units()
+    }
+
+    fn without_unused_units(mut self) -> Self {
         let mut needed = BTreeSet::new();
         for cell in &self.cells {
             needed.extend(cell.subjects().cloned().chain(cell.baselines()));
             needed.extend(cell.controls.iter().map(|control| control.unit.clone()));
         }
-        let states = self.units.iter().filter(|unit| needed.contains(&unit.id));
-        let references = states.filter_map(Unit::state).flat_map(|own| own.references.clone());
-        let mut references: BTreeSet<String> = references.collect();
-        needed.append(&mut references);
+        let cell_units = self.units.iter().filter(|unit| needed.contains(&unit.id));
+        let references: Vec<String> =
+            cell_units.filter_map(Unit::state).flat_map(|spec| spec.references.clone()).collect();
+        needed.extend(references);
         self.units.retain(|unit| needed.contains(&unit.id));
         self
     }
 }
 
-/// Cells that are missing on purpose, because something that they need is not there.
+/// The cells that one `--without` value excluded from the plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LeftOut {
-    /// The word after `--without`.
+    /// The value of `--without`.
     pub word: String,
     pub cells: Vec<String>,
 }
 
-/// One scenario on one server pin with one client: what gets an outcome.
+/// One scenario with one broker version and one client version. It has one outcome.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Cell {
-    /// Stable id: `property/scenario@broker-pin+client-version`, with `#2` for the second time.
+    /// Stable id: `property/scenario@broker-pin+client-version`, with `#2` for repetition 2.
     pub id: String,
     /// `property/scenario`.
     pub scenario: String,
     pub title: String,
     pub about: String,
     pub property: String,
-    /// Variables and axes of the scenario with their values here; empty for most.
+    /// The values of the scenario's variables and matrix axes, if it has any.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub values: BTreeMap<String, String>,
     pub clauses: Vec<String>,
@@ -141,7 +146,7 @@ pub struct Cell {
     pub server_pin: String,
     pub database_pin: String,
     pub client: ClientPin,
-    /// Who publishes, where that is another client.
+    /// The producer's client, if its library differs from `client`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub producer: Option<ClientPin>,
     /// Name of the worker manifest.
@@ -150,45 +155,46 @@ pub struct Cell {
     pub pattern: String,
     /// How dead letters are published, if they are: `client` or `application`.
     pub dead_letter_mode: Option<String>,
-    /// Unit with the real worker.
+    /// Id of the unit that runs the consumer under test.
     pub subject: String,
-    /// The story is told more than once, and judged as a rate; not so for most.
+    /// Set if the scenario runs several times and is judged by the number of runs that pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<Rate>,
     pub controls: Vec<ControlRef>,
-    /// Unit without any fault on the same server and client.
+    /// Id of the fault-free unit with the same server and client.
     pub baseline: String,
-    /// Set where the client or broker lacks a capability; then no unit is run.
+    /// The capability that the client or broker lacks. An unsupported cell has no units.
     pub unsupported: Option<Lack>,
-    /// `--only-controls`: the subject is a control, so no control of its own can be asked for.
+    /// With `--only-controls`, the subject is a negative control and has no controls itself.
     pub only_control: bool,
-    /// Deviations that may show here, by the pins.
+    /// Known issues that may occur with the pinned versions.
     pub known: Vec<KnownIssue>,
-    /// Which of the subject's checks are the ones for these versions.
+    /// The subject's checks that are specific to the pinned versions.
     pub expectations: Vec<Expectation>,
-    /// The moment at which its worker is struck, where the same story is told for each one.
+    /// In a crash-point sweep, the point at which this cell injects its fault.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_point: Option<CrashPoint>,
 }
 
-/// A moment in the exchange between a worker and its servers about one event.
+/// A point in the traffic between a worker and its servers while it handles one event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CrashPoint {
-    /// Which frame of the exchange it is about, from 1.
+    /// The frame's 1-based position in that traffic.
     pub place: u32,
     pub server: ServerKind,
-    /// The frame's name in its own protocol.
+    /// The frame's name in the server's wire protocol.
     pub frame: String,
-    /// Which of the frames with that name, from 1.
+    /// The 1-based position among the frames with that name.
     pub nth: u32,
+    /// Whether the fault comes before or after the frame.
     pub moment: Moment,
-    /// When that was in the recording, since the event was handed over.
+    /// Microseconds since the event's delivery, in the recorded run.
     pub at_us: u64,
 }
 
 impl CrashPoint {
-    /// `Execute 2`; the number is left out for the first one.
+    /// For example `Execute 2`. The first frame with a name has no number.
     pub fn name(&self) -> String {
         match self.nth {
             1 => self.frame.clone(),
@@ -197,40 +203,41 @@ impl CrashPoint {
     }
 }
 
-/// On which side of a frame a worker is struck.
+/// Whether a fault is injected before or after a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Moment {
     /// The frame never arrives.
     Before,
-    /// It has done its work, and the worker never hears of it.
+    /// The frame takes effect, but the worker never gets the response.
     After,
 }
 
 impl Cell {
-    /// The units with the real worker, in the order of their runs.
+    /// Ids of the units that run the consumer under test, in the order of their runs.
     pub fn subjects(&self) -> impl Iterator<Item = &String> + Clone {
         let others = self.rate.iter().flat_map(|rate| &rate.others);
         std::iter::once(&self.subject).chain(others)
     }
 }
 
-/// What a story that is told several times comes to.
+/// The further runs of a scenario with `repeat`, and how many runs must pass.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rate {
-    /// The units beside the subject that tell the same story, each with a seed of its own.
+    /// Ids of the units that repeat the subject, each with a different seed.
     pub others: Vec<String>,
-    /// In how many of all of them every check must hold.
+    /// The number of runs, including the subject, in which every check must pass.
     pub at_least: u32,
 }
 
-/// A deviation that everybody knows about.
+/// A publicly reported bug that makes a check fail with some client or server versions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KnownIssue {
-    /// Wire name of the check that is violated.
+    /// YAML name of the check that fails.
     pub check: String,
+    /// The client or server that `versions` refers to.
     pub of: PinSubject,
     pub versions: VersionRange,
     pub reason: String,
@@ -240,12 +247,13 @@ pub struct KnownIssue {
     pub occurs: Occurs,
 }
 
-/// A check that was declared for some versions, in the place of the scenario's own.
+/// A check from `expect_for`, which replaces the scenario's check for some versions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Expectation {
-    /// Wire name of the check.
+    /// YAML name of the check.
     pub check: String,
+    /// The client or server that `versions` refers to.
     pub of: PinSubject,
     pub versions: VersionRange,
 }
@@ -258,7 +266,7 @@ pub struct ClientPin {
     pub version: String,
 }
 
-/// Another client than that of the cell, which some of its workers have.
+/// A client that some workers use instead of the cell's client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OtherClient {
@@ -267,20 +275,19 @@ pub struct OtherClient {
     pub manifest: String,
 }
 
-/// A control that a cell refers to.
+/// A cell's negative control.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ControlRef {
     pub id: String,
     pub defect: Defect,
     pub unit: String,
-    /// Wire name of the check that must fail.
+    /// YAML name of the check that must fail.
     pub caught_by: String,
     /// The events on which it must fail.
     pub strikes: EventSet,
 }
 
-/// What a unit is for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UnitKind {
@@ -289,7 +296,7 @@ pub enum UnitKind {
     Baseline,
 }
 
-/// One story run once: it has one history.
+/// One execution of a scenario, a negative control or a baseline. It has one history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Unit {
@@ -303,10 +310,10 @@ pub struct Unit {
     #[serde(default, skip_serializing_if = "LeaseKind::is_shared")]
     pub database_lease: LeaseKind,
     pub worker_manifest: String,
-    /// Who publishes, where that is another client.
+    /// The producer's client, if its library differs from the consumer's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub producer: Option<OtherClient>,
-    /// The version of the client before, where some workers have that.
+    /// The older client version, which workers with `client: old` use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier: Option<OtherClient>,
     pub seed: u64,
@@ -319,29 +326,28 @@ pub struct Unit {
     pub limits: Limits,
     pub scope: Scope,
     pub waits: Vec<ComputedWait>,
-    /// The worker of which every frame is recorded that says something; none for most.
+    /// The worker whose protocol frames are recorded, to derive crash points from them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub records: Option<String>,
 }
 
 impl Unit {
-    /// The servers that it needs, broker and database, and how it holds them.
+    /// The broker and the database that the unit needs, each with its kind of lease.
     pub fn leases(&self) -> [(ServerKey, LeaseKind); 2] {
         [(self.server.clone(), self.lease), (self.database.clone(), self.database_lease)]
     }
 
-    /// The destination whose consumers put events off to their client's retry topic.
+    /// The subscription whose consumers send events to their client's retry topic.
     pub fn puts_off(&self) -> Option<&str> {
-        let mut workers = self.workers.values();
-        let has_topic =
-            |spec: &WorkerSpec| spec.program.as_ref().is_some_and(|own| own.retry_topic.is_some());
-        workers
-            .find(|spec| spec.puts_off() || has_topic(spec))
-            .and_then(|spec| spec.destination.as_deref())
+        let uses_retry_topic = |worker: &&WorkerSpec| {
+            worker.puts_off()
+                || worker.program.as_ref().is_some_and(|program| program.retry_topic.is_some())
+        };
+        self.workers.values().find(uses_retry_topic)?.destination.as_deref()
     }
 
     pub(crate) fn programs(&self) -> impl Iterator<Item = &ProgramSpec> + Clone {
-        self.workers.values().filter_map(|spec| spec.program.as_ref())
+        self.workers.values().filter_map(|worker| worker.program.as_ref())
     }
 
     #[cfg_attr(not(feature = "servers"), allow(dead_code))]
@@ -349,13 +355,13 @@ impl Unit {
         self.programs().any(ProgramSpec::has_fixed_names)
     }
 
-    /// Whether one of its checks needs this observed.
-    pub fn needs(&self, what: Need<'_>) -> bool {
-        self.checks.iter().any(|check| check.needs() == Some(what))
+    /// Whether one of the unit's checks needs this evidence.
+    pub fn needs(&self, evidence: Need<'_>) -> bool {
+        self.checks.iter().any(|check| check.needs() == Some(evidence))
     }
 
-    /// Whether a process of this worker may end itself with this exit code: a rule of its handler
-    /// lets it crash, or a check wants it to give up.
+    /// Whether a process of this worker may exit with this code: a handler rule makes it crash,
+    /// or a check expects it to give up.
     pub fn may_end(&self, worker: &str, code: i32) -> bool {
         match code {
             CRASH_CODE => self.workers.get(worker).is_some_and(WorkerSpec::may_crash),
@@ -364,13 +370,13 @@ impl Unit {
         }
     }
 
-    /// Names of the manifests whose programs it starts.
+    /// Names of the worker manifests that the unit uses.
     pub fn manifests(&self) -> impl Iterator<Item = &String> {
         let others = self.producer.iter().chain(&self.earlier).map(|other| &other.manifest);
         std::iter::once(&self.worker_manifest).chain(others)
     }
 
-    /// Name of the manifest of whoever plays a worker.
+    /// Name of the manifest that provides this worker.
     pub fn manifest_of(&self, worker: &WorkerSpec) -> &String {
         let other = match worker.client {
             End::Old => self.earlier.as_ref(),
@@ -380,48 +386,47 @@ impl Unit {
     }
 }
 
-/// Which server a unit needs; units with the same key may share one.
+/// Describes the server that a unit needs. Units with the same key may share a server.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ServerKey {
     pub kind: ServerKind,
     pub pin: String,
-    /// Server settings beside the fast defaults, by the server's own names.
+    /// Settings on top of the runner's fast defaults, under the server's native names.
     pub settings: BTreeMap<String, String>,
-    /// Brokers that make one cluster.
+    /// The number of brokers in the cluster.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     pub nodes: u32,
-    /// Another version that it is given on its data.
+    /// The version that the server is upgraded to, on the same data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub then: Option<String>,
 }
 
 impl ServerKey {
-    /// The same server at each version that it will have, of which images are needed.
+    /// One key for each version that the server will run. Each needs an image.
     pub fn versions(&self) -> impl Iterator<Item = Self> {
         let pins = std::iter::once(&self.pin).chain(&self.then);
         pins.map(|pin| Self { pin: pin.clone(), then: None, ..self.clone() })
     }
 }
 
-/// How a unit holds a server.
+/// Whether a unit shares a server with other units.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum LeaseKind {
-    /// Among others who do nothing to it.
+    /// Shared with other units that do not disturb the server.
     #[default]
     Shared,
-    /// Alone, on one that is booted for units whose faults take it down, or on a cluster: there is
-    /// never a second one for others.
+    /// Units take turns on one server: their faults take it down, or it is a cluster. A second
+    /// such server is never started.
     Exclusive,
-    /// Alone, on one that is booted for this unit: it is not what it was afterwards.
+    /// A server is started for this unit alone, because the unit changes it permanently.
     Own,
 }
 
 impl LeaseKind {
-    /// What most leases are, and plans leave out.
     fn is_shared(&self) -> bool {
         *self == Self::Shared
     }

@@ -13,7 +13,7 @@ const SETS: [&str; 3] = [
     include_str!("official/revision-3.txt"),
 ];
 /// Stands for every client library without `client_options` of its own.
-const ANY: &str = "*";
+const ANY_LIBRARY: &str = "*";
 
 /// One set. Its file has a header, then lines of `name library level hash hash`.
 #[derive(Debug, Clone)]
@@ -22,6 +22,7 @@ pub(crate) struct Official(BTreeMap<&'static str, Entry>);
 #[derive(Debug, Clone, Default)]
 struct Entry {
     level: &'static str,
+    /// The two hashes of `fingerprint::unit_hashes`, by client library.
     by_library: BTreeMap<&'static str, [&'static str; 2]>,
 }
 
@@ -52,14 +53,17 @@ impl Official {
     }
 
     pub(crate) fn fingerprint(&self, key: &Key) -> Option<String> {
-        let all = &self.0.get(key.name.as_str())?.by_library;
-        let of = |library: &str| all.get(library).or_else(|| all.get(ANY)).copied();
-        Some([of(&key.client)?[0], of(&key.producer)?[1]].concat())
+        let by_library = &self.0.get(key.name.as_str())?.by_library;
+        let hashes = |library: &str| by_library.get(library).or(by_library.get(ANY_LIBRARY));
+        let [rest, _] = *hashes(&key.client)?;
+        let [_, publishers] = *hashes(&key.producer)?;
+        Some([rest, publishers].concat())
     }
 
     /// The scenarios of a level on a broker, as `property/scenario@broker`.
     pub(crate) fn scenarios(&self, level: Level, broker: BrokerKind) -> Vec<&'static str> {
-        let (level, suffix) = (level.to_string(), format!("@{broker}"));
+        let level = level.to_string();
+        let suffix = format!("@{broker}");
         let of_level = self.0.iter().filter(|(_, entry)| entry.level == level);
         of_level.map(|(name, _)| *name).filter(|name| name.ends_with(&suffix)).collect()
     }
@@ -76,63 +80,72 @@ impl Official {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::{ANY, SETS};
+    use super::{ANY_LIBRARY, SETS};
     use crate::names::BrokerKind;
-    use crate::plan::fingerprint::{Criteria, hashes};
-    use crate::plan::slot::{Subject, controls, subjects};
-    use crate::plan::unit::{Place, unit};
+    use crate::plan::fingerprint::{PassCriteria, unit_hashes};
+    use crate::plan::slot::{LoadedScenario, controls, loaded_scenarios};
+    use crate::plan::unit::{UnitTarget, build_unit};
     use crate::plan::{ClientPin, UnitKind};
     use crate::suite::change::ControlSpec;
     use crate::suite::control::Story;
     use crate::suite::library::Libraries;
     use crate::suite::vocabulary::CONTRACT_VERSION;
 
-    fn place(broker: BrokerKind, library: &str) -> Place {
-        Place {
+    fn unpinned_target(broker: BrokerKind, library: &str) -> UnitTarget {
+        UnitTarget {
             broker,
             server_pin: String::new(),
             database_pin: String::new(),
-            suffix: String::new(),
+            database_suffix: String::new(),
             client: ClientPin { library: library.to_owned(), version: String::new() },
             manifest: String::new(),
-            is_usual: true,
+            is_default_version: true,
             producer: None,
-            earlier: None,
-            path: None,
+            old_client: None,
+            upgrade_path: None,
         }
     }
 
-    fn hashed(subject: &Subject<'_>, place: &Place, control: Option<&ControlSpec>) -> String {
-        let (scenario, library) = (subject.scenario, &place.client.library);
-        let story = Story::of(scenario).of_clients(place.broker, |_| library);
-        let (kind, story) = match control {
-            None => (UnitKind::Subject, story),
-            Some(control) => (
-                UnitKind::Control(control.id.clone()),
-                story.with(&control.change).of_clients(place.broker, |_| library),
-            ),
-        };
-        let repeat = scenario.repeat.map(|repeat| (repeat.runs as usize, repeat.at_least));
-        let planned = unit(String::new(), kind, place, 0, story, &subject.frame);
-        hashes(&planned, Criteria { hazard: scenario.hazard, repeat }).join(" ")
+    fn hash_columns(
+        scenario: &LoadedScenario<'_>,
+        target: &UnitTarget,
+        control: Option<&ControlSpec>,
+    ) -> String {
+        let spec = scenario.spec;
+        let library = &target.client.library;
+        let mut variant = Story::of(spec).of_clients(target.broker, |_| library);
+        let mut kind = UnitKind::Subject;
+        if let Some(control) = control {
+            variant = variant.with(&control.change).of_clients(target.broker, |_| library);
+            kind = UnitKind::Control(control.id.clone());
+        }
+        let repeat = spec.repeat.map(|repeat| (repeat.runs as usize, repeat.at_least));
+        let unit = build_unit(String::new(), kind, target, 0, variant, &scenario.fixed_parts);
+        unit_hashes(&unit, PassCriteria { hazard: spec.hazard, repeat }).join(" ")
     }
 
-    fn lines(subject: &Subject<'_>, broker: BrokerKind, known: &Libraries) -> Vec<String> {
-        let (scenario, id) = (subject.scenario, &subject.id);
-        assert!(scenario.expect_for.is_empty(), "{id}: the list cannot express `expect_for`");
-        let own = scenario.workers.values().flat_map(|w| w.value.client_options.keys());
-        let changed = controls(scenario, broker).flat_map(|c| c.change.workers.values());
-        let named = own.chain(changed.flat_map(|worker| worker.client_options.keys()));
-        let named = named.filter(|name| known.get(name).is_none_or(|own| own.broker == broker));
-        let libraries: BTreeSet<&str> = named.map(String::as_str).chain([ANY]).collect();
+    fn lines(scenario: &LoadedScenario<'_>, broker: BrokerKind, known: &Libraries) -> Vec<String> {
+        let spec = scenario.spec;
+        let id = &scenario.id;
+        assert!(spec.expect_for.is_empty(), "{id}: the list cannot express `expect_for`");
+        let changes = controls(spec, broker).flat_map(|control| control.change.workers.values());
+        let libraries: BTreeSet<&str> = spec
+            .workers
+            .values()
+            .flat_map(|worker| worker.value.client_options.keys())
+            .chain(changes.flat_map(|worker| worker.client_options.keys()))
+            .filter(|name| known.get(name).is_none_or(|library| library.broker == broker))
+            .map(String::as_str)
+            .chain([ANY_LIBRARY])
+            .collect();
         let mut lines = Vec::new();
-        for control in controls(scenario, broker).map(Some).chain([None]) {
-            let tail = control.map(|control| format!("~{}", control.id)).unwrap_or_default();
-            let default = hashed(subject, &place(broker, ANY), control);
+        for control in controls(spec, broker).map(Some).chain([None]) {
+            let suffix = control.map(|control| format!("~{}", control.id)).unwrap_or_default();
+            let default = hash_columns(scenario, &unpinned_target(broker, ANY_LIBRARY), control);
             for library in &libraries {
-                let own = hashed(subject, &place(broker, library), control);
-                if *library == ANY || own != default {
-                    lines.push(format!("{id}@{broker}{tail} {library} {} {own}", scenario.level));
+                let hashes = hash_columns(scenario, &unpinned_target(broker, library), control);
+                if *library == ANY_LIBRARY || hashes != default {
+                    lines.push(format!("{id}@{broker}{suffix} {library} {} {hashes}", spec.level));
                 }
             }
         }
@@ -148,23 +161,20 @@ mod tests {
             loaded.libraries.learn(&crate::suite::manifest::load(path.as_ref()).expect("a worker"));
         }
         assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
-        let mut all = Vec::new();
-        for subject in &subjects(&loaded) {
+        let mut all_lines = Vec::new();
+        for scenario in &loaded_scenarios(&loaded) {
             // No client can be required to pass a scenario that ackproof cannot run.
-            if crate::suite::machinery::missing(subject.scenario, None).is_some() {
+            if crate::suite::machinery::missing(scenario.spec, None).is_some() {
                 continue;
             }
-            all.extend(
-                subject
-                    .scenario
-                    .brokers
-                    .iter()
-                    .flat_map(|broker| lines(subject, *broker, &loaded.libraries)),
-            );
+            for broker in &scenario.spec.brokers {
+                all_lines.extend(lines(scenario, *broker, &loaded.libraries));
+            }
         }
-        all.sort();
-        let (hash, all) = (loaded.hash(), all.join("\n"));
-        let text = format!("contract {CONTRACT_VERSION}\nsuites {hash}\n{all}\n");
+        all_lines.sort();
+        let hash = loaded.hash();
+        let body = all_lines.join("\n");
+        let text = format!("contract {CONTRACT_VERSION}\nsuites {hash}\n{body}\n");
         let path = format!("src/plan/official/revision-{}.txt", SETS.len());
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
             std::fs::write(&path, &text).expect("a writable list");

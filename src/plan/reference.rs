@@ -13,13 +13,14 @@ use crate::evidence::seal::sha256_of;
 use crate::names::Role;
 use crate::suite::model::{Phase, Presence, Until};
 
-const PREFIX: &str = "fault-free-";
-const SECOND: &str = "+again";
+const ID_PREFIX: &str = "fault-free-";
+const SECOND_RUN_SUFFIX: &str = "+again";
 
 impl Cell {
     /// The ids of its fault-free units.
     pub(crate) fn baselines(&self) -> impl Iterator<Item = String> + Clone + use<> {
-        let second = self.baseline.starts_with(PREFIX).then(|| self.baseline.clone() + SECOND);
+        let second =
+            self.baseline.starts_with(ID_PREFIX).then(|| self.baseline.clone() + SECOND_RUN_SUFFIX);
         std::iter::once(self.baseline.clone()).chain(second)
     }
 }
@@ -41,19 +42,20 @@ impl Unit {
     }
 }
 
-pub(super) fn attach(mut plan: Plan) -> Plan {
+/// Replaces the baseline of each cell that has a `state` check with two reference units.
+pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
     if plan.units.iter().all(|unit| unit.state().is_none()) {
         return plan;
     }
     let mut added = BTreeMap::new();
     for cell in &mut plan.cells {
         let subject = plan.units.iter().find(|unit| unit.id == cell.subject);
-        let Some(first) = subject.and_then(|subject| reference(subject, &cell.baseline)) else {
+        let Some(first) = subject.and_then(|unit| reference_unit(unit, &cell.baseline)) else {
             continue;
         };
         cell.baseline.clone_from(&first.id);
-        let references: Vec<String> = cell.baselines().collect();
-        let mut second = Unit { id: references[1].clone(), seed: 2, ..first.clone() };
+        let reference_ids: Vec<String> = cell.baselines().collect();
+        let mut second = Unit { id: reference_ids[1].clone(), seed: 2, ..first.clone() };
         second.change_state(|spec| spec.references = vec![first.id.clone()]);
         for unit in &mut plan.units {
             let is_subject = cell.subjects().any(|id| *id == unit.id);
@@ -61,24 +63,31 @@ pub(super) fn attach(mut plan: Plan) -> Plan {
             if !is_subject && control.is_none() {
                 continue;
             }
-            unit.change_state(|spec| spec.references.clone_from(&references));
-            let Some(state) = unit.state().cloned() else { continue };
-            let Some(event) = state.withheld else { continue };
-            let id = format!("{}~without-{event}", first.id);
-            let mut own = Unit { id, kind: unit.kind.clone(), records: None, ..first.clone() };
-            own.change_state(|spec| spec.clone_from(&state));
-            control.map_or(&mut cell.subject, |control| &mut control.unit).clone_from(&own.id);
-            added.insert(own.id.clone(), own);
+            unit.change_state(|spec| spec.references.clone_from(&reference_ids));
+            if let Some(replacement) = withholding_control(unit, &first) {
+                let unit_id = control.map_or(&mut cell.subject, |control| &mut control.unit);
+                unit_id.clone_from(&replacement.id);
+                added.insert(replacement.id.clone(), replacement);
+            }
         }
         added.extend([first, second].map(|unit| (unit.id.clone(), unit)));
     }
     plan.units.splice(..0, added.into_values());
-    plan.units.iter_mut().filter(|unit| unit.state().is_some()).for_each(adapt);
-    let cells = plan.cells.iter().map(|cell| cell.id.clone()).collect();
-    plan.only(&cells)
+    plan.units.iter_mut().filter(|unit| unit.state().is_some()).for_each(adapt_service_unit);
+    plan.without_unused_units()
 }
 
-fn adapt(unit: &mut Unit) {
+/// For a control that withholds an event, a copy of the reference unit that withholds it.
+fn withholding_control(control: &Unit, reference: &Unit) -> Option<Unit> {
+    let state = control.state()?;
+    let event = state.withheld?;
+    let id = format!("{}~without-{event}", reference.id);
+    let mut unit = Unit { id, kind: control.kind.clone(), records: None, ..reference.clone() };
+    unit.change_state(|spec| spec.clone_from(state));
+    Some(unit)
+}
+
+fn adapt_service_unit(unit: &mut Unit) {
     // The unit waits until it is alone on the shared server, which saves a second boot.
     if unit.lease == LeaseKind::Exclusive && unit.topology.nodes == 1 {
         unit.lease = LeaseKind::Shared;
@@ -88,49 +97,69 @@ fn adapt(unit: &mut Unit) {
     }
 }
 
-/// One instance of each consumer and relay receives every event once.
-fn reference(subject: &Unit, baseline: &str) -> Option<Unit> {
+/// The subject without faults: one instance of each consumer and relay receives every event once.
+/// Returns `None` if the subject has no `state` check.
+fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
     let state = StateSpec { references: Vec::new(), withheld: None, ..subject.state()?.clone() };
     let mut unit = subject.clone();
-    let mut serving = Vec::new();
-    unit.workers.retain(|_, spec| {
-        (spec.count, spec.publishes) = (1, None);
-        let duty = (spec.role, spec.destination.clone());
-        let is_kept = match spec.role {
-            Role::Producer => !serving.contains(&duty),
-            Role::Consumer => spec.program.is_some() && !serving.contains(&duty),
-            role => role == Role::Relay && spec.program.is_some(),
-        };
-        serving.extend(is_kept.then_some(duty));
-        is_kept
-    });
-    unit.topology.destinations.retain(|name, _| {
-        unit.workers.values().any(|spec| spec.destination.as_ref() == Some(name))
-    });
-    unit.scope.destinations = unit.topology.destinations.keys().cloned().collect();
+    keep_essential_workers(&mut unit);
     if let Some(dlq) = &mut unit.topology.dead_letter {
-        (dlq.topic, dlq.subscription) = (Presence::Created, Presence::Created);
+        dlq.topic = Presence::Created;
+        dlq.subscription = Presence::Created;
         unit.scope.redriver = Some(REDRIVER.to_owned());
     }
-    if unit.programs().all(|own| own.poison.is_none()) && unit.workload.bytes.is_empty() {
+    if unit.programs().all(|program| program.poison.is_none()) && unit.workload.bytes.is_empty() {
         unit.workload.poison.clear();
     }
-    (unit.workload.again, unit.workload.marked) = (Vec::new(), Vec::new());
+    unit.workload.again.clear();
+    unit.workload.marked.clear();
     let start = unit.workers.keys().cloned().collect();
     unit.phases = vec![Phase { name: "flow".into(), start, until: Until::Drained, stop: vec![] }];
     unit.checks = vec![CheckSpec::State(state), CheckSpec::Drained(DrainedSpec {})];
-    (unit.faults, unit.scope.faults, unit.waits) = Default::default();
-    (unit.scope.drained, unit.scope.path, unit.scope.ack_timeout_ms) = (true, None, None);
-    (unit.server.then, unit.database.then) = (None, None);
+    unit.faults.clear();
+    unit.waits.clear();
+    unit.scope.faults.clear();
+    unit.scope.drained = true;
+    unit.scope.path = None;
+    unit.scope.ack_timeout_ms = None;
+    unit.server.then = None;
+    unit.database.then = None;
     unit.lease = if unit.topology.nodes > 1 { LeaseKind::Exclusive } else { LeaseKind::Shared };
     unit.database_lease = LeaseKind::Shared;
-    let consumer = unit.workers.iter().find(|(_, spec)| spec.role == Role::Consumer);
+    let consumer = unit.workers.iter().find(|(_, worker)| worker.role == Role::Consumer);
     unit.records = consumer.map(|(name, _)| name.clone());
-    let what = json!([unit.topology, unit.workload, unit.workers, unit.checks, unit.limits]);
+
+    let mut content = json!([unit.topology, unit.workload, unit.workers, unit.checks, unit.limits]);
     // Recorded frames serve to choose crash points. A chaos run has none, and may be long.
-    let is_unrecorded = unit.records.take_if(|_| subject.chaos().is_some()).is_some();
-    let what = if is_unrecorded { json!([what, "unrecorded"]) } else { what };
-    let place = baseline.split_once('@').map_or("", |(_, place)| place);
-    let id = format!("{PREFIX}{}@{place}", &sha256_of(what.to_string().as_bytes())[..8]);
+    if unit.records.is_some() && subject.chaos().is_some() {
+        unit.records = None;
+        content = json!([content, "unrecorded"]);
+    }
+    let hash = sha256_of(content.to_string().as_bytes());
+    let target = baseline_id.split_once('@').map_or("", |(_, target)| target);
+    let id = format!("{ID_PREFIX}{}@{target}", &hash[..8]);
     Some(Unit { id, kind: UnitKind::Baseline, seed: 1, ..unit })
+}
+
+/// Keeps one producer, one service for each destination, the service's relays, and their groups.
+fn keep_essential_workers(unit: &mut Unit) {
+    let mut kept_jobs = Vec::new();
+    unit.workers.retain(|_, worker| {
+        worker.count = 1;
+        worker.publishes = None;
+        let job = (worker.role, worker.destination.clone());
+        let is_kept = match worker.role {
+            Role::Producer => !kept_jobs.contains(&job),
+            Role::Consumer => worker.program.is_some() && !kept_jobs.contains(&job),
+            role => role == Role::Relay && worker.program.is_some(),
+        };
+        if is_kept {
+            kept_jobs.push(job);
+        }
+        is_kept
+    });
+    unit.topology.destinations.retain(|name, _| {
+        unit.workers.values().any(|worker| worker.destination.as_ref() == Some(name))
+    });
+    unit.scope.destinations = unit.topology.destinations.keys().cloned().collect();
 }

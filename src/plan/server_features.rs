@@ -1,6 +1,6 @@
 //! Finds a broker feature that a scenario needs and the pinned version lacks.
 
-use super::unit::Place;
+use super::unit::UnitTarget;
 use crate::names::{BrokerKind, ServerKind};
 use crate::suite::control::Story;
 use crate::suite::manifest::Lack;
@@ -22,28 +22,25 @@ const FEATURES: &[Feature] = &[
         name: "share_group_limits",
         broker: BrokerKind::Kafka,
         since: "4.3",
-        is_used: |story| group_configs(story).any(|name| SHARE_LIMITS.contains(&name)),
+        is_used: |variant| group_configs(variant).any(|name| SHARE_LIMITS.contains(&name)),
     },
     Feature {
         name: "share_groups",
         broker: BrokerKind::Kafka,
         since: "4.2",
-        is_used: |story| {
-            let mut groups = story.topology.destinations.values();
-            groups.any(|own| own.subscription == SubscriptionType::ShareGroup) && !opts_in(story)
-        },
+        is_used: |variant| uses_share_group(variant) && !enables_preview(variant),
     },
     Feature {
         name: "consumer_protocol",
         broker: BrokerKind::Kafka,
         since: "4.0",
-        is_used: |story| uses_consumer_protocol(story) && !opts_in(story),
+        is_used: |variant| uses_consumer_protocol(variant) && !enables_preview(variant),
     },
     Feature {
         name: "group_configs",
         broker: BrokerKind::Kafka,
         since: "4.0",
-        is_used: |story| group_configs(story).next().is_some(),
+        is_used: |variant| group_configs(variant).next().is_some(),
     },
 ];
 
@@ -53,19 +50,23 @@ const SHARE_LIMITS: [&str; 3] = [
     "share.renew.acknowledge.enable",
 ];
 
-/// The first feature that a scenario or one of its controls lacks, at either end of an upgrade.
-pub(super) fn lacking(place: &Place, stories: impl Iterator<Item = Story>) -> Option<Lack> {
-    let (broker, server) = (place.broker, ServerKind::from(place.broker));
-    let upgraded = place.path.iter().filter(|path| path.server == server).map(|path| &path.to);
-    let pins: Vec<&String> = std::iter::once(&place.server_pin).chain(upgraded).collect();
-    let stories = std::cell::LazyCell::new(|| stories.collect::<Vec<Story>>());
+/// The first feature that a scenario or one of its controls needs and the broker lacks, at either
+/// end of an upgrade.
+pub(super) fn missing_feature(
+    target: &UnitTarget,
+    variants: impl Iterator<Item = Story>,
+) -> Option<Lack> {
+    let broker = target.broker;
+    let server = ServerKind::from(broker);
+    let upgraded_pin = target.upgrade_version(server);
+    let variants = std::cell::LazyCell::new(|| variants.collect::<Vec<Story>>());
     FEATURES.iter().filter(|feature| feature.broker == broker).find_map(|feature| {
         let Feature { name, since, .. } = feature;
         let range: VersionRange = format!(">={since}").parse().ok()?;
-        let pin = pins
-            .iter()
-            .find(|pin| server_pin::coverage(&range, server, pin) == Coverage::Nothing)?;
-        stories.iter().any(feature.is_used).then(|| Lack {
+        let mut pins = std::iter::once(&target.server_pin).chain(upgraded_pin);
+        let pin =
+            pins.find(|pin| server_pin::coverage(&range, server, pin) == Coverage::Nothing)?;
+        variants.iter().any(feature.is_used).then(|| Lack {
             capability: (*name).to_owned(),
             reason: format!("available from {broker} {since}, but the broker is {pin}"),
             url: String::from("docs/images.md"),
@@ -73,19 +74,25 @@ pub(super) fn lacking(place: &Place, stories: impl Iterator<Item = Story>) -> Op
     })
 }
 
-fn group_configs(story: &Story) -> impl Iterator<Item = &str> {
-    story.topology.destinations.values().flat_map(|own| own.group.keys()).map(String::as_str)
+fn group_configs(variant: &Story) -> impl Iterator<Item = &str> {
+    let destinations = variant.topology.destinations.values();
+    destinations.flat_map(|destination| destination.group.keys()).map(String::as_str)
 }
 
-fn uses_consumer_protocol(story: &Story) -> bool {
-    let options = story.workers.values().filter_map(|spec| spec.options.get(&BrokerKind::Kafka));
+fn uses_share_group(variant: &Story) -> bool {
+    let mut groups = variant.topology.destinations.values();
+    groups.any(|group| group.subscription == SubscriptionType::ShareGroup)
+}
+
+fn uses_consumer_protocol(variant: &Story) -> bool {
+    let options = variant.workers.values().filter_map(|spec| spec.options.get(&BrokerKind::Kafka));
     let mut protocols = options.filter_map(|options| options.get("group.protocol"));
     protocols.any(|protocol| protocol.eq_ignore_ascii_case("consumer"))
 }
 
 /// Whether the scenario enables the preview of a group protocol itself.
-fn opts_in(story: &Story) -> bool {
-    story.topology.server.get(&BrokerKind::Kafka).is_some_and(|settings| {
+fn enables_preview(variant: &Story) -> bool {
+    variant.topology.server.get(&BrokerKind::Kafka).is_some_and(|settings| {
         settings.contains_key("group.coordinator.rebalance.protocols")
             || settings.contains_key("group.share.enable")
     })

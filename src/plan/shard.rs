@@ -1,61 +1,54 @@
-//! Shards: a plan spread over several machines, each of which runs its part.
-//! `2/5` comes in; whether a cell belongs to the second of five parts comes out.
-//! It must never depend on other cells: a new scenario moves no old one to another machine.
-
-use sha2::{Digest, Sha256};
+//! Parses `--shard I/N` and assigns cells to shards, so that a plan can run on several machines.
 
 use std::ops::Range;
+
+use sha2::{Digest, Sha256};
 
 use crate::suite::problem::{Problem, Words};
 use crate::suite::rule::Rule;
 
-/// What problems call the place of a shard.
-pub(super) const WHERE: &str = "--shard";
+/// Takes the place of a file name in problems.
+pub(super) const FLAG: &str = "--shard";
 
-/// One part of several.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Shard {
-    /// From 1.
+    /// 1-based.
     index: u64,
-    of: u64,
+    count: u64,
 }
 
 impl Shard {
-    /// Reads `2/5`.
-    ///
-    /// # Errors
-    /// What it should be instead.
-    pub(super) fn read(text: &str) -> Result<Self, Problem> {
-        let wrong = |range: Range<usize>, message: &str| {
+    pub(super) fn parse(text: &str) -> Result<Self, Problem> {
+        let problem = |span: Range<usize>, message: &str| {
             let help = "use `1/5` for the first of five shards, `2/5` for the second".to_owned();
-            Problem::at(Rule::BadOption, WHERE, text, range, Words::new(message).help(help))
+            Problem::at(Rule::BadOption, FLAG, text, span, Words::new(message).help(help))
         };
-        let Some((index, of)) = text.split_once('/') else {
-            return Err(wrong(0..text.len(), "invalid shard: expected I/N"));
-        };
-        let (first, second) = (0..index.len(), index.len() + 1..text.len());
-        let number = |part: &str, range| match part.parse::<u32>() {
-            Ok(0) => Err(wrong(range, "the shard index and count must be at least 1")),
+        let parse_number = |span: Range<usize>| match text[span.clone()].parse::<u32>() {
+            Ok(0) => Err(problem(span, "the shard index and count must be at least 1")),
             Ok(number) => Ok(u64::from(number)),
-            Err(_) => Err(wrong(range, "expected a number")),
+            Err(_) => Err(problem(span, "expected a number")),
         };
-        let shard = Self { of: number(of, second)?, index: number(index, first.clone())? };
-        if shard.index > shard.of {
-            return Err(wrong(first, "the shard index exceeds the shard count"));
+        let Some(slash) = text.find('/') else {
+            return Err(problem(0..text.len(), "invalid shard: expected I/N"));
+        };
+        let count = parse_number(slash + 1..text.len())?;
+        let index = parse_number(0..slash)?;
+        if index > count {
+            return Err(problem(0..slash, "the shard index exceeds the shard count"));
         }
-        Ok(shard)
+        Ok(Self { index, count })
     }
 
-    /// Whether a cell is of this part, by the hash of its id alone.
-    pub(super) fn takes(self, cell: &str) -> bool {
+    /// Depends only on the cell's id, so that a new scenario moves no other cell to another shard.
+    pub(super) fn contains(self, cell_id: &str) -> bool {
         // A hash would spread a few seeds unevenly and leave some shards empty.
-        let seed = cell.strip_prefix("chaos/seed-").and_then(|rest| rest.split_once('@'));
+        let seed = cell_id.strip_prefix("chaos/seed-").and_then(|rest| rest.split_once('@'));
         if let Some(seed) = seed.and_then(|(seed, _)| seed.parse::<u64>().ok()) {
-            return seed % self.of == self.index % self.of;
+            return seed % self.count == self.index % self.count;
         }
-        let digest = Sha256::digest(cell);
-        let first = digest.iter().take(8).fold(0_u64, |n, byte| n << 8 | u64::from(*byte));
-        first % self.of == self.index - 1
+        let digest = Sha256::digest(cell_id);
+        let hash = digest.iter().take(8).fold(0_u64, |hash, byte| hash << 8 | u64::from(*byte));
+        hash % self.count == self.index - 1
     }
 }
 
@@ -65,24 +58,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_cell_is_of_one_part() {
-        for of in 1..=7_u32 {
+    fn every_cell_is_in_exactly_one_shard() {
+        for count in 1..=7_u32 {
             let shards: Vec<Shard> =
-                (1..=of).map(|i| Shard::read(&format!("{i}/{of}")).unwrap()).collect();
-            let mut taken = vec![0; shards.len()];
-            for n in 0..200 {
-                let cell = format!("a/b@kafka-4.3.1+rdkafka-0.39.0#{n}");
-                let by: Vec<usize> =
-                    (0..shards.len()).filter(|i| shards[*i].takes(&cell)).collect();
-                assert_eq!(by.len(), 1, "{cell} of {of}");
-                taken[by[0]] += 1;
+                (1..=count).map(|i| Shard::parse(&format!("{i}/{count}")).unwrap()).collect();
+            let mut sizes = vec![0; shards.len()];
+            for repetition in 0..200 {
+                let cell_id = format!("a/b@kafka-4.3.1+rdkafka-0.39.0#{repetition}");
+                let owners: Vec<usize> =
+                    (0..shards.len()).filter(|i| shards[*i].contains(&cell_id)).collect();
+                assert_eq!(owners.len(), 1, "{cell_id} with {count} shards");
+                sizes[owners[0]] += 1;
             }
-            assert!(taken.iter().all(|n| *n > 0), "{taken:?}");
+            assert!(sizes.iter().all(|size| *size > 0), "{sizes:?}");
         }
     }
 
     #[test]
-    fn what_is_no_shard_gets_a_caret() {
+    fn an_invalid_shard_is_reported_at_its_column() {
         for (text, column) in [
             ("", 1),
             ("2", 1),
@@ -93,7 +86,7 @@ mod tests {
             ("4/3", 1),
             ("-1/3", 1),
         ] {
-            assert_eq!(Shard::read(text).unwrap_err().column, column, "{text}");
+            assert_eq!(Shard::parse(text).unwrap_err().column, column, "{text}");
         }
     }
 }

@@ -1,6 +1,5 @@
-//! One unit of a plan: a story on one server, with everything resolved that a run needs.
-//! A story, its frame and its place come in; a complete `Unit` comes out.
-//! It must never depend on anything but these: equal input gives an equal unit, to the byte.
+//! Builds one `Unit` from a scenario and the versions that it runs with. A unit depends on nothing
+//! else in the plan, so it is the same whether it is planned alone or with others.
 
 use sha2::{Digest, Sha256};
 
@@ -14,183 +13,190 @@ use crate::suite::model::{Limits, Phase, Presence, Until, Workload};
 use crate::suite::waits;
 
 /// The parts of a scenario that no control changes.
-pub(super) struct Frame {
+pub(super) struct FixedParts {
     pub(super) workload: Workload,
     pub(super) phases: Vec<Phase>,
     pub(super) limits: Limits,
 }
 
-/// Where a unit runs, and with what.
+/// The broker, database and client versions that a unit runs with.
 #[derive(Debug, Clone)]
-pub(super) struct Place {
+pub(super) struct UnitTarget {
     pub(super) broker: BrokerKind,
     pub(super) server_pin: String,
     pub(super) database_pin: String,
-    /// Parts behind the server in ids, where two sets differ in the database alone.
-    pub(super) suffix: String,
+    /// Keeps ids unique if two pin sets differ only in the database. Otherwise empty.
+    pub(super) database_suffix: String,
     pub(super) client: ClientPin,
     pub(super) manifest: String,
-    /// The version that the worker's manifest names first.
-    pub(super) is_usual: bool,
-    /// Who publishes, where that is another client.
+    /// Whether `client` has the version that the worker's manifest names first.
+    pub(super) is_default_version: bool,
+    /// The producer's client, if its library differs from `client`.
     pub(super) producer: Option<OtherClient>,
-    /// The version of the client before, where some workers have that.
-    pub(super) earlier: Option<OtherClient>,
-    /// The versions between which a server is exchanged, where a fault does that.
-    pub(super) path: Option<PathSpec>,
+    /// The older client version, which workers with `client: old` use.
+    pub(super) old_client: Option<OtherClient>,
+    /// Set if a fault upgrades a server.
+    pub(super) upgrade_path: Option<PathSpec>,
 }
 
-impl Place {
-    /// `kafka-4.3.1+rdkafka`, for unit ids: the seed comes from them, and shall not change with
-    /// each new version of a client. Another version beside the usual one is named.
-    pub(super) fn short(&self) -> String {
-        match self.is_usual && self.producer.is_none() && self.earlier.is_none() {
-            true => format!("{}+{}", self.servers(), self.client.library),
-            false => self.long(),
+impl UnitTarget {
+    /// `kafka-4.3.1+rdkafka`. The default client version is omitted, because seeds are derived from
+    /// unit ids and should not change with each release of a client.
+    pub(super) fn unit_id_part(&self) -> String {
+        if self.is_default_version && self.producer.is_none() && self.old_client.is_none() {
+            return format!("{}+{}", self.server_id_part(), self.client.library);
         }
+        self.cell_id_part()
     }
 
-    /// `kafka-4.3.1+rdkafka-0.39.0`, for cell ids.
-    pub(super) fn long(&self) -> String {
-        let client = &self.client;
-        let by = self
-            .producer
-            .as_ref()
-            .map(|OtherClient { client, .. }| format!("+by-{}-{}", client.library, client.version));
-        let by = by.unwrap_or_default();
-        let from = self.earlier.as_ref().map(|other| format!("{}-to-", other.client.version));
-        let from = from.unwrap_or_default();
-        format!("{}+{}-{from}{}{by}", self.servers(), client.library, client.version)
+    /// `kafka-4.3.1+rdkafka-0.39.0`.
+    pub(super) fn cell_id_part(&self) -> String {
+        let ClientPin { library, version } = &self.client;
+        let old_version = match &self.old_client {
+            Some(old) => format!("{}-to-", old.client.version),
+            None => String::new(),
+        };
+        let producer = match &self.producer {
+            Some(OtherClient { client, .. }) => {
+                format!("+by-{}-{}", client.library, client.version)
+            }
+            None => String::new(),
+        };
+        format!("{}+{library}-{old_version}{version}{producer}", self.server_id_part())
     }
 
     /// `kafka-4.3.1`, or `kafka-4.1.2-to-4.3.1`.
-    fn servers(&self) -> String {
-        let Self { broker, server_pin, suffix, path, .. } = self;
-        let to = match path {
+    fn server_id_part(&self) -> String {
+        let upgrade = match &self.upgrade_path {
             None => String::new(),
             Some(PathSpec { server: ServerKind::Postgres, from, to, .. }) => {
                 format!("+postgres-{from}-to-{to}")
             }
             Some(path) => format!("-to-{}", path.to),
         };
-        format!("{broker}-{server_pin}{to}{suffix}")
+        format!("{}-{}{upgrade}{}", self.broker, self.server_pin, self.database_suffix)
     }
 
-    /// The same place where nothing is exchanged, and nobody has anything old.
-    pub(super) fn before(&self) -> Self {
-        Self { path: None, earlier: None, ..self.clone() }
+    /// The version that this server is upgraded to, if it is upgraded.
+    pub(super) fn upgrade_version(&self, server: ServerKind) -> Option<&String> {
+        self.upgrade_path.as_ref().filter(|path| path.server == server).map(|path| &path.to)
+    }
+
+    pub(super) fn without_upgrades(&self) -> Self {
+        Self { upgrade_path: None, old_client: None, ..self.clone() }
     }
 }
 
-pub(super) fn unit(
+/// `variant` is the scenario with its client options and, for a control, the defect applied.
+pub(super) fn build_unit(
     id: String,
     kind: UnitKind,
-    place: &Place,
+    target: &UnitTarget,
     plan_seed: u64,
-    mut story: Story,
-    frame: &Frame,
+    mut variant: Story,
+    fixed: &FixedParts,
 ) -> Unit {
-    for spec in story.workers.values_mut() {
-        let limit = waits::limit(&story.topology, spec, place.broker).map(|(_, ms)| ms);
-        for rule in &mut spec.handler {
-            rule.does = rule.does.resolved(limit);
+    let broker = target.broker;
+    for worker in variant.workers.values_mut() {
+        let ack_timeout_ms = waits::limit(&variant.topology, worker, broker).map(|(_, ms)| ms);
+        for rule in &mut worker.handler {
+            rule.does = rule.does.resolved(ack_timeout_ms);
         }
     }
-    story.faults = story.faults.into_iter().flat_map(FaultSpec::strikes).collect();
-    super::chaos::schedule(&mut story, place.broker, frame.workload.events);
-    let settings = story.topology.server.get(&place.broker).cloned().unwrap_or_default();
-    let own = story.topology.database.clone();
-    let nodes = story.topology.nodes;
-    let server = |kind, pin: &str, settings, nodes| {
-        let path = place.path.as_ref().filter(|path| path.server == kind);
-        let then = path.map(|path| path.to.clone());
+    variant.faults = variant.faults.into_iter().flat_map(FaultSpec::strikes).collect();
+    super::chaos::generate_schedules(&mut variant, broker, fixed.workload.events);
+
+    let server_key = |kind, pin: &str, settings, nodes| {
+        let then = target.upgrade_version(kind).cloned();
         ServerKey { kind, pin: pin.to_owned(), settings, nodes, then }
     };
-    // Most faults strike workers and the unit's own topics only, so that servers can be shared.
-    let does = |what: fn(&FaultSpec, ServerKind) -> bool, kind| {
-        story.faults.iter().any(|fault| what(fault, kind))
-    };
-    let lease = |kind| match does(FaultSpec::takes_down, kind) {
-        _ if does(FaultSpec::changes_for_good, kind) => LeaseKind::Own,
-        true => LeaseKind::Exclusive,
-        false => LeaseKind::Shared,
-    };
-    let broker_lease = match lease(place.broker.into()) {
-        LeaseKind::Shared if nodes > 1 => LeaseKind::Exclusive,
-        lease => lease,
-    };
-    let database_lease = lease(ServerKind::Postgres);
-    let waits = waits::compute(&story, place.broker, &frame.phases, &frame.workload);
-    let scope = scope(&story, frame, place);
+    let broker_settings = variant.topology.server.get(&broker).cloned().unwrap_or_default();
+    let database_settings = variant.topology.database.clone();
+    let server =
+        server_key(broker.into(), &target.server_pin, broker_settings, variant.topology.nodes);
+    let database = server_key(ServerKind::Postgres, &target.database_pin, database_settings, 1);
     Unit {
-        seed: seed(plan_seed, &id),
+        seed: unit_seed(plan_seed, &id),
         id,
         kind,
-        broker: place.broker,
-        server: server(place.broker.into(), &place.server_pin, settings, nodes),
-        database: server(ServerKind::Postgres, &place.database_pin, own, 1),
-        lease: broker_lease,
-        database_lease,
-        worker_manifest: place.manifest.clone(),
-        producer: place.producer.clone(),
-        earlier: place.earlier.clone(),
-        topology: story.topology,
-        workload: frame.workload.clone(),
-        workers: story.workers,
-        phases: frame.phases.clone(),
-        faults: story.faults,
-        checks: story.checks,
-        limits: frame.limits.clone(),
-        scope,
-        waits,
+        broker,
+        lease: lease_kind(&server, &variant.faults),
+        database_lease: lease_kind(&database, &variant.faults),
+        server,
+        database,
+        worker_manifest: target.manifest.clone(),
+        producer: target.producer.clone(),
+        earlier: target.old_client.clone(),
+        waits: waits::compute(&variant, broker, &fixed.phases, &fixed.workload),
+        scope: check_scope(&variant, fixed, target),
+        topology: variant.topology,
+        workload: fixed.workload.clone(),
+        workers: variant.workers,
+        phases: fixed.phases.clone(),
+        faults: variant.faults,
+        checks: variant.checks,
+        limits: fixed.limits.clone(),
         records: None,
     }
 }
 
-fn scope(story: &Story, frame: &Frame, place: &Place) -> Scope {
-    let consumers = story.workers.values().filter(|spec| spec.role == Role::Consumer);
-    let has_redriver = story.workers.values().any(|spec| spec.role == Role::Redriver);
-    let letters = &story.topology.dead_letter;
-    let is_subscribed =
-        letters.as_ref().is_some_and(|letters| letters.subscription == Presence::Created);
-    let last = frame.phases.last().map(|phase| &phase.until);
-    let pin = |subject, version: &str| Pin { subject, version: version.to_owned() };
-    Scope {
-        destinations: story.topology.destinations.keys().cloned().collect(),
-        redriver: (has_redriver || is_subscribed).then(|| REDRIVER.to_owned()),
-        // The strictest, where consumers differ: what is inside it is inside the others.
-        ack_timeout_ms: consumers
-            .filter_map(|spec| waits::limit(&story.topology, spec, place.broker))
-            .map(|(_, ms)| ms)
-            .min(),
-        drained: matches!(last, Some(Until::Drained | Until::Redriven)),
-        faults: story.faults.clone(),
-        pins: [
-            pin(PinSubject::Server(place.broker.into()), &place.server_pin),
-            pin(PinSubject::Server(ServerKind::Postgres), &place.database_pin),
-            pin(PinSubject::Client(place.client.library.clone()), &place.client.version),
-        ]
-        .into_iter()
-        .chain(place.producer.iter().map(|OtherClient { client, .. }| {
-            pin(PinSubject::Producer(client.library.clone()), &client.version)
-        }))
-        .chain(place.earlier.iter().flat_map(|OtherClient { client, .. }| {
-            let workers = story.workers.iter().filter(|(_, spec)| !spec.client.is_new());
-            workers.map(|(name, _)| {
-                let (name, library) = (name.clone(), client.library.clone());
-                pin(PinSubject::Worker { name, library }, &client.version)
-            })
-        }))
-        .collect(),
-        path: place.path.clone(),
-        delivery_cap: frame.limits.deliveries,
+/// Most faults affect only the unit's workers and topics, so most units can share their servers.
+fn lease_kind(server: &ServerKey, faults: &[FaultSpec]) -> LeaseKind {
+    if faults.iter().any(|fault| fault.changes_for_good(server.kind)) {
+        LeaseKind::Own
+    } else if server.nodes > 1 || faults.iter().any(|fault| fault.takes_down(server.kind)) {
+        LeaseKind::Exclusive
+    } else {
+        LeaseKind::Shared
     }
 }
 
-/// Seed of a unit: it depends on nothing else in the plan, so that a unit alone runs the same.
-fn seed(plan_seed: u64, unit: &str) -> u64 {
-    let digest = Sha256::new().chain_update(plan_seed.to_le_bytes()).chain_update(unit).finalize();
-    let first = digest.iter().take(8).fold(0_u64, |seed, byte| seed << 8 | u64::from(*byte));
-    // 53 bits: readers of the JSON documents may hold numbers in floating point.
-    first >> 11
+fn check_scope(variant: &Story, fixed: &FixedParts, target: &UnitTarget) -> Scope {
+    let consumers = variant.workers.values().filter(|worker| worker.role == Role::Consumer);
+    let has_redriver = variant.workers.values().any(|worker| worker.role == Role::Redriver);
+    let dlq = variant.topology.dead_letter.as_ref();
+    let has_dlq_subscription = dlq.is_some_and(|dlq| dlq.subscription == Presence::Created);
+    let last_phase_end = fixed.phases.last().map(|phase| &phase.until);
+    Scope {
+        destinations: variant.topology.destinations.keys().cloned().collect(),
+        redriver: (has_redriver || has_dlq_subscription).then(|| REDRIVER.to_owned()),
+        // A handler that stays within the shortest timeout stays within all of them.
+        ack_timeout_ms: consumers
+            .filter_map(|consumer| waits::limit(&variant.topology, consumer, target.broker))
+            .map(|(_, ms)| ms)
+            .min(),
+        drained: matches!(last_phase_end, Some(Until::Drained | Until::Redriven)),
+        faults: variant.faults.clone(),
+        pins: version_pins(variant, target),
+        path: target.upgrade_path.clone(),
+        delivery_cap: fixed.limits.deliveries,
+    }
+}
+
+fn version_pins(variant: &Story, target: &UnitTarget) -> Vec<Pin> {
+    let pin = |subject, version: &str| Pin { subject, version: version.to_owned() };
+    let mut pins = vec![
+        pin(PinSubject::Server(target.broker.into()), &target.server_pin),
+        pin(PinSubject::Server(ServerKind::Postgres), &target.database_pin),
+        pin(PinSubject::Client(target.client.library.clone()), &target.client.version),
+    ];
+    if let Some(OtherClient { client, .. }) = &target.producer {
+        pins.push(pin(PinSubject::Producer(client.library.clone()), &client.version));
+    }
+    if let Some(OtherClient { client, .. }) = &target.old_client {
+        for (name, _) in variant.workers.iter().filter(|(_, worker)| !worker.client.is_new()) {
+            let subject =
+                PinSubject::Worker { name: name.clone(), library: client.library.clone() };
+            pins.push(pin(subject, &client.version));
+        }
+    }
+    pins
+}
+
+fn unit_seed(plan_seed: u64, unit_id: &str) -> u64 {
+    let digest =
+        Sha256::new().chain_update(plan_seed.to_le_bytes()).chain_update(unit_id).finalize();
+    let hash = digest.iter().take(8).fold(0_u64, |hash, byte| hash << 8 | u64::from(*byte));
+    // Keeps 53 bits, because JSON readers may store numbers in floating point.
+    hash >> 11
 }

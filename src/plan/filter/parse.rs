@@ -1,38 +1,43 @@
-//! Reading filter expressions: words and signs become a tree, by recursive descent.
-//! A text comes in; its expression, or every problem with a caret under what is wrong, comes out.
-//! It must never go deeper than `DEPTH`, nor stop at the first problem.
+//! Tokenizes a filter expression and parses it by recursive descent. The parser continues after an
+//! error, so that it reports every problem with its position.
 
 use std::ops::Range;
 
-use super::{Expr, Field, Predicate, WHERE};
+use super::{Expr, FLAG, Field, Predicate};
 use crate::suite::pins::glob;
 use crate::suite::problem::{Problem, Words, suggest};
 use crate::suite::rule::Rule;
 
-/// Parentheses and negations inside one another at most: each is a frame on the stack.
-const DEPTH: usize = 64;
-/// Problems of one expression at most: what follows so many is noise.
-const PROBLEMS: usize = 20;
+/// Limits the nesting of parentheses and negations, because each level uses the stack.
+const MAX_DEPTH: usize = 64;
+/// Further problems in one expression are only noise.
+const MAX_PROBLEMS: usize = 20;
 
-const WORDS: [&str; 11] =
+const KEYWORDS: [&str; 11] =
     ["all", "and", "broker", "client", "clause", "id", "level", "none", "not", "or", "property"];
-const OPERAND: &str = "id(GLOB), property(GLOB), clause(GLOB), broker(GLOB), client(GLOB), \
+const SYNTAX_HELP: &str = "id(GLOB), property(GLOB), clause(GLOB), broker(GLOB), client(GLOB), \
      level(GLOB), all(), none(); joined by `and`, `or`, `not` and parentheses";
 
-/// Reads a whole expression.
-///
-/// # Errors
-/// Every problem, in the order of their places.
+/// A range of bytes in the expression.
+type Span = Range<usize>;
+
+/// Returns the expression, or its problems in the order of their positions.
 pub(super) fn parse(text: &str) -> Result<Expr, Vec<Problem>> {
-    let mut reader =
-        Reader { text, tokens: Vec::new(), at: 0, depth: 0, problems: Vec::new(), silent: false };
-    reader.tokens();
-    let expression = reader.whole();
-    let mut problems = reader.problems;
+    let mut parser = Parser {
+        text,
+        tokens: Vec::new(),
+        next_token: 0,
+        depth: 0,
+        problems: Vec::new(),
+        is_aborted: false,
+    };
+    parser.tokenize();
+    let expression = parser.parse_expression();
+    let mut problems = parser.problems;
     if problems.is_empty() {
         return Ok(expression);
     }
-    problems.sort_by_key(|(at, _)| *at);
+    problems.sort_by_key(|(offset, _)| *offset);
     Err(problems.into_iter().map(|(_, problem)| problem).collect())
 }
 
@@ -46,72 +51,68 @@ enum Token {
     Operand(Expr),
 }
 
-struct Reader<'a> {
+struct Parser<'a> {
     text: &'a str,
-    tokens: Vec<(Token, Range<usize>)>,
-    /// Index of the next token.
-    at: usize,
+    tokens: Vec<(Token, Span)>,
+    next_token: usize,
     depth: usize,
-    /// With the byte where each begins.
+    /// Each with its byte offset.
     problems: Vec<(usize, Problem)>,
-    /// Set when the rest cannot be judged: no problem is told any more.
-    silent: bool,
+    /// Set when the rest cannot be parsed. No further problems are reported.
+    is_aborted: bool,
 }
 
-impl Reader<'_> {
-    fn wrong(&mut self, place: Range<usize>, message: impl Into<String>, help: Option<String>) {
-        if self.problems.len() < PROBLEMS && !self.silent {
-            let start = place.start;
-            let words = Words::new(message).help(help);
-            let problem = Problem::at(Rule::BadFilter, WHERE, self.text, place, words);
-            self.problems.push((start, problem));
+impl Parser<'_> {
+    fn report(&mut self, span: Span, message: impl Into<String>, help: Option<String>) {
+        if self.problems.len() < MAX_PROBLEMS && !self.is_aborted {
+            let offset = span.start;
+            let diagnostic = Words::new(message).help(help);
+            let problem = Problem::at(Rule::BadFilter, FLAG, self.text, span, diagnostic);
+            self.problems.push((offset, problem));
         }
     }
 
-    // --- signs and words -------------------------------------------------------------------------
-
-    fn tokens(&mut self) {
-        let text = self.text;
-        let mut at = 0;
-        while let Some(first) = text[at..].chars().next() {
-            let end = at + first.len_utf8();
-            let sign = match first {
-                '(' => Some(Token::Open),
-                ')' => Some(Token::Close),
-                '&' => Some(Token::And),
-                '|' => Some(Token::Or),
-                '!' => Some(Token::Not),
-                _ => None,
-            };
-            at = match sign {
-                Some(sign) => self.sign(sign, at..end),
-                None if first.is_whitespace() => end,
-                None if is_word(first) => self.word(at),
-                None => {
-                    let junk = |c: char| !is_word(c) && !c.is_whitespace() && !"()&|!".contains(c);
-                    let end = at + length(&text[at..], junk);
-                    let message = format!("unexpected `{}`", &text[at..end]);
-                    self.wrong(at..end, message, Some(format!("a filter consists of {OPERAND}")));
-                    end
-                }
+    /// Each `lex_` method returns the offset after the text that it consumed.
+    fn tokenize(&mut self) {
+        let mut start = 0;
+        while let Some(first) = self.text[start..].chars().next() {
+            let end = start + first.len_utf8();
+            start = match first {
+                '(' => self.lex_symbol(Token::Open, start..end),
+                ')' => self.lex_symbol(Token::Close, start..end),
+                '&' => self.lex_symbol(Token::And, start..end),
+                '|' => self.lex_symbol(Token::Or, start..end),
+                '!' => self.lex_symbol(Token::Not, start..end),
+                _ if first.is_whitespace() => end,
+                _ if is_word_char(first) => self.lex_word(start),
+                _ => self.lex_invalid(start),
             };
         }
     }
 
-    fn sign(&mut self, sign: Token, place: Range<usize>) -> usize {
-        let (own, mut end) = (&self.text[place.clone()], place.end);
-        if matches!(sign, Token::And | Token::Or) && self.text[end..].starts_with(own) {
-            end += length(&self.text[end..], |c| own.starts_with(c));
-            let help = Some(format!("use a single `{own}` or the equivalent keyword"));
-            self.wrong(place.start..end, format!("invalid operator `{own}{own}`"), help);
-        }
-        self.tokens.push((sign, place.start..end));
+    fn lex_invalid(&mut self, start: usize) -> usize {
+        let is_invalid = |c: char| !is_word_char(c) && !c.is_whitespace() && !"()&|!".contains(c);
+        let end = start + prefix_len(&self.text[start..], is_invalid);
+        let message = format!("unexpected `{}`", &self.text[start..end]);
+        self.report(start..end, message, Some(format!("a filter consists of {SYNTAX_HELP}")));
         end
     }
 
-    /// A word, and for a predicate what stands in its parentheses.
-    fn word(&mut self, start: usize) -> usize {
-        let end = start + length(&self.text[start..], is_word);
+    fn lex_symbol(&mut self, token: Token, span: Span) -> usize {
+        let symbol = &self.text[span.clone()];
+        let mut end = span.end;
+        if matches!(token, Token::And | Token::Or) && self.text[end..].starts_with(symbol) {
+            end += prefix_len(&self.text[end..], |c| symbol.starts_with(c));
+            let help = Some(format!("use a single `{symbol}` or the equivalent keyword"));
+            self.report(span.start..end, format!("invalid operator `{symbol}{symbol}`"), help);
+        }
+        self.tokens.push((token, span.start..end));
+        end
+    }
+
+    /// Consumes an operator keyword, or a predicate with its argument.
+    fn lex_word(&mut self, start: usize) -> usize {
+        let end = start + prefix_len(&self.text[start..], is_word_char);
         let name = &self.text[start..end];
         let operator = match name {
             "and" => Some(Token::And),
@@ -123,219 +124,210 @@ impl Reader<'_> {
             self.tokens.push((operator, start..end));
             return end;
         }
-        let open = end + length(&self.text[end..], char::is_whitespace);
+        let open = end + prefix_len(&self.text[end..], char::is_whitespace);
         if !self.text[open..].starts_with('(') {
-            let (message, help) = if WORDS.contains(&name) {
-                (format!("expected `(` after `{name}`"), format!("write it as `{}`", model(name)))
+            let (message, help) = if KEYWORDS.contains(&name) {
+                (format!("expected `(` after `{name}`"), format!("write it as `{}`", usage(name)))
             } else {
-                let help = suggest(name, WORDS).unwrap_or_default();
+                let help = suggest(name, KEYWORDS).unwrap_or_default();
                 (format!("unknown filter keyword `{name}`"), help)
             };
-            self.wrong(start..end, message, Some(help));
+            self.report(start..end, message, Some(help));
             self.tokens.push((Token::Operand(Expr::None), start..end));
             return end;
         }
-        let (value, after) = self.value(open);
-        let operand = self.operand(start..end, open..after, value);
-        self.tokens.push((Token::Operand(operand), start..after));
-        after
+        let (argument, after_close) = self.find_argument(open);
+        let operand = self.operand(start..end, open..after_close, argument);
+        self.tokens.push((Token::Operand(operand), start..after_close));
+        after_close
     }
 
-    /// What stands between `open` and its `)`, trimmed, and where the text goes on.
-    fn value(&mut self, open: usize) -> (Range<usize>, usize) {
+    /// The trimmed text between the `(` at `open` and its `)`, and the offset after the `)`.
+    fn find_argument(&mut self, open: usize) -> (Span, usize) {
         let inside = open + 1;
-        let mut escaped = false;
-        let mut nested = None;
+        let mut is_escaped = false;
+        let mut nested_open = None;
         let mut close = None;
-        for (at, c) in self.text[inside..].char_indices() {
+        for (index, c) in self.text[inside..].char_indices() {
             match c {
-                _ if escaped => escaped = false,
-                '\\' => escaped = true,
-                '(' => nested = nested.or(Some(inside + at)),
+                _ if is_escaped => is_escaped = false,
+                '\\' => is_escaped = true,
+                '(' => nested_open = nested_open.or(Some(inside + index)),
                 ')' => {
-                    close = Some(inside + at);
+                    close = Some(inside + index);
                     break;
                 }
                 _ => {}
             }
         }
-        if let Some(at) = nested {
+        if let Some(offset) = nested_open {
             let help = "add the missing `)` before it, or escape a literal parenthesis as `\\(`";
-            self.wrong(at..at + 1, "unexpected `(` in a glob", Some(help.to_owned()));
+            self.report(offset..offset + 1, "unexpected `(` in a glob", Some(help.to_owned()));
         }
         let end = close.unwrap_or(self.text.len());
         if close.is_none() {
-            self.wrong(open..open + 1, "unclosed `(`", Some("add a `)`".to_owned()));
+            self.report(open..open + 1, "unclosed `(`", Some("add a `)`".to_owned()));
         }
-        let whole = &self.text[inside..end];
-        let start = inside + (whole.len() - whole.trim_start().len());
-        let value = start..(inside + whole.trim_end().len()).max(start);
-        (value, close.map_or(end, |close| close + 1))
+        let untrimmed = &self.text[inside..end];
+        let start = end - untrimmed.trim_start().len();
+        (start..start + untrimmed.trim().len(), close.map_or(end, |close| close + 1))
     }
 
-    fn operand(&mut self, name: Range<usize>, group: Range<usize>, value: Range<usize>) -> Expr {
-        let (word, pattern) = (&self.text[name.clone()], &self.text[value.clone()]);
-        if let "all" | "none" = word {
+    fn operand(&mut self, name_span: Span, parentheses: Span, argument: Span) -> Expr {
+        let name = &self.text[name_span.clone()];
+        let pattern = &self.text[argument.clone()];
+        if let "all" | "none" = name {
             if !pattern.is_empty() {
-                self.wrong(value, format!("`{word}` takes no arguments"), None);
+                self.report(argument, format!("`{name}` takes no arguments"), None);
             }
-            return if word == "all" { Expr::All } else { Expr::None };
+            return if name == "all" { Expr::All } else { Expr::None };
         }
-        let Some(field) = Field::ALL.into_iter().find(|field| field.name() == word) else {
-            let help =
-                suggest(word, Field::ALL.map(Field::name).into_iter().chain(["all", "none"]));
-            self.wrong(name, format!("unknown predicate `{word}`"), help);
+        let Some(field) = Field::ALL.into_iter().find(|field| field.name() == name) else {
+            let known = Field::ALL.map(Field::name).into_iter().chain(["all", "none"]);
+            self.report(name_span, format!("unknown predicate `{name}`"), suggest(name, known));
             return Expr::None;
         };
         if pattern.is_empty() {
-            self.wrong(
-                group,
-                "an empty glob matches nothing",
-                Some("use `*` to match everything".to_owned()),
-            );
+            let help = Some("use `*` to match everything".to_owned());
+            self.report(parentheses, "an empty glob matches nothing", help);
             return Expr::None;
         }
         match glob(pattern) {
             Ok(glob) => {
-                Expr::Is(Predicate { field, pattern: pattern.to_owned(), glob, place: value })
+                let pattern = pattern.to_owned();
+                Expr::Predicate(Predicate { field, pattern, glob, span: argument })
             }
-            Err(why) => {
-                self.wrong(value, format!("invalid glob: {why}"), None);
+            Err(reason) => {
+                self.report(argument, format!("invalid glob: {reason}"), None);
                 Expr::None
             }
         }
     }
 
-    // --- the tree --------------------------------------------------------------------------------
-
     fn peek(&self) -> Option<&Token> {
-        self.tokens.get(self.at).map(|(token, _)| token)
+        self.tokens.get(self.next_token).map(|(token, _)| token)
     }
 
-    /// The next token's place, or the end of the text.
-    fn place(&self) -> Range<usize> {
-        self.tokens
-            .get(self.at)
-            .map_or(self.text.len()..self.text.len(), |(_, place)| place.clone())
+    /// The next token's span, or the end of the text.
+    fn next_span(&self) -> Span {
+        let end = self.text.len();
+        self.tokens.get(self.next_token).map_or(end..end, |(_, span)| span.clone())
     }
 
     fn eat(&mut self, token: &Token) -> bool {
         let is_next = self.peek() == Some(token);
-        self.at += usize::from(is_next);
+        self.next_token += usize::from(is_next);
         is_next
     }
 
-    fn whole(&mut self) -> Expr {
+    /// Parses all tokens, and continues after an unmatched `)`.
+    fn parse_expression(&mut self) -> Expr {
         loop {
-            let start = self.place().start;
+            let start = self.next_span().start;
             let mut end = start;
             while self.peek() == Some(&Token::Close) {
-                end = self.place().end;
-                self.at += 1;
+                end = self.next_span().end;
+                self.next_token += 1;
             }
             if end > start {
-                self.wrong(start..end, "unmatched `)`", Some("remove it".to_owned()));
-                // An operator that belonged to what was closed goes on with the next operand.
+                self.report(start..end, "unmatched `)`", Some("remove it".to_owned()));
+                // An operator after the `)` is not a second error.
                 let _ = self.eat(&Token::And) || self.eat(&Token::Or);
                 if self.peek().is_none() {
                     return Expr::None;
                 }
             }
-            let expression = self.or();
+            let expression = self.parse_or();
             if self.peek().is_none() {
                 return expression;
             }
         }
     }
 
-    fn or(&mut self) -> Expr {
-        let mut parts = vec![self.and()];
+    fn parse_or(&mut self) -> Expr {
+        let mut operands = vec![self.parse_and()];
         while self.eat(&Token::Or) {
-            parts.push(self.and());
+            operands.push(self.parse_and());
         }
-        list(parts, Expr::Or)
+        combine(operands, Expr::Or)
     }
 
-    fn and(&mut self) -> Expr {
-        let mut parts = vec![self.not()];
+    fn parse_and(&mut self) -> Expr {
+        let mut operands = vec![self.parse_unary()];
         loop {
             if self.eat(&Token::And) {
-                parts.push(self.not());
+                operands.push(self.parse_unary());
             } else if let Some(Token::Not | Token::Open | Token::Operand(_)) = self.peek() {
                 let help = Some("use `and` to require both, or `or` to require either".to_owned());
-                self.wrong(self.place(), "expected `and` or `or` before this", help);
-                parts.push(self.not());
+                self.report(self.next_span(), "expected `and` or `or` before this", help);
+                operands.push(self.parse_unary());
             } else {
-                return list(parts, Expr::And);
+                return combine(operands, Expr::And);
             }
         }
     }
 
-    fn not(&mut self) -> Expr {
+    fn parse_unary(&mut self) -> Expr {
         match self.peek() {
-            Some(Token::Not) => self.deeper(|reader, _| Expr::Not(Box::new(reader.not()))),
-            Some(Token::Open) => self.deeper(|reader, open| {
-                let inner = reader.or();
-                if !reader.eat(&Token::Close) {
-                    reader.wrong(open, "unclosed `(`", Some("add a `)`".to_owned()));
+            Some(Token::Not) => self.nested(|parser, _| Expr::Not(Box::new(parser.parse_unary()))),
+            Some(Token::Open) => self.nested(|parser, open| {
+                let inner = parser.parse_or();
+                if !parser.eat(&Token::Close) {
+                    parser.report(open, "unclosed `(`", Some("add a `)`".to_owned()));
                 }
                 inner
             }),
             Some(Token::Operand(operand)) => {
                 let operand = operand.clone();
-                self.at += 1;
+                self.next_token += 1;
                 operand
             }
             Some(Token::And | Token::Or | Token::Close) | None => {
-                let message = if self.tokens.is_empty() && self.problems.is_empty() {
-                    "the filter is empty"
-                } else {
-                    "expected a predicate, `not` or `(`"
-                };
-                if !self.tokens.is_empty() || self.problems.is_empty() {
-                    self.wrong(self.place(), message, Some(OPERAND.to_owned()));
+                let help = Some(SYNTAX_HELP.to_owned());
+                if !self.tokens.is_empty() {
+                    self.report(self.next_span(), "expected a predicate, `not` or `(`", help);
+                } else if self.problems.is_empty() {
+                    self.report(self.next_span(), "the filter is empty", help);
                 }
                 Expr::None
             }
         }
     }
 
-    /// Takes the next token and reads on below it, unless that is too deep.
-    fn deeper(&mut self, read: impl FnOnce(&mut Self, Range<usize>) -> Expr) -> Expr {
-        let place = self.place();
-        if self.depth == DEPTH {
+    /// Consumes the next token, and calls `parse_inner` with its span one level deeper.
+    fn nested(&mut self, parse_inner: impl FnOnce(&mut Self, Span) -> Expr) -> Expr {
+        let span = self.next_span();
+        if self.depth == MAX_DEPTH {
             let help = Some("flatten the expression with `and` and `or`".to_owned());
-            self.wrong(place, format!("the filter is nested more than {DEPTH} levels deep"), help);
-            // Nothing that follows can be judged: all of it is inside.
-            self.tokens.truncate(self.at);
-            self.silent = true;
+            let message = format!("the filter is nested more than {MAX_DEPTH} levels deep");
+            self.report(span, message, help);
+            // The remaining tokens are all nested too deeply.
+            self.tokens.truncate(self.next_token);
+            self.is_aborted = true;
             return Expr::None;
         }
-        self.at += 1;
+        self.next_token += 1;
         self.depth += 1;
-        let expression = read(self, place);
+        let expression = parse_inner(self, span);
         self.depth -= 1;
         expression
     }
 }
 
-fn list(mut parts: Vec<Expr>, join: fn(Vec<Expr>) -> Expr) -> Expr {
-    match parts.len() {
-        1 => parts.remove(0),
-        _ => join(parts),
-    }
+fn combine(mut operands: Vec<Expr>, operator: fn(Vec<Expr>) -> Expr) -> Expr {
+    if operands.len() == 1 { operands.remove(0) } else { operator(operands) }
 }
 
-fn model(word: &str) -> String {
-    let argument = if matches!(word, "all" | "none") { "" } else { "GLOB" };
-    format!("{word}({argument})")
+fn usage(keyword: &str) -> String {
+    let argument = if matches!(keyword, "all" | "none") { "" } else { "GLOB" };
+    format!("{keyword}({argument})")
 }
 
-fn is_word(c: char) -> bool {
+fn is_word_char(c: char) -> bool {
     c.is_alphanumeric() || matches!(c, '-' | '_')
 }
 
-/// Bytes at the beginning of the text whose characters are all of a kind.
-fn length(text: &str, is: impl Fn(char) -> bool) -> usize {
-    text.find(|c| !is(c)).unwrap_or(text.len())
+/// The length in bytes of the longest prefix whose characters all match.
+fn prefix_len(text: &str, is_match: impl Fn(char) -> bool) -> usize {
+    text.find(|c| !is_match(c)).unwrap_or(text.len())
 }

@@ -1,13 +1,40 @@
-//! Filter expressions by themselves: what they mean, how they are written, what is wrong with them.
-//! Texts go in; canonical spellings and located problems are compared with what they must be.
-//! It must never need a plan: cells are chosen in the tests of the plan.
+//! Tests the parser of filter expressions. `plan::tests::selection` tests which cells they match.
 
 #![allow(clippy::unwrap_used)]
 
-use crate::suite::rule::Rule;
+use std::fmt;
+
 use proptest::prelude::*;
 
 use super::*;
+
+/// The canonical spelling, which parses to the same expression.
+impl fmt::Display for Expr {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let join = |operands: &[Self], operator: &str| {
+            let operands: Vec<String> = operands.iter().map(operand_text).collect();
+            operands.join(&format!(" {operator} "))
+        };
+        match self {
+            Self::All => f.write_str("all()"),
+            Self::None => f.write_str("none()"),
+            Self::Predicate(predicate) => {
+                write!(f, "{}({})", predicate.field.name(), predicate.pattern)
+            }
+            Self::Not(inner) => write!(f, "not {}", operand_text(inner)),
+            Self::And(operands) => f.write_str(&join(operands, "and")),
+            Self::Or(operands) => f.write_str(&join(operands, "or")),
+        }
+    }
+}
+
+/// The expression as text, in parentheses if it has several operands.
+fn operand_text(expression: &Expr) -> String {
+    match expression {
+        Expr::And(_) | Expr::Or(_) => format!("({expression})"),
+        _ => expression.to_string(),
+    }
+}
 
 fn canonical(text: &str) -> String {
     match parse(text) {
@@ -23,7 +50,7 @@ fn problems(text: &str) -> Vec<(usize, String)> {
 }
 
 #[test]
-fn not_binds_before_and_and_before_or() {
+fn precedence_is_not_then_and_then_or() {
     for (text, expected) in [
         (" id( a/* ) ", "id(a/*)"),
         ("id(a)|id(b)&!id(c)", "id(a) or (id(b) and not id(c))"),
@@ -42,7 +69,7 @@ fn not_binds_before_and_and_before_or() {
 }
 
 #[test]
-fn what_is_wrong_has_a_caret_under_it() {
+fn a_syntax_error_is_reported_at_its_column() {
     for (text, column, message) in [
         ("", 1, "the filter is empty"),
         ("di(x)", 1, "unknown predicate `di`"),
@@ -63,16 +90,16 @@ fn what_is_wrong_has_a_caret_under_it() {
         ("all(x)", 5, "`all` takes no arguments"),
         ("id(a(b)", 5, "unexpected `(` in a glob"),
     ] {
-        let found = problems(text);
-        assert_eq!(found[0], (column, message.to_owned()), "{text}");
+        assert_eq!(problems(text)[0], (column, message.to_owned()), "{text}");
     }
 }
 
 #[test]
-fn every_problem_of_an_expression_is_told_with_what_was_meant() {
+fn every_problem_of_an_expression_is_reported_with_help() {
     let text = "brokr(kafka) and id([) or clause() xor level(core))";
-    let found = parse(text).unwrap_err();
-    let told: Vec<(usize, &str)> = found.iter().map(|p| (p.column, &*p.help)).collect();
+    let errors = parse(text).unwrap_err();
+    let helps: Vec<(usize, &str)> =
+        errors.iter().map(|error| (error.column, &*error.help)).collect();
     let expected = [
         (1, "did you mean `broker`?"),
         (21, Rule::BadFilter.help()),
@@ -82,23 +109,23 @@ fn every_problem_of_an_expression_is_told_with_what_was_meant() {
         (40, "use `and` to require both, or `or` to require either"),
         (51, "remove it"),
     ];
-    assert_eq!(told, expected, "{found:#?}");
-    assert!(found[0].rendered.contains("--filter:1:1"), "{}", found[0]);
+    assert_eq!(helps, expected, "{errors:#?}");
+    assert!(errors[0].rendered.contains("--filter:1:1"), "{}", errors[0]);
 }
 
 #[test]
-fn depth_and_noise_have_bounds() {
+fn nesting_depth_and_problem_count_are_limited() {
     let n = 100_000;
     for text in ["(".repeat(n), "!".repeat(n), "not ".repeat(n), "(not ".repeat(n)] {
-        let found = problems(&text);
-        assert_eq!(found.len(), 1, "{found:?}");
-        assert!(found[0].1.contains("levels deep"), "{found:?}");
+        let errors = problems(&text);
+        assert_eq!(errors.len(), 1, "{errors:?}");
+        assert!(errors[0].1.contains("levels deep"), "{errors:?}");
     }
     assert_eq!(problems(&")".repeat(n)), [(1, "unmatched `)`".to_owned())]);
     assert_eq!(problems(&"%".repeat(n)).len(), 1);
-    assert_eq!(problems(&"id(x) ".repeat(1000)).len(), 20, "the rest is noise");
+    assert_eq!(problems(&"id(x) ".repeat(1000)).len(), 20, "further problems are omitted");
     let long = vec!["id(x)"; 10_000].join(" or ");
-    assert_eq!(canonical(&long), long, "length is no depth");
+    assert_eq!(canonical(&long), long, "a long expression is not a deep one");
     let deep = format!("{}all(){}", "(".repeat(64), ")".repeat(64));
     assert_eq!(canonical(&deep), "all()");
 }
@@ -108,7 +135,7 @@ fn expression() -> impl Strategy<Value = Expr> {
     let pattern = r"[a-zA-Z0-9@+*?#/._ä-]{1,8}( [a-z]{1,3})?|\[a-c\]|\\\(|\{a,b\}";
     let predicate = (fields, pattern).prop_map(|(field, pattern)| {
         let glob = crate::suite::pins::glob(&pattern).unwrap();
-        Expr::Is(Predicate { field, pattern, glob, place: 0..0 })
+        Expr::Predicate(Predicate { field, pattern, glob, span: 0..0 })
     });
     let leaf = prop_oneof![Just(Expr::All), Just(Expr::None), predicate];
     leaf.prop_recursive(6, 40, 4, |inner| {
@@ -125,13 +152,13 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn an_expression_reads_back_as_itself(expression in expression()) {
+    fn a_printed_expression_parses_to_itself(expression in expression()) {
         let text = expression.to_string();
         prop_assert_eq!(parse(&text).unwrap(), expression, "{}", text);
     }
 
     #[test]
-    fn no_text_does_harm(text in r"([()&|!\\ *\[{]|id|not|and|or|all\(|ä|x|\PC){0,30}") {
+    fn errors_have_a_position(text in r"([()&|!\\ *\[{]|id|not|and|or|all\(|ä|x|\PC){0,30}") {
         if let Err(problems) = parse(&text) {
             prop_assert!(!problems.is_empty());
             prop_assert!(problems.iter().all(|p| p.line == 1 && p.column > 0), "{:?}", problems);

@@ -1,0 +1,179 @@
+//! Validates the options of a request, and selects the plan's cells from all candidates by profile,
+//! `--filter`, `--shard` and `--without`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::LeftOut;
+use super::clients::ClientSets;
+use super::filter::Filter;
+use super::request::{self, Exclusions, PinOverrides, PinSet, Profile, Request};
+use super::shard::{self, Shard};
+use super::slot::{Candidate, LoadedScenario, upgraded_server};
+use crate::spec::swap::PathSpec;
+use crate::suite::Loaded;
+use crate::suite::manifest::ClientManifest;
+use crate::suite::pins::ClientPath;
+use crate::suite::problem::{Problem, Words};
+use crate::suite::rule::Rule;
+
+/// The parsed and validated options of a request.
+pub(super) struct Selection {
+    pub(super) pin_sets: Vec<PinSet>,
+    pub(super) server_paths: Vec<PathSpec>,
+    pub(super) client_paths: Vec<ClientPath>,
+    pub(super) client_sets: ClientSets,
+    pub(super) profile: Profile,
+    filter: Filter,
+    exclusions: Exclusions,
+    shard: Option<Shard>,
+    pub(super) repetitions: u32,
+}
+
+impl Selection {
+    pub(super) fn read(loaded: &Loaded, request: &Request) -> Result<Self, Vec<Problem>> {
+        let mut problems = Vec::new();
+        let overrides = PinOverrides::read(request, &mut problems);
+        let server_paths = loaded.pins.iter().flat_map(|pins| &pins.file.paths);
+        let client_paths = loaded.pins.iter().flat_map(|pins| &pins.file.client_paths);
+        let selection = Self {
+            pin_sets: request::read_pin_sets(loaded, request, &overrides, &mut problems),
+            server_paths: server_paths.map(|path| path.value.clone()).collect(),
+            client_paths: client_paths.map(|path| path.value.clone()).collect(),
+            client_sets: ClientSets::read(loaded, request, &overrides.clients, &mut problems),
+            profile: Profile::read(loaded, request.profile.as_deref(), &mut problems),
+            filter: Filter::parse(&request.filters, &mut problems),
+            exclusions: Exclusions::read(request, &mut problems),
+            shard: request::read_shard(request, &mut problems),
+            repetitions: request::read_repetitions(request, &mut problems),
+        };
+        check_unique_clients(request, &mut problems);
+        if problems.is_empty() { Ok(selection) } else { Err(problems) }
+    }
+
+    /// Fails if a scenario of the profile has no cells for a broker, or a predicate matches none.
+    pub(super) fn check_candidates(
+        &self,
+        scenarios: &[LoadedScenario<'_>],
+        candidates: &[Candidate<'_>],
+        request: &Request,
+    ) -> Result<(), Vec<Problem>> {
+        let mut problems = Vec::new();
+        let in_profile = || scenarios.iter().filter(|scenario| self.is_in_profile(scenario));
+        for scenario in in_profile() {
+            self.check_upgrade_paths(scenario, &mut problems);
+        }
+        let cells = candidates.iter().map(|candidate| &candidate.cell);
+        problems.extend(self.filter.unmatched_predicates(cells));
+        // With a filter, the user does not expect every scenario to run.
+        if request.filters.is_empty() {
+            for scenario in in_profile() {
+                check_has_clients(scenario, request, &mut problems);
+            }
+        }
+        if problems.is_empty() { Ok(()) } else { Err(problems) }
+    }
+
+    fn is_in_profile(&self, scenario: &LoadedScenario<'_>) -> bool {
+        self.profile.includes(&scenario.id, scenario.spec.level)
+    }
+
+    fn check_upgrade_paths(&self, scenario: &LoadedScenario<'_>, problems: &mut Vec<Problem>) {
+        for broker in &scenario.spec.brokers {
+            let Some(server) = upgraded_server(scenario.spec, *broker) else { continue };
+            if !self.server_paths.iter().any(|path| path.server == server) {
+                let diagnostic = Words::new(format!("no upgrade path is defined for {server}"))
+                    .help("add a `kind: pins` file that defines `paths`".to_owned());
+                let yaml_path = scenario.yaml_path.key("brokers");
+                problems.push(scenario.source.said(Rule::NoPins, &yaml_path, diagnostic));
+            }
+        }
+    }
+
+    /// Returns the selected candidates, and the cells that `--without` excluded. Fails if no
+    /// candidate remains.
+    pub(super) fn select<'a>(
+        &self,
+        candidates: Vec<Candidate<'a>>,
+        request: &Request,
+    ) -> Result<(Vec<Candidate<'a>>, Vec<LeftOut>), Vec<Problem>> {
+        let mut selected = self.apply_profile_and_filter(candidates)?;
+        if let Some((shard, text)) = self.shard.zip(request.shard.as_deref()) {
+            let total = selected.len();
+            selected.retain(|candidate| shard.contains(&candidate.cell.id));
+            if selected.is_empty() {
+                let message = format!("this shard contains none of the {total} selected cells");
+                let help = "use fewer shards: an empty run tests nothing".to_owned();
+                let diagnostic = Words::new(message).help(help);
+                let span = 0..text.len();
+                return Err(vec![Problem::at(Rule::NoCell, shard::FLAG, text, span, diagnostic)]);
+            }
+        }
+        let mut excluded: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        selected.retain(|Candidate { client, cell, .. }| {
+            let exclusion = self.exclusions.matching(client.current.manifest, cell.broker);
+            if let Some(name) = exclusion {
+                excluded.entry(name.to_owned()).or_default().push(cell.id.clone());
+            }
+            exclusion.is_none()
+        });
+        if selected.is_empty() {
+            let names: Vec<String> = excluded.into_keys().collect();
+            let message = format!("no cells remain after excluding {}", names.join(" and "));
+            return Err(no_cells(message, "remove a --without value".to_owned()));
+        }
+        let left_out = excluded.into_iter().map(|(word, cells)| LeftOut { word, cells });
+        Ok((selected, left_out.collect()))
+    }
+
+    fn apply_profile_and_filter<'a>(
+        &self,
+        mut candidates: Vec<Candidate<'a>>,
+    ) -> Result<Vec<Candidate<'a>>, Vec<Problem>> {
+        let scenario_ids: BTreeSet<String> =
+            candidates.iter().map(|candidate| candidate.scenario.id.clone()).collect();
+        candidates.retain(|candidate| self.filter.matches(&candidate.cell));
+        let filter_matches_any = !candidates.is_empty();
+        candidates.retain(|candidate| self.is_in_profile(candidate.scenario));
+        if !candidates.is_empty() {
+            return Ok(candidates);
+        }
+        let help = if filter_matches_any {
+            format!("profile `{}` excludes all matching cells", self.profile.name)
+        } else {
+            format!("scenarios: {}", Vec::from_iter(scenario_ids).join(", "))
+        };
+        Err(no_cells("no cells selected".to_owned(), help))
+    }
+}
+
+fn no_cells(message: String, help: String) -> Vec<Problem> {
+    vec![Problem::of_request(Rule::NoCell, Words::new(message).help(help))]
+}
+
+/// Cell ids name the client and not the worker, so two workers with one client would collide.
+fn check_unique_clients(request: &Request, problems: &mut Vec<Problem>) {
+    let mut seen = BTreeSet::new();
+    for (broker, client) in request.manifests.iter().flat_map(|manifest| &manifest.clients) {
+        let ClientManifest { library, version, .. } = client;
+        if !seen.insert((broker, library, version)) {
+            let message = format!(
+                "two workers use {library} {version} for {broker}: select one with --workers"
+            );
+            problems.push(Problem::of_request(Rule::SameLibrary, Words::new(message)));
+        }
+    }
+}
+
+fn check_has_clients(
+    scenario: &LoadedScenario<'_>,
+    request: &Request,
+    problems: &mut Vec<Problem>,
+) {
+    for broker in &scenario.spec.brokers {
+        if !request.manifests.iter().any(|manifest| manifest.clients.contains_key(broker)) {
+            let message = format!("no worker has a {broker} client for `{}`", scenario.id);
+            let yaml_path = scenario.yaml_path.key("brokers");
+            problems.push(scenario.source.problem(Rule::NoWorker, &yaml_path, message));
+        }
+    }
+}
