@@ -1,6 +1,7 @@
-//! What is taken into a plan: filters, shards, repetitions, profiles by level, what is left out.
-//! Requests over this project's suites go in; the cells and units of plans are compared.
-//! It must never depend on how many scenarios there are, only on how choices relate.
+//! Tests which cells a plan contains, with filters, shards, repetitions, profiles and `--without`.
+//! The tests compare plans with each other, so they do not depend on the number of scenarios.
+
+use std::num::NonZeroU32;
 
 use super::*;
 
@@ -13,8 +14,7 @@ fn filtered(filters: &[&str]) -> Vec<String> {
     ids(&plan(&Request { filters, ..request() }))
 }
 
-/// Every unit that a cell needs is there, and no other one.
-fn expect_whole(plan: &Plan) {
+fn assert_has_exactly_the_needed_units(plan: &Plan) {
     let mut used = BTreeSet::new();
     for cell in &plan.cells {
         used.extend(cell.subjects().chain([&cell.baseline]));
@@ -24,60 +24,64 @@ fn expect_whole(plan: &Plan) {
 }
 
 #[test]
-fn filters_take_what_their_predicates_say() {
+fn filters_select_the_matching_cells() {
     let all = plan(&request());
-    let taken = |take: &dyn Fn(&Cell) -> bool| -> Vec<String> {
-        all.cells.iter().filter(|cell| take(cell)).map(|cell| cell.id.clone()).collect()
+    let ids_where = |is_match: &dyn Fn(&Cell) -> bool| -> Vec<String> {
+        all.cells.iter().filter(|cell| is_match(cell)).map(|cell| cell.id.clone()).collect()
     };
     let kafka = |cell: &Cell| cell.broker == BrokerKind::Kafka;
     let redrive = |cell: &Cell| cell.property == "redrive";
     for (text, expected) in [
-        ("all()", taken(&|_| true)),
-        ("broker(kafka)", taken(&kafka)),
-        ("broker(kafka-4.1.*)", taken(&|cell| kafka(cell) && cell.server_pin == "4.1.2")),
-        ("property(redrive) and broker(kafka)", taken(&|cell| kafka(cell) && redrive(cell))),
-        ("not property(redrive)", taken(&|cell| !redrive(cell))),
-        ("property(redrive) or broker(kafka)", taken(&|cell| kafka(cell) || redrive(cell))),
-        ("client(rdkafka)", taken(&kafka)),
-        ("client(rdkafka-0.39.0)", taken(&kafka)),
-        ("clause(RDR-*)", taken(&|c| c.clauses.iter().any(|clause| clause.starts_with("RDR")))),
-        ("level(core) and id(*@pulsar-*)", taken(&|c| !kafka(c) && c.level == Level::Core)),
+        ("all()", ids_where(&|_| true)),
+        ("broker(kafka)", ids_where(&kafka)),
+        ("broker(kafka-4.1.*)", ids_where(&|cell| kafka(cell) && cell.server_pin == "4.1.2")),
+        ("property(redrive) and broker(kafka)", ids_where(&|cell| kafka(cell) && redrive(cell))),
+        ("not property(redrive)", ids_where(&|cell| !redrive(cell))),
+        ("property(redrive) or broker(kafka)", ids_where(&|cell| kafka(cell) || redrive(cell))),
+        ("client(rdkafka)", ids_where(&kafka)),
+        ("client(rdkafka-0.39.0)", ids_where(&kafka)),
+        ("clause(RDR-*)", ids_where(&|cell| cell.clauses.iter().any(|id| id.starts_with("RDR")))),
+        (
+            "level(core) and id(*@pulsar-*)",
+            ids_where(&|cell| !kafka(cell) && cell.level == Level::Core),
+        ),
     ] {
         assert!(!expected.is_empty(), "{text}");
         assert_eq!(filtered(&[text]), expected, "{text}");
     }
-    let either = taken(&|cell| redrive(cell) || cell.property == "dead-letter");
+    let either = ids_where(&|cell| redrive(cell) || cell.property == "dead-letter");
     assert_eq!(filtered(&["property(redrive)", "property(dead-letter)"]), either);
 }
 
 #[test]
-fn a_predicate_that_fits_nothing_is_a_misspelling() {
+fn a_predicate_that_matches_nothing_gets_a_suggestion() {
     let filters = vec!["property(redriv) or not broker(kafak)".to_owned(), "clause(ack-3)".into()];
     let problems = build(&suites(), &Request { filters, ..request() }).unwrap_err();
-    let told: Vec<(usize, &str)> = problems.iter().map(|p| (p.column, &*p.help)).collect();
+    let helps: Vec<(usize, &str)> =
+        problems.iter().map(|problem| (problem.column, &*problem.help)).collect();
     let expected = [
         (10, "did you mean `redrive`?"),
         (32, "did you mean `kafka`?"),
         (8, "did you mean `ACK-3`?"),
     ];
-    assert_eq!(told, expected);
-    // Not a misspelling, and still nothing: both fit something, and no cell fits both.
+    assert_eq!(helps, expected);
+    // Each predicate matches some cell, but no cell matches both.
     let filters = vec!["client(rdkafka) and broker(pulsar)".to_owned()];
     let problems = build(&suites(), &Request { filters, ..request() }).unwrap_err();
     assert_eq!(problems[0].message, "no cells selected");
 }
 
 #[test]
-fn shards_part_a_plan_and_take_along_what_their_cells_need() {
+fn shards_partition_the_cells_and_include_their_units() {
     let all = plan(&request());
     let mut union = BTreeSet::new();
     for index in 1..=3 {
         let shard = Some(format!("{index}/3"));
         let part = plan(&Request { shard, ..request() });
-        expect_whole(&part);
+        assert_has_exactly_the_needed_units(&part);
         for cell in &part.cells {
             assert!(all.cells.contains(cell), "{}", cell.id);
-            assert!(union.insert(cell.id.clone()), "{} is in two parts", cell.id);
+            assert!(union.insert(cell.id.clone()), "{} is in two shards", cell.id);
         }
         assert!(part.units.iter().all(|unit| all.units.contains(unit)));
     }
@@ -85,23 +89,24 @@ fn shards_part_a_plan_and_take_along_what_their_cells_need() {
 }
 
 #[test]
-fn a_shard_stays_when_scenarios_come_and_go() {
-    let of = |filters: &[&str]| {
+fn a_cell_keeps_its_shard_when_other_scenarios_are_removed() {
+    let first_shard = |filters: &[&str]| {
         let filters = filters.iter().map(|&text| text.to_owned()).collect();
         ids(&plan(&Request { shard: Some("1/2".into()), filters, ..request() }))
     };
-    let all = of(&["all()"]);
-    let fewer = of(&["not property(redrive)"]);
+    let all = first_shard(&["all()"]);
+    let fewer = first_shard(&["not property(redrive)"]);
     let kept: Vec<String> = all.into_iter().filter(|id| !id.starts_with("redrive/")).collect();
     assert_eq!(fewer, kept);
 }
 
 #[test]
-fn a_part_without_a_cell_is_said_to_be_one() {
-    let one = "id(redrive/interrupted@kafka-4.3.1*)";
+fn an_empty_shard_is_an_error() {
+    let single_cell = "id(redrive/interrupted@kafka-4.3.1*)";
     let parts: Vec<_> = (1..=2)
         .map(|index| {
-            let (shard, filters) = (Some(format!("{index}/2")), vec![one.to_owned()]);
+            let shard = Some(format!("{index}/2"));
+            let filters = vec![single_cell.to_owned()];
             build(&suites(), &Request { shard, filters, ..request() })
         })
         .collect();
@@ -111,11 +116,11 @@ fn a_part_without_a_cell_is_said_to_be_one() {
 }
 
 #[test]
-fn repetitions_are_cells_and_subjects_of_their_own_with_shared_controls() {
+fn repetitions_have_separate_cells_and_subjects_but_share_controls() {
     let once = plan(&request());
     let repeat = NonZeroU32::new(3).unwrap();
     let thrice = plan(&Request { repeat, ..request() });
-    expect_whole(&thrice);
+    assert_has_exactly_the_needed_units(&thrice);
     assert_eq!(thrice.cells.len(), once.cells.len() * 3);
     for cells in thrice.cells.chunks(3) {
         let [first, second, third] = cells else { panic!("three each") };
@@ -132,7 +137,7 @@ fn repetitions_are_cells_and_subjects_of_their_own_with_shared_controls() {
     assert_eq!(alone.cells, thrice.cells[1..2]);
     let subjects = Subjects::OnlyControls;
     let controls = plan(&Request { repeat, subjects, ..request() });
-    expect_whole(&controls);
+    assert_has_exactly_the_needed_units(&controls);
     assert!(controls.cells[1].id.ends_with("#2") && controls.cells[1].id.contains('~'));
     let repeat = NonZeroU32::new(1001).unwrap();
     let problems = build(&suites(), &Request { repeat, ..request() }).unwrap_err();
@@ -140,48 +145,45 @@ fn repetitions_are_cells_and_subjects_of_their_own_with_shared_controls() {
 }
 
 #[test]
-fn a_story_that_is_told_several_times_is_one_cell_with_a_unit_for_each() {
+fn a_scenario_with_repeat_is_one_cell_with_a_unit_for_each_run() {
     let behaviours = load(&["fixtures/suites/behaviours"]);
     let sets = vec!["current".to_owned()];
     let worker = Path::new("fixtures/workers/rust/worker.yaml");
     let manifests = vec![crate::suite::manifest::load(worker).unwrap()];
     let profile = None;
-    // This client lacks what they need, so that they have no units.
+    // These scenarios are unsupported with this client, so they would have no units.
     let filters = vec!["not id(behaviours/part-of-*) and not id(behaviours/gathered-*)".to_owned()];
     let request = Request { profile, filters, sets, manifests, ..request() };
-    let planned = |request: &Request| match build(&behaviours, request) {
-        Ok(plan) => plan,
-        Err(problems) => panic!("{}", problems[0]),
-    };
+    let planned = |request: &Request| build_or_panic(&behaviours, request);
     let plan = planned(&request);
-    expect_whole(&plan);
+    assert_has_exactly_the_needed_units(&plan);
     let cell = &plan.cells[0];
     let rate = cell.rate.clone().unwrap();
     let id = &cell.subject;
     assert_eq!(rate.others, [format!("{id}+run-2"), format!("{id}+run-3")]);
     assert_eq!(rate.at_least, 3);
     let units: Vec<&Unit> =
-        cell.subjects().map(|id| plan.units.iter().find(|u| u.id == *id).unwrap()).collect();
+        cell.subjects().map(|id| plan.units.iter().find(|unit| unit.id == *id).unwrap()).collect();
     let seeds: BTreeSet<u64> = units.iter().map(|unit| unit.seed).collect();
     assert_eq!(seeds.len(), 3);
     assert!(units.iter().all(|unit| unit.kind == UnitKind::Subject));
     assert!(plan.cells[1..].iter().all(|cell| cell.rate.is_none()));
-    // The scenario's own seed goes before the plan's, for these units and no others.
-    let other = planned(&Request { seed: 8, ..request.clone() });
-    let seed = |plan: &Plan, id: &str| plan.units.iter().find(|u| u.id == id).unwrap().seed;
-    assert!(cell.subjects().all(|id| seed(&plan, id) == seed(&other, id)));
-    assert_ne!(seed(&plan, &cell.baseline), seed(&other, &cell.baseline));
+    // The scenario's seed overrides the plan's seed, but only for the subject's units.
+    let reseeded = planned(&Request { seed: 8, ..request.clone() });
+    let seed = |plan: &Plan, id: &str| plan.units.iter().find(|unit| unit.id == id).unwrap().seed;
+    assert!(cell.subjects().all(|id| seed(&plan, id) == seed(&reseeded, id)));
+    assert_ne!(seed(&plan, &cell.baseline), seed(&reseeded, &cell.baseline));
     assert_eq!(plan.clone().only(&BTreeSet::from([cell.id.clone()])).cells[0].rate, cell.rate);
-    // A control is asked once whether it is caught.
+    // A control runs only once.
     let subjects = Subjects::OnlyControls;
     assert!(planned(&Request { subjects, ..request }).cells.iter().all(|cell| cell.rate.is_none()));
 }
 
 #[test]
-fn what_is_left_out_on_purpose_stands_in_the_plan() {
+fn the_plan_lists_the_cells_that_without_excludes() {
     let all = plan(&request());
     let part = plan(&Request { without: vec!["pulsar".into()], ..request() });
-    expect_whole(&part);
+    assert_has_exactly_the_needed_units(&part);
     assert!(part.cells.iter().all(|cell| cell.broker == BrokerKind::Kafka));
     let [LeftOut { word, cells }] = &part.left_out[..] else { panic!("{:?}", part.left_out) };
     assert_eq!(word, "pulsar");
@@ -190,24 +192,24 @@ fn what_is_left_out_on_purpose_stands_in_the_plan() {
     together.sort();
     whole.sort();
     assert_eq!(together, whole);
-    // Nothing that was asked for is missing: the profile is as whole as it was wanted.
+    // Cells that the filter does not select are not listed as excluded.
     let filters = vec!["broker(kafka)".to_owned()];
     let kafka = plan(&Request { without: vec!["pulsar".into()], filters, ..request() });
     assert_eq!(kafka.left_out, []);
-    let wrong = |word: &str| {
-        build(&suites(), &Request { without: vec![word.into()], ..request() }).unwrap_err()
+    let problems_without = |name: &str| {
+        build(&suites(), &Request { without: vec![name.into()], ..request() }).unwrap_err()
     };
-    assert!(wrong("pulsra")[0].help.contains("`pulsar`"));
+    assert!(problems_without("pulsra")[0].help.contains("`pulsar`"));
     let language = request().manifests[0].language.clone();
-    assert!(wrong(&language)[0].message.contains("no cells remain after excluding"));
+    assert!(problems_without(&language)[0].message.contains("no cells remain after excluding"));
 }
 
 #[test]
-fn profiles_may_take_scenarios_by_level() {
+fn profiles_can_select_scenarios_by_level() {
     let mut loaded = suites();
-    // The worker of the fixtures decides on little.
-    let decided = ["ack-timeout", "at-least-once", "inbox"];
-    loaded.suites.retain(|read| decided.contains(&read.file.property.value.as_str()));
+    // The fixture worker declares the capabilities of only these properties.
+    let properties = ["ack-timeout", "at-least-once", "inbox"];
+    loaded.suites.retain(|read| properties.contains(&read.file.property.value.as_str()));
     loaded.deviations.clear();
     loaded.suites[0].file.scenarios[0].value.level = Level::Extended;
     loaded.suites[1].file.scenarios[0].value.level = Level::Informational;
@@ -222,12 +224,12 @@ fn profiles_may_take_scenarios_by_level() {
 }
 
 #[test]
-fn a_part_of_a_plan_keeps_what_its_cells_need() {
+fn a_reduced_plan_keeps_the_units_of_its_cells() {
     let all = plan(&request());
     let wanted = BTreeSet::from([all.cells[1].id.clone()]);
     let part = all.clone().only(&wanted);
     assert_eq!(part.cells, all.cells[1..2]);
-    expect_whole(&part);
+    assert_has_exactly_the_needed_units(&part);
 }
 
 #[test]
@@ -240,7 +242,7 @@ fn an_override_changes_the_pin_of_every_set() {
 }
 
 #[test]
-fn a_pin_that_no_cell_has_is_named() {
+fn a_pin_that_no_cell_uses_is_reported() {
     let overrides = ["kafka=4.4.0", "pulsar=4.0.7"].map(str::to_owned).to_vec();
     let request = Request { overrides, ..request() };
     assert_eq!(idle_pins(&plan(&request), &request), [""; 0]);
