@@ -13,10 +13,10 @@ enum Side {
 }
 
 /// The name, the allowed values and the client that the option is for.
-type Entry = (&'static str, &'static str, Side);
+type IgnoredOption = (&'static str, &'static str, Side);
 
 /// Settings of librdkafka's legacy consumer and event handling, which no worker uses.
-const EVERY_LIBRARY: &[Entry] = &[
+const IGNORED_BY_ALL: &[IgnoredOption] = &[
     ("auto.commit.enable", "true | false", Side::Consumer),
     ("consume.callback.max.messages", "0..1000000", Side::Consumer),
     ("delivery.report.only.error", "true | false", Side::Producer),
@@ -28,7 +28,7 @@ const EVERY_LIBRARY: &[Entry] = &[
     ("statistics.interval.ms", "0..86400000", Side::Either),
 ];
 
-fn of_library(library: &str) -> &'static [Entry] {
+fn ignored_by(library: &str) -> &'static [IgnoredOption] {
     match library {
         "rdkafka" => &[("log_level", "0..7", Side::Either)],
         "confluent-kafka" => &[
@@ -48,14 +48,14 @@ pub(crate) fn values(library: &str, broker: BrokerKind, role: Role, name: &str) 
     let unprefixed = name.strip_prefix("producer.");
     let is_for_consumer = unprefixed.is_none() && matches!(role, Role::Consumer | Role::Redriver);
     let property = unprefixed.unwrap_or(name);
-    let mut entries = EVERY_LIBRARY.iter().chain(of_library(library));
-    let (_, values, side) = entries.find(|entry| entry.0 == property)?;
+    let mut ignored = IGNORED_BY_ALL.iter().chain(ignored_by(library));
+    let (_, allowed, side) = ignored.find(|(option, ..)| *option == property)?;
     let applies = match side {
         Side::Consumer => is_for_consumer,
         Side::Producer => !is_for_consumer,
         Side::Either => true,
     };
-    applies.then(|| Values::new(values))
+    applies.then(|| Values::new(allowed))
 }
 
 /// A worker still gets the option if its manifest lists it, or lists no options at all.

@@ -1,6 +1,4 @@
-//! Client libraries of the workers that are known, and what each can be told.
-//! Manifests come in; what they say about each library, whoever has it, comes out.
-//! It must never say that there is none of a name where nobody has looked for workers.
+//! Collects the client libraries of all known worker manifests, with their versions and options.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,55 +6,55 @@ use crate::names::BrokerKind;
 use crate::suite::manifest::{ClientManifest, Manifest};
 use crate::suite::options::ClientOptions;
 
-/// A client library, by the word of every manifest that has it.
+/// A client library, merged from every manifest that uses it.
 #[derive(Debug, Clone)]
 pub struct Library {
     pub broker: BrokerKind,
-    /// What it can be told, by each manifest that says so.
+    /// One entry per manifest that declares the library's options.
     options: Vec<ClientOptions>,
-    /// Those that some worker can be built with.
+    /// The versions that some manifest lists.
     pub versions: BTreeSet<String>,
     clients: Vec<ClientManifest>,
-    /// Whether one of the workers in `--workers` has it.
+    /// Whether one of the workers in `--workers` uses the library.
     is_selected: bool,
 }
 
 impl Library {
     /// Whether some worker lists this version or can resolve it.
     pub(crate) fn supports(&self, version: &str) -> bool {
-        self.versions.contains(version) || self.clients.iter().any(|own| own.can_resolve(version))
+        self.versions.contains(version)
+            || self.clients.iter().any(|client| client.can_resolve(version))
     }
 
-    /// None where no manifest says what it can be told.
+    /// `None` if no manifest declares the library's options.
     pub fn told(&self) -> Option<Vec<&ClientOptions>> {
         (!self.options.is_empty()).then(|| self.options.iter().collect())
     }
 }
 
-/// Libraries by name; empty where nobody has looked.
+/// Client libraries by name. It is empty if no manifests were loaded, in which case a missing name
+/// does not mean that the library is unknown.
 #[derive(Debug, Clone, Default)]
 pub struct Libraries(BTreeMap<String, Library>);
 
 impl Libraries {
-    /// Adds what a manifest says.
     pub fn learn(&mut self, manifest: &Manifest) {
         for (broker, client) in &manifest.clients {
-            let unknown = || Library {
+            let library = self.0.entry(client.library.clone()).or_insert_with(|| Library {
                 broker: *broker,
                 options: Vec::new(),
                 versions: BTreeSet::new(),
                 clients: Vec::new(),
                 is_selected: false,
-            };
-            let known = self.0.entry(client.library.clone()).or_insert_with(unknown);
-            known.options.extend(client.options.clone());
-            known.clients.push(client.clone());
-            let others = client.others.iter().map(|other| other.version.clone());
-            known.versions.extend(others.chain([client.version.clone()]));
+            });
+            library.options.extend(client.options.clone());
+            library.clients.push(client.clone());
+            library.versions.insert(client.version.clone());
+            library.versions.extend(client.others.iter().map(|listed| listed.version.clone()));
         }
     }
 
-    /// Like `learn`, but a library that is already known keeps its options.
+    /// Like `add_manifest`, but a library that is already known keeps its options.
     #[cfg(feature = "servers")]
     pub(crate) fn learn_fallback(&mut self, mut manifest: Manifest) {
         for client in manifest.clients.values_mut() {
@@ -67,7 +65,7 @@ impl Libraries {
         self.learn(&manifest);
     }
 
-    /// Marks the libraries of a manifest that was learned as selected.
+    /// Marks the libraries of a manifest as selected. The manifest must have been added.
     #[cfg(feature = "servers")]
     pub(crate) fn select(&mut self, manifest: &Manifest) {
         for name in manifest.libraries() {
@@ -77,7 +75,6 @@ impl Libraries {
         }
     }
 
-    /// The names of a broker's libraries.
     pub(crate) fn of_broker(&self, broker: BrokerKind) -> Vec<&str> {
         let libraries = self.0.iter().filter(|(_, library)| library.broker == broker);
         libraries.map(|(name, _)| name.as_str()).collect()
@@ -91,21 +88,22 @@ impl Libraries {
         if selected.is_empty() { all } else { selected }
     }
 
-    /// What is known of one.
     pub fn get(&self, name: &str) -> Option<&Library> {
         self.0.get(name)
     }
 
-    /// All names, in order.
+    /// All names, sorted.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
 
-    /// What each client of a broker can be told; none where one of them does not say, or there is
-    /// no client.
+    /// The declared options of all of a broker's libraries. `None` if the broker has no library, or
+    /// one of them declares no options.
     pub fn options(&self, broker: BrokerKind) -> Option<Vec<&ClientOptions>> {
-        let own = self.0.values().filter(|library| library.broker == broker);
-        let all: Option<Vec<_>> = own.map(Library::told).collect();
-        all.map(|all| all.concat()).filter(|all| !all.is_empty())
+        let mut options = Vec::new();
+        for library in self.0.values().filter(|library| library.broker == broker) {
+            options.extend(library.told()?);
+        }
+        (!options.is_empty()).then_some(options)
     }
 }

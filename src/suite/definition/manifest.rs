@@ -1,6 +1,5 @@
-//! A worker's manifest: how it is built and run, and what its client libraries can do, as data.
-//! YAML of `kind: worker` comes in; a typed manifest or all of its problems come out.
-//! It must never be asked of a running worker: planning is pure, a `hello` only has to agree.
+//! The types and validation of a worker manifest: how to build and run the worker, and what its
+//! clients support. Planning reads the manifest and starts no worker; `hello` only has to match it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,12 +7,13 @@ use std::path::Path;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::releases;
 pub use super::releases::Releases;
-use super::{releases, variant};
+use super::variant::version_placeholder;
 use crate::names::{BrokerKind, Role};
 use crate::spec::version::Version;
 use crate::suite::options::ClientOptions;
-use crate::suite::pins::is_pin;
+use crate::suite::pins::version_problem;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{CapabilityName, Keyed, PatternName, Scalar, URL_PATTERN, Word};
@@ -22,6 +22,8 @@ use crate::suite::vocabulary::{
     CAPABILITIES, SPECIAL_PATTERNS, concerns, is_image, is_url, is_word,
 };
 use crate::suite::{Read, open, parse};
+
+const MAX_OTHER_VERSIONS: usize = 50;
 
 /// A missing capability that makes a cell unsupported, with a reason and a reference.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -36,9 +38,6 @@ pub struct Lack {
     #[schemars(regex(pattern = URL_PATTERN))]
     pub url: String,
 }
-
-/// Other versions of one client at most.
-const MOST_OTHERS: usize = 50;
 
 /// A worker manifest: how to build and run a worker, such as those in `fixtures/workers`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -77,29 +76,30 @@ pub struct Manifest {
     #[serde(default)]
     #[schemars(with = "Vec<PatternName>")]
     pub patterns: Vec<String>,
-    /// Whether these are the versions that the file names first; see `variants`.
-    #[serde(skip, default = "usual")]
+    /// Whether this is the variant with the default client versions. See `variants`.
+    #[serde(skip, default = "default_true")]
     pub is_usual: bool,
 }
 
 impl Manifest {
-    /// Names of its client libraries.
+    /// The names of the worker's client libraries.
     pub fn libraries(&self) -> impl Iterator<Item = &str> {
         self.clients.values().map(|client| client.library.as_str())
     }
 
-    /// Whether it can play a role.
+    /// Only the application and relay roles are optional. They need a pattern in `patterns`.
     pub fn plays(&self, role: Role) -> bool {
-        let is_of_role = |name: &String| SPECIAL_PATTERNS.contains(&(name.as_str(), role));
-        !matches!(role, Role::Application | Role::Relay) || self.patterns.iter().any(is_of_role)
+        let is_for_role = |name: &String| SPECIAL_PATTERNS.contains(&(name.as_str(), role));
+        !matches!(role, Role::Application | Role::Relay) || self.patterns.iter().any(is_for_role)
     }
 
-    /// The first of these patterns that the worker does not have, though it plays their role.
+    /// The first of these patterns that the worker does not implement, though it supports the role.
     pub fn lacks<'a>(&self, mut patterns: impl Iterator<Item = &'a String>) -> Option<Lack> {
-        let is_expected = |name: &str| {
-            SPECIAL_PATTERNS.iter().any(|(special, role)| *special == name && self.plays(*role))
+        let must_be_listed = |name: &str| {
+            SPECIAL_PATTERNS.iter().any(|(pattern, role)| *pattern == name && self.plays(*role))
         };
-        let missing = patterns.find(|name| is_expected(name) && !self.patterns.contains(name))?;
+        let missing =
+            patterns.find(|name| must_be_listed(name) && !self.patterns.contains(name))?;
         Some(Lack {
             capability: format!("pattern {missing}"),
             reason: format!("worker `{}` does not implement this pattern", self.name),
@@ -108,7 +108,7 @@ impl Manifest {
     }
 }
 
-fn usual() -> bool {
+fn default_true() -> bool {
     true
 }
 
@@ -194,10 +194,7 @@ pub struct OtherVersion {
     pub lacks: Option<Vec<Lack>>,
 }
 
-/// Reads one manifest.
-///
-/// # Errors
-/// Every problem of the file, located.
+/// Reads and validates a manifest. The error lists every problem in the file.
 pub fn load(path: &Path) -> Result<Manifest, Vec<Problem>> {
     let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
     let source = open(path, &name.unwrap_or_default())?;
@@ -209,15 +206,14 @@ pub fn load(path: &Path) -> Result<Manifest, Vec<Problem>> {
     if problems.is_empty() { Ok(read.file) } else { Err(problems) }
 }
 
-/// Adds what is wrong with a manifest that could be read.
 pub(crate) fn validate(read: &Read<Manifest>, problems: &mut Vec<Problem>) {
-    let (source, file) = (&read.source, &read.file);
+    let Read { source, file } = read;
     let root = Route::default();
     if !is_word(&file.name) {
         let message = format!("invalid name `{}`", file.name);
         problems.push(source.problem(Rule::BadName, &root.key("name"), message));
     }
-    validate_origin(source, file, problems);
+    validate_build_or_image(source, file, problems);
     for (index, pattern) in file.patterns.iter().enumerate().take(SPECIAL_PATTERNS.len() + 1) {
         let known = SPECIAL_PATTERNS.iter().map(|(name, _)| *name);
         if !known.clone().any(|name| name == pattern) {
@@ -228,18 +224,17 @@ pub(crate) fn validate(read: &Read<Manifest>, problems: &mut Vec<Problem>) {
         }
     }
     if file.clients.is_empty() {
-        problems.push(source.problem(
-            Rule::NoClient,
-            &root.key("clients"),
-            "the worker has no client library",
-        ));
+        let message = "the worker has no client library";
+        problems.push(source.problem(Rule::NoClient, &root.key("clients"), message));
     }
     for (broker, client) in &file.clients {
         validate_client(source, *broker, client, problems);
         releases::validate(source, *broker, client, problems);
-        let version = variant::placeholder(client);
-        if !client.others.is_empty() && !file.texts().any(|text| text.contains(&version)) {
-            let message = format!("{version} is never used, so all versions would build the same");
+        let placeholder = version_placeholder(client);
+        let is_used = file.templates().any(|template| template.contains(&placeholder));
+        if !client.others.is_empty() && !is_used {
+            let message =
+                format!("{placeholder} is never used, so all versions would build the same");
             let route = root.key("clients").key(&broker.to_string()).key("others");
             let help = Some("use it in `build`, `inputs` or `lock_files`".to_owned());
             problems.push(source.problem_with_help(Rule::Contradiction, &route, message, help));
@@ -247,11 +242,11 @@ pub(crate) fn validate(read: &Read<Manifest>, problems: &mut Vec<Problem>) {
     }
 }
 
-/// A worker is built with its toolchain, or comes in an image.
-fn validate_origin(source: &Source, file: &Manifest, problems: &mut Vec<Problem>) {
+/// A worker is either built with its toolchain or run from a container image.
+fn validate_build_or_image(source: &Source, file: &Manifest, problems: &mut Vec<Problem>) {
     let root = Route::default();
     let mut commands = Vec::new();
-    let mut texts = vec![(root.key("language"), &file.language)];
+    let mut required_strings = vec![(root.key("language"), &file.language)];
     match (&file.toolchain, &file.build, &file.image) {
         (Some(toolchain), Some(build), None) => {
             commands.push((root.key("toolchain").key("probe"), &toolchain.probe));
@@ -260,12 +255,12 @@ fn validate_origin(source: &Source, file: &Manifest, problems: &mut Vec<Problem>
                 commands.push((root.key("build").key("warm_up"), &build.warm_up));
             }
             commands.push((root.key("run"), &file.run));
-            texts.push((root.key("toolchain").key("name"), &toolchain.name));
-            texts.push((root.key("build").key("artifact"), &build.artifact));
+            required_strings.push((root.key("toolchain").key("name"), &toolchain.name));
+            required_strings.push((root.key("build").key("artifact"), &build.artifact));
         }
         (None, None, Some(image)) if file.inputs.is_empty() => {
-            // The version of a client may be a part of it.
-            if !file.filled().image.is_some_and(|image| is_image(&image)) {
+            // The image reference may contain a version placeholder.
+            if !file.with_versions_filled().image.is_some_and(|image| is_image(&image)) {
                 let message = format!("invalid image reference `{image}`");
                 problems.push(source.problem(Rule::BadImage, &root.key("image"), message));
             }
@@ -279,9 +274,9 @@ fn validate_origin(source: &Source, file: &Manifest, problems: &mut Vec<Problem>
             problems.push(source.problem(Rule::Contradiction, &root, message));
         }
     }
-    for (word, meant) in file.misspelt() {
-        let message = format!("unknown placeholder `{word}`");
-        let help = Some(format!("did you mean `{meant}`?"));
+    for (placeholder, suggestion) in file.misspelt_placeholders() {
+        let message = format!("unknown placeholder `{placeholder}`");
+        let help = Some(format!("did you mean `{suggestion}`?"));
         problems.push(source.problem_with_help(Rule::UnknownVariable, &root, message, help));
     }
     for (route, command) in commands {
@@ -289,11 +284,10 @@ fn validate_origin(source: &Source, file: &Manifest, problems: &mut Vec<Problem>
             problems.push(source.problem(Rule::EmptyCommand, &route, "the command is empty"));
         }
     }
-    for (route, text) in texts {
-        if text.trim().is_empty() {
-            let help = Some(
-                "set a value: builds, the `hello` message and reports depend on it".to_owned(),
-            );
+    for (route, value) in required_strings {
+        if value.trim().is_empty() {
+            let help = "set a value: builds, the `hello` message and reports depend on it";
+            let help = Some(help.to_owned());
             problems.push(source.problem_with_help(Rule::EmptyText, &route, "empty value", help));
         }
     }
@@ -310,92 +304,76 @@ fn validate_client(
         let message = format!("invalid name `{}`", client.library);
         problems.push(source.problem(Rule::BadName, &route.key("library"), message));
     }
-    if !is_pin(&client.version) {
-        let message = format!("invalid version `{}`", client.version);
-        problems.push(source.problem(Rule::BadVersion, &route.key("version"), message));
-    }
-    let abilities = Abilities { capabilities: &client.capabilities, lacks: &client.lacks };
-    abilities.validate(source, broker, &route, problems);
-    for (index, other) in client.others.iter().take(MOST_OTHERS + 1).enumerate() {
+    problems.extend(version_problem(source, &route.key("version"), &client.version));
+    validate_capabilities(source, broker, &route, &client.capabilities, &client.lacks, problems);
+    for (index, listed) in client.others.iter().enumerate() {
         let route = route.key("others").item(index);
-        if index == MOST_OTHERS {
-            let message =
-                format!("too many versions: {} (limit {MOST_OTHERS})", client.others.len());
+        if index == MAX_OTHER_VERSIONS {
+            let count = client.others.len();
+            let message = format!("too many versions: {count} (limit {MAX_OTHER_VERSIONS})");
             problems.push(source.problem(Rule::OutOfBounds, &route, message));
-            continue;
+            break;
         }
-        if !is_pin(&other.version) {
-            let message = format!("invalid version `{}`", other.version);
-            problems.push(source.problem(Rule::BadVersion, &route.key("version"), message));
-        }
-        let mut earlier = client.others[..index].iter().map(|other| &other.version);
-        if other.version == client.version || earlier.any(|version| *version == other.version) {
-            let message = format!("duplicate version {}", other.version);
+        problems.extend(version_problem(source, &route.key("version"), &listed.version));
+        let is_duplicate = listed.version == client.version
+            || client.others[..index].iter().any(|earlier| earlier.version == listed.version);
+        if is_duplicate {
+            let message = format!("duplicate version {}", listed.version);
             problems.push(source.problem(Rule::DuplicateItem, &route.key("version"), message));
         }
-        let abilities = Abilities {
-            capabilities: other.capabilities.as_ref().unwrap_or(&client.capabilities),
-            lacks: other.lacks.as_ref().unwrap_or(&client.lacks),
-        };
-        if other.capabilities.is_some() || other.lacks.is_some() {
-            abilities.validate(source, broker, &route, problems);
+        if listed.capabilities.is_some() || listed.lacks.is_some() {
+            let capabilities = listed.capabilities.as_ref().unwrap_or(&client.capabilities);
+            let lacks = listed.lacks.as_ref().unwrap_or(&client.lacks);
+            validate_capabilities(source, broker, &route, capabilities, lacks, problems);
         }
     }
 }
 
-/// What a client can do and what it cannot.
-struct Abilities<'a> {
-    capabilities: &'a [String],
-    lacks: &'a [Lack],
-}
-
-impl Abilities<'_> {
-    fn validate(
-        &self,
-        source: &Source,
-        broker: BrokerKind,
-        route: &Route,
-        problems: &mut Vec<Problem>,
-    ) {
-        let lists = [("capabilities", self.capabilities.len()), ("lacks", self.lacks.len())];
-        for (key, length) in lists {
-            if length > CAPABILITIES.len() {
-                let message =
-                    format!("too many entries in `{key}`: {length} (limit {})", CAPABILITIES.len());
-                problems.push(source.problem(Rule::OutOfBounds, &route.key(key), message));
-            }
+fn validate_capabilities(
+    source: &Source,
+    broker: BrokerKind,
+    route: &Route,
+    capabilities: &[String],
+    lacks: &[Lack],
+    problems: &mut Vec<Problem>,
+) {
+    let max_entries = CAPABILITIES.len();
+    for (key, count) in [("capabilities", capabilities.len()), ("lacks", lacks.len())] {
+        if count > max_entries {
+            let message = format!("too many entries in `{key}`: {count} (limit {max_entries})");
+            problems.push(source.problem(Rule::OutOfBounds, &route.key(key), message));
         }
-        let names = CAPABILITIES.iter().map(|(name, _)| *name);
-        let known: Vec<&str> = names.filter(|name| concerns(name, broker)).collect();
-        let mut is_known = |name: &String, route: &Route| {
-            if !known.contains(&name.as_str()) {
-                let message = format!("unknown {broker} client capability `{name}`");
-                let help = suggest(name, known.iter().copied());
-                let rule = Rule::UnknownCapability;
-                problems.push(source.problem_with_help(rule, route, message, help));
-            }
-        };
-        for (index, capability) in self.capabilities.iter().take(CAPABILITIES.len()).enumerate() {
-            is_known(capability, &route.key("capabilities").item(index));
+    }
+    let names = CAPABILITIES.iter().map(|(name, _)| *name);
+    let known: Vec<&str> = names.filter(|name| concerns(name, broker)).collect();
+    let mut report_if_unknown = |name: &String, route: &Route| {
+        if !known.contains(&name.as_str()) {
+            let message = format!("unknown {broker} client capability `{name}`");
+            let help = suggest(name, known.iter().copied());
+            problems.push(source.problem_with_help(Rule::UnknownCapability, route, message, help));
         }
-        for (index, lack) in self.lacks.iter().take(CAPABILITIES.len()).enumerate() {
-            is_known(&lack.capability, &route.key("lacks").item(index).key("capability"));
+    };
+    for (index, capability) in capabilities.iter().take(max_entries).enumerate() {
+        report_if_unknown(capability, &route.key("capabilities").item(index));
+    }
+    for (index, lack) in lacks.iter().take(max_entries).enumerate() {
+        report_if_unknown(&lack.capability, &route.key("lacks").item(index).key("capability"));
+    }
+    for (index, lack) in lacks.iter().take(max_entries).enumerate() {
+        let route = route.key("lacks").item(index);
+        if capabilities.contains(&lack.capability) {
+            let message = format!("`{}` is in both `capabilities` and `lacks`", lack.capability);
+            problems.push(source.problem(Rule::Contradiction, &route.key("capability"), message));
         }
-        for (index, lack) in self.lacks.iter().take(CAPABILITIES.len()).enumerate() {
-            let route = route.key("lacks").item(index);
-            if self.capabilities.contains(&lack.capability) {
-                let message =
-                    format!("`{}` is in both `capabilities` and `lacks`", lack.capability);
-                let route = route.key("capability");
-                problems.push(source.problem(Rule::Contradiction, &route, message));
-            }
-            if !is_url(&lack.url) {
-                let help = Some(
-                    "give an http:// or https:// URL that documents the limitation".to_owned(),
-                );
-                let (route, message) = (route.key("url"), "invalid URL");
-                problems.push(source.problem_with_help(Rule::BadUrl, &route, message, help));
-            }
+        if !is_url(&lack.url) {
+            let route = route.key("url");
+            let help = "give an http:// or https:// URL that documents the limitation".to_owned();
+            problems.push(source.problem_with_help(
+                Rule::BadUrl,
+                &route,
+                "invalid URL",
+                Some(help),
+            ));
         }
     }
 }

@@ -17,7 +17,7 @@ pub mod repeat;
 mod server_image;
 pub(crate) mod server_pin;
 pub mod share;
-pub(super) mod variant;
+mod variant;
 pub mod versions;
 pub mod vocabulary;
 pub mod waits;

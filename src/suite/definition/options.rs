@@ -1,6 +1,5 @@
-//! Options of workers: those that a client takes, as its manifest has them, and the workers' own.
-//! Names and texts come in; whether a worker in a role has the option, and can be told that, comes
-//! out. It must never know a client library: its names and values are data.
+//! The options that a suite can set on a worker, and their allowed values. Client options come from
+//! worker manifests, so no client library is named here; `WORKER_OPTIONS` lists the rest.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +9,8 @@ use serde::Deserialize;
 use crate::names::{BrokerKind, Role};
 use crate::suite::schema::Scalar;
 
-/// Before the options of the second client of a Kafka consumer, which publishes.
-const SECOND: &str = "producer.";
+/// Marks an option as being for the producer that a Kafka consumer publishes with.
+const PRODUCER_PREFIX: &str = "producer.";
 
 /// The options that a client accepts, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -39,79 +38,83 @@ impl Values {
         Self(values.to_owned())
     }
 
-    /// For people.
+    /// A description for error messages and help.
     pub fn in_words(&self) -> String {
-        let number = |text: &str| match text.split_once("..") {
-            Some((least, "")) => format!("an integer of at least {least}"),
-            Some((least, most)) => format!("an integer from {least} to {most}"),
-            None => text.to_owned(),
-        };
-        let one = |text: &str| match text.strip_suffix(',') {
-            Some(each) => format!("{}, or a comma-separated list of these", number(each)),
-            None => number(text),
-        };
-        self.0.split('|').map(|text| one(text.trim())).collect::<Vec<_>>().join(", ")
+        self.alternatives().map(describe_alternative).collect::<Vec<_>>().join(", ")
     }
 
-    /// Whether the option can be this.
     pub fn admit(&self, value: &str) -> bool {
-        admit(&self.0, value)
+        self.alternatives().any(|alternative| match alternative.strip_suffix(',') {
+            Some(element) => value.split(',').all(|part| matches_alternative(element, part.trim())),
+            None => matches_alternative(alternative, value),
+        })
+    }
+
+    fn alternatives(&self) -> impl Iterator<Item = &str> {
+        self.0.split('|').map(str::trim)
     }
 }
 
-fn admit(values: &str, value: &str) -> bool {
-    values.split('|').map(str::trim).any(|one| match one.strip_suffix(',') {
-        Some(each) => value.split(',').all(|part| is_one(each, part.trim())),
-        None => is_one(one, value),
-    })
+fn describe_alternative(alternative: &str) -> String {
+    let describe = |element: &str| match element.split_once("..") {
+        Some((min, "")) => format!("an integer of at least {min}"),
+        Some((min, max)) => format!("an integer from {min} to {max}"),
+        None => element.to_owned(),
+    };
+    match alternative.strip_suffix(',') {
+        Some(element) => format!("{}, or a comma-separated list of these", describe(element)),
+        None => describe(alternative),
+    }
 }
 
-fn is_one(wanted: &str, value: &str) -> bool {
-    let Some((least, most)) = wanted.split_once("..") else {
-        return wanted == "text" || wanted == value;
+/// Whether the value matches a keyword, an integer range or `text`.
+fn matches_alternative(alternative: &str, value: &str) -> bool {
+    let Some((min, max)) = alternative.split_once("..") else {
+        return alternative == "text" || alternative == value;
     };
-    let number = |text: &str| text.parse::<i128>().ok();
-    let (least, most) =
-        (number(least), if most.is_empty() { Some(i128::MAX) } else { number(most) });
-    let bounds = least.zip(most);
-    number(value).zip(bounds).is_some_and(|(n, (least, most))| (least..=most).contains(&n))
+    let Ok(number) = value.parse::<i128>() else { return false };
+    min.parse::<i128>().is_ok_and(|min| min <= number)
+        && (max.is_empty() || max.parse::<i128>().is_ok_and(|max| number <= max))
 }
 
 impl ClientOptions {
-    /// What the option can be in this role; none where it is no option of it.
+    /// `None` if a worker in this role has no such option.
     pub fn of(&self, broker: BrokerKind, role: Role, name: &str) -> Option<&Values> {
-        let bare = name.strip_prefix(SECOND).filter(|_| broker == BrokerKind::Kafka);
-        let role = if bare.is_some() { Role::Producer } else { role };
-        self.parts(broker, role).find_map(|part| part.get(bare.unwrap_or(name)))
+        let (role, name) = match name.strip_prefix(PRODUCER_PREFIX) {
+            Some(unprefixed) if broker == BrokerKind::Kafka => (Role::Producer, unprefixed),
+            _ => (role, name),
+        };
+        self.sections(broker, role).find_map(|section| section.get(name))
     }
 
-    /// Options of this role.
+    /// The names of all options of a worker in this role.
     pub fn names(&self, broker: BrokerKind, role: Role) -> impl Iterator<Item = String> {
-        let second = match broker {
-            BrokerKind::Kafka => Some(self.parts(broker, Role::Producer)),
+        let producer_sections = match broker {
+            BrokerKind::Kafka => Some(self.sections(broker, Role::Producer)),
             BrokerKind::Pulsar => None,
         };
-        let second = second.into_iter().flatten().flat_map(|part| part.keys());
-        let own = self.parts(broker, role).flat_map(|part| part.keys().cloned());
-        own.chain(second.map(|name| format!("{SECOND}{name}")))
+        let producer_names = producer_sections.into_iter().flatten().flat_map(BTreeMap::keys);
+        let role_names = self.sections(broker, role).flat_map(BTreeMap::keys).cloned();
+        role_names.chain(producer_names.map(|name| format!("{PRODUCER_PREFIX}{name}")))
     }
 
-    fn parts(
+    /// The sections whose options a worker in this role takes without a prefix.
+    fn sections(
         &self,
         broker: BrokerKind,
         role: Role,
     ) -> impl Iterator<Item = &BTreeMap<String, Values>> {
-        let receives = matches!(role, Role::Consumer | Role::Redriver);
-        // Pulsar's options have names of their own for either side.
-        let publishes = !receives || broker == BrokerKind::Pulsar;
-        let consumer = receives.then_some(&self.consumer);
-        let producer = publishes.then_some(&self.producer);
+        let consumes = matches!(role, Role::Consumer | Role::Redriver);
+        // Pulsar's consumer and producer options have distinct names, so they need no prefix.
+        let has_producer_options = !consumes || broker == BrokerKind::Pulsar;
+        let consumer = consumes.then_some(&self.consumer);
+        let producer = has_producer_options.then_some(&self.producer);
         [&self.either].into_iter().chain(consumer).chain(producer)
     }
 }
 
-/// Options that each worker takes itself, whichever client it has (`docs/worker-protocol.md`,
-/// section 9): what they can be, and the roles that have a use for them.
+/// Options of the worker itself, whichever client it uses (`docs/worker-protocol.md`, section 9).
+/// Each has a name, its allowed values and the roles that use it.
 pub const OWN: &[(&str, &str, &[Role])] = &[
     ("attempt_backoff_ms", "0..,", &[Role::Consumer, Role::Relay]),
     ("dead_letter_owner", "text", &[Role::Consumer]),
@@ -132,10 +135,10 @@ pub const OWN: &[(&str, &str, &[Role])] = &[
     ),
 ];
 
-/// A worker's own option, with what it can be and who has a use for it.
+/// The allowed values and the roles of an option in `WORKER_OPTIONS`.
 pub fn own(name: &str) -> Option<(Values, &'static [Role])> {
-    let (_, values, roles) = OWN.iter().find(|(own, ..)| *own == name)?;
-    Some((Values((*values).to_owned()), roles))
+    let (_, values, roles) = OWN.iter().find(|(option, ..)| *option == name)?;
+    Some((Values::new(values), roles))
 }
 
 #[cfg(test)]
@@ -143,8 +146,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_words_numbers_lists_or_anything() {
-        for (values, taken, refused) in [
+    fn allowed_values_are_keywords_ranges_lists_or_any_text() {
+        for (values, accepted, rejected) in [
             ("true | false", "true false", "yes 1 True"),
             ("0..", "0 7 18446744073709551615", "-1 soon 1.5"),
             ("all | -1..1", "all -1 0 1", "2 al -2"),
@@ -153,20 +156,23 @@ mod tests {
             ("text", "anything", ""),
         ] {
             let values = Values(values.to_owned());
-            for value in taken.split(' ') {
+            for value in accepted.split(' ') {
                 assert!(values.admit(value), "{value} under {}", values.in_words());
             }
-            for value in refused.split_whitespace() {
+            for value in rejected.split_whitespace() {
                 assert!(!values.admit(value), "{value} under {}", values.in_words());
             }
         }
     }
 
     #[test]
-    fn a_role_has_the_options_of_its_side() {
-        let part = |name: &str| BTreeMap::from([(name.to_owned(), Values("text".to_owned()))]);
-        let options =
-            ClientOptions { either: part("id"), consumer: part("poll"), producer: part("acks") };
+    fn options_depend_on_the_role_and_the_broker() {
+        let section = |name: &str| BTreeMap::from([(name.to_owned(), Values::new("text"))]);
+        let options = ClientOptions {
+            either: section("id"),
+            consumer: section("poll"),
+            producer: section("acks"),
+        };
         let has = |broker, role, name| options.of(broker, role, name).is_some();
         for (role, name) in [
             (Role::Consumer, "poll"),

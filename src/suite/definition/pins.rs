@@ -1,6 +1,5 @@
-//! Pins and profiles: which versions a plan is for, and which scenarios it takes.
-//! YAML of `kind: pins` and `kind: profile` comes in; spanned, typed files come out.
-//! It must never know which versions exist: a pin is what somebody wants to have proven.
+//! The types and validation of pins files, which choose the versions to test, and of profile files,
+//! which choose the scenarios. Pins are checked only for syntax, not against a list of releases.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -100,55 +99,48 @@ pub enum ProfileKind {
     Profile,
 }
 
-/// Bytes of a glob at most: ids have less than half as many.
-const MAX_GLOB: usize = 300;
-/// Patterns of a profile at most.
-const MAX_PATTERNS: usize = 500;
-/// Characters of a pin at most: it stands in ids and image names.
-const MAX_PIN: usize = 60;
+/// More than twice the length of the longest id.
+const MAX_GLOB_BYTES: usize = 300;
+const MAX_PROFILE_PATTERNS: usize = 500;
+/// A pin becomes part of ids and image names.
+const MAX_PIN_BYTES: usize = 60;
 
-/// Whether a text can be a pin: digits in one to three parts (`17`, `4.2`, `4.3.1`), with an
+/// Whether the string is a valid pin: one to four dotted numbers (`17`, `4.2`, `4.3.1`), with an
 /// optional suffix such as `-rc1`.
 pub fn is_pin(text: &str) -> bool {
-    let (numbers, suffix) = text.split_once('-').map_or((text, None), |(n, s)| (n, Some(s)));
-    let parts: Vec<&str> = numbers.split('.').collect();
-    let word = |s: &str| !s.is_empty() && s.chars().all(|c| c.is_ascii_alphanumeric() || c == '.');
-    text.len() <= MAX_PIN
-        && parts.len() <= 4
-        && parts.iter().all(|part| !part.is_empty() && part.chars().all(|c| c.is_ascii_digit()))
-        && suffix.is_none_or(word)
+    let (numbers, suffix) = match text.split_once('-') {
+        Some((numbers, suffix)) => (numbers, Some(suffix)),
+        None => (text, None),
+    };
+    let is_number = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_digit());
+    let is_suffix = |suffix: &str| {
+        !suffix.is_empty() && suffix.chars().all(|c| c.is_ascii_alphanumeric() || c == '.')
+    };
+    text.len() <= MAX_PIN_BYTES
+        && numbers.split('.').count() <= 4
+        && numbers.split('.').all(is_number)
+        && suffix.is_none_or(is_suffix)
 }
 
-fn server_version(source: &Source, route: &Route, pin: &str) -> Option<Problem> {
-    let help = server_pin::names_image(pin).then(|| server_pin::IMAGE_HELP.to_owned());
-    let message = format!("invalid version `{pin}`");
-    (!is_pin(server_pin::version(pin)))
-        .then(|| source.problem_with_help(Rule::BadVersion, route, message, help))
-}
-
-/// Globs of which one at least has to match.
+/// A set of globs, which matches an id if any of them does.
 #[derive(Debug, Clone)]
 pub struct Globs(Vec<GlobMatcher>);
 
 impl Globs {
-    /// Those of the patterns that are globs; the others are problems of their file.
+    /// Skips invalid patterns, because validation reports them.
     pub fn of<'a>(patterns: impl IntoIterator<Item = &'a str>) -> Self {
         Self(patterns.into_iter().filter_map(|pattern| glob(pattern).ok()).collect())
     }
 
-    /// Whether one of them matches.
     pub fn take(&self, id: &str) -> bool {
-        self.0.iter().any(|glob| glob.is_match(id))
+        self.0.iter().any(|matcher| matcher.is_match(id))
     }
 }
 
-/// A glob over scenario or cell ids; `*` crosses `/`, so that `*` means all.
-///
-/// # Errors
-/// The reason why it is no glob.
+/// Compiles a glob over scenario or cell ids. `*` also matches `/`, so `*` alone selects all ids.
 pub fn glob(pattern: &str) -> Result<GlobMatcher, String> {
-    if pattern.len() > MAX_GLOB {
-        return Err(format!("longer than {MAX_GLOB} characters"));
+    if pattern.len() > MAX_GLOB_BYTES {
+        return Err(format!("longer than {MAX_GLOB_BYTES} characters"));
     }
     match Glob::new(pattern) {
         Ok(glob) => Ok(glob.compile_matcher()),
@@ -163,15 +155,19 @@ pub(in crate::suite) fn validate_pins(
     problems: &mut Vec<Problem>,
 ) {
     let sets = Route::default().key("sets");
-    let is_empty = file.sets.is_empty() && file.paths.is_empty() && file.client_paths.is_empty();
+    let is_empty = file.sets.is_empty()
+        && file.paths.is_empty()
+        && file.client_paths.is_empty()
+        && file.clients.is_empty()
+        && file.images.is_empty();
     // A user's pins may have replaced every set of the built-in file.
-    if is_empty && file.clients.is_empty() && file.images.is_empty() && !source.is_built_in {
+    if is_empty && !source.is_built_in {
         problems.push(source.problem(Rule::IncompletePins, &sets, "the file has no pin sets"));
     }
     for (name, pins) in &file.sets {
         for (server, pin) in pins {
             let route = sets.key(name).key(&server.to_string());
-            problems.extend(server_version(source, &route, &pin.value));
+            problems.extend(server_pin_problem(source, &route, &pin.value));
         }
         let needed = brokers.iter().copied().chain([ServerKind::Postgres]);
         let missing = needed.filter(|server| !pins.contains_key(server));
@@ -187,59 +183,60 @@ pub(in crate::suite) fn validate_pins(
     for (index, image) in file.images.iter().enumerate() {
         image.validate(source, &Route::default().key("images").item(index), problems);
     }
-    let paths = file.paths.iter().map(|path| {
+    let server_paths = file.paths.iter().map(|path| {
         let PathSpec { server, from, to, .. } = &path.value;
         (server.to_string(), from, to)
     });
-    validate_paths(source, "paths", paths, problems);
-    let paths = file.client_paths.iter().map(|path| {
+    validate_upgrade_paths(source, "paths", server_paths, problems);
+    let client_paths = file.client_paths.iter().map(|path| {
         let ClientPath { library, from, to } = &path.value;
         (library.clone(), from, to)
     });
-    validate_paths(source, "client_paths", paths, problems);
-    let clients = Route::default().key("clients");
+    validate_upgrade_paths(source, "client_paths", client_paths, problems);
     for (name, versions) in &file.clients {
+        let route = Route::default().key("clients").key(name);
         for (library, version) in versions {
-            let route = clients.key(name).key(library);
             if !is_word(library) {
                 let message = format!("invalid library name `{library}`");
-                problems.push(source.problem(
-                    Rule::BadName,
-                    &clients.key(name).name(library),
-                    message,
-                ));
+                problems.push(source.problem(Rule::BadName, &route.name(library), message));
             }
-            if !is_pin(&version.value) {
-                let message = format!("invalid version `{}`", version.value);
-                problems.push(source.problem(Rule::BadVersion, &route, message));
-            }
+            problems.extend(version_problem(source, &route.key(library), &version.value));
         }
     }
 }
 
-/// Ways between two versions of something, each with its name.
-fn validate_paths<'a>(
+pub(super) fn version_problem(source: &Source, route: &Route, version: &str) -> Option<Problem> {
+    (!is_pin(version))
+        .then(|| source.problem(Rule::BadVersion, route, format!("invalid version `{version}`")))
+}
+
+fn server_pin_problem(source: &Source, route: &Route, pin: &str) -> Option<Problem> {
+    if is_pin(server_pin::version(pin)) {
+        return None;
+    }
+    let message = format!("invalid version `{pin}`");
+    let help = server_pin::names_image(pin).then(|| server_pin::IMAGE_HELP.to_owned());
+    Some(source.problem_with_help(Rule::BadVersion, route, message, help))
+}
+
+/// Each path is the name of a server or library, its old version and its new version.
+fn validate_upgrade_paths<'a>(
     source: &Source,
     key: &str,
     paths: impl Iterator<Item = (String, &'a String, &'a String)>,
     problems: &mut Vec<Problem>,
 ) {
-    let list = Route::default().key(key);
-    let mut known = BTreeSet::new();
-    for (index, (what, from, to)) in paths.enumerate() {
-        let route = list.item(index);
-        for (key, pin) in [("from", from), ("to", to)] {
-            if !is_pin(pin) {
-                let message = format!("invalid version `{pin}`");
-                problems.push(source.problem(Rule::BadVersion, &route.key(key), message));
-            }
-        }
+    let mut seen = BTreeSet::new();
+    for (index, (component, from, to)) in paths.enumerate() {
+        let route = Route::default().key(key).item(index);
+        problems.extend(version_problem(source, &route.key("from"), from));
+        problems.extend(version_problem(source, &route.key("to"), to));
         if from == to {
-            let message = format!("the upgrade path starts and ends at {what} {from}");
+            let message = format!("the upgrade path starts and ends at {component} {from}");
             problems.push(source.problem(Rule::DuplicateItem, &route.key("to"), message));
         }
-        if !known.insert((what.clone(), from, to)) {
-            let message = format!("duplicate upgrade path from {what} {from} to {to}");
+        if !seen.insert((component.clone(), from, to)) {
+            let message = format!("duplicate upgrade path from {component} {from} to {to}");
             problems.push(source.problem(Rule::DuplicateItem, &route, message));
         }
     }
@@ -250,34 +247,32 @@ pub(in crate::suite) fn validate_profile(
     file: &ProfileFile,
     problems: &mut Vec<Problem>,
 ) {
-    let list = Route::default().key("scenarios");
-    if file.scenarios.is_empty() {
-        problems.push(source.problem(Rule::NoScenario, &list, "the profile has no scenarios"));
+    let route = Route::default().key("scenarios");
+    let count = file.scenarios.len();
+    if count == 0 {
+        problems.push(source.problem(Rule::NoScenario, &route, "the profile has no scenarios"));
     }
-    if file.scenarios.len() > MAX_PATTERNS {
-        let message = format!("too many patterns: {} (limit {MAX_PATTERNS})", file.scenarios.len());
-        problems.push(source.problem(Rule::OutOfBounds, &list, message));
+    if count > MAX_PROFILE_PATTERNS {
+        let message = format!("too many patterns: {count} (limit {MAX_PROFILE_PATTERNS})");
+        problems.push(source.problem(Rule::OutOfBounds, &route, message));
     }
-    for (index, pattern) in file.scenarios.iter().take(MAX_PATTERNS).enumerate() {
-        if let Err(why) = glob(&pattern.value) {
-            problems.push(source.problem(
-                Rule::BadGlob,
-                &list.item(index),
-                format!("invalid glob: {why}"),
-            ));
+    for (index, pattern) in file.scenarios.iter().take(MAX_PROFILE_PATTERNS).enumerate() {
+        if let Err(reason) = glob(&pattern.value) {
+            let message = format!("invalid glob: {reason}");
+            problems.push(source.problem(Rule::BadGlob, &route.item(index), message));
         }
     }
     let Some(levels) = &file.levels else { return };
-    let list = Route::default().key("levels");
+    let route = Route::default().key("levels");
     if levels.is_empty() {
         let help = "add a level, or omit `levels` to select all levels".to_owned();
         let message = "`levels` is empty, so the profile selects nothing";
-        problems.push(source.problem_with_help(Rule::NoScenario, &list, message, Some(help)));
+        problems.push(source.problem_with_help(Rule::NoScenario, &route, message, Some(help)));
     }
     for (index, level) in levels.iter().enumerate() {
         if levels[..index].iter().any(|earlier| earlier.value == level.value) {
             let message = format!("duplicate level `{}`", level.value);
-            problems.push(source.problem(Rule::DuplicateItem, &list.item(index), message));
+            problems.push(source.problem(Rule::DuplicateItem, &route.item(index), message));
         }
     }
 }
@@ -287,7 +282,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pins_are_versions_or_majors() {
+    fn a_pin_is_a_full_or_partial_version() {
         for pin in ["17", "4.3.1", "4.2", "4.4.0-rc1", "5.0.0-M2"] {
             assert!(is_pin(pin), "{pin}");
         }
@@ -297,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_star_crosses_folders() {
+    fn a_star_also_matches_a_slash() {
         let all = glob("*").expect("a glob");
         assert!(all.is_match("at-least-once/sigkill-before-ack"));
         assert!(glob("[").is_err());

@@ -65,7 +65,7 @@ struct RangeLack {
 }
 
 impl RangeLack {
-    fn of(&self, capability: String) -> Lack {
+    fn explain(&self, capability: String) -> Lack {
         Lack { capability, reason: self.reason.clone(), url: self.url.clone() }
     }
 }
@@ -73,37 +73,42 @@ impl RangeLack {
 impl ClientManifest {
     /// Whether this is the library's name or alias.
     pub(crate) fn is_named(&self, name: &str) -> bool {
-        self.library == name || self.releases.iter().any(|own| own.alias.as_deref() == Some(name))
+        let alias = self.releases.as_ref().and_then(|releases| releases.alias.as_deref());
+        self.library == name || alias == Some(name)
     }
 
     /// Whether the version is in the supported range. A short one (`3.7`) names no single release.
     pub(crate) fn can_resolve(&self, version: &str) -> bool {
+        let Some(releases) = &self.releases else { return false };
         let dots = |text: &str| text.split('-').next().unwrap_or_default().matches('.').count();
         is_pin(version)
             && dots(version) >= dots(&self.version).min(2)
-            && self.releases.iter().any(|own| own.versions.admits(version) == Some(true))
+            && releases.versions.admits(version) == Some(true)
     }
 
     /// Why this version does not have an option of the default version.
     pub(crate) fn lacks_option(&self, option: &str) -> Option<Lack> {
-        let bare = option.strip_prefix("producer.").unwrap_or(option);
-        let lack = self.range_lacks().find(|lack| lack.options.iter().any(|own| own == bare))?;
-        Some(lack.of(format!("option {bare}")))
+        let unprefixed = option.strip_prefix("producer.").unwrap_or(option);
+        let missing = self
+            .missing_features()
+            .find(|missing| missing.options.iter().any(|name| name == unprefixed))?;
+        Some(missing.explain(format!("option {unprefixed}")))
     }
 
     /// Moves the capabilities that this version lacks to `lacks`.
-    pub(super) fn apply_range_lacks(&mut self) {
+    pub(super) fn remove_missing_capabilities(&mut self) {
         let mut lacks = Vec::new();
-        for range in self.range_lacks() {
-            lacks.extend(range.capabilities.iter().map(|name| range.of(name.clone())));
+        for missing in self.missing_features() {
+            lacks.extend(missing.capabilities.iter().map(|name| missing.explain(name.clone())));
         }
         self.capabilities.retain(|name| lacks.iter().all(|lack| lack.capability != *name));
         self.lacks.extend(lacks);
     }
 
-    fn range_lacks(&self) -> impl Iterator<Item = &RangeLack> {
-        let all = self.releases.iter().flat_map(|releases| &releases.lacks);
-        all.filter(|lack| lack.versions.admits(&self.version) == Some(true))
+    /// The entries of `releases.lacks` whose range includes this version.
+    fn missing_features(&self) -> impl Iterator<Item = &RangeLack> {
+        let entries = self.releases.iter().flat_map(|releases| &releases.lacks);
+        entries.filter(|missing| missing.versions.admits(&self.version) == Some(true))
     }
 }
 
@@ -123,23 +128,24 @@ pub(super) fn validate(
         let message = "the command is empty";
         problems.push(source.problem(Rule::EmptyCommand, &route.key("resolve"), message));
     }
-    for (index, lack) in releases.lacks.iter().enumerate() {
-        let mut wrong = |rule: Rule, key: &str, message: String, help: Option<String>| {
+    for (index, missing) in releases.lacks.iter().enumerate() {
+        let mut report = |rule: Rule, key: &str, message: String, help: Option<String>| {
             let route = route.key("lacks").item(index).key(key);
             problems.push(source.problem_with_help(rule, &route, message, help));
         };
-        if lack.versions.admits(&client.version) == Some(true) {
+        if missing.versions.admits(&client.version) == Some(true) {
             let message = format!("the range includes the default version {}", client.version);
             let help = "narrow the range, or use the client's own `lacks`".to_owned();
-            wrong(Rule::Contradiction, "versions", message, Some(help));
+            report(Rule::Contradiction, "versions", message, Some(help));
         }
-        if let Some(name) = lack.capabilities.iter().find(|c| !client.capabilities.contains(c)) {
+        let unknown = missing.capabilities.iter().find(|name| !client.capabilities.contains(name));
+        if let Some(name) = unknown {
             let message = format!("`{name}` is not a capability of the default version");
             let help = suggest(name, client.capabilities.iter().map(String::as_str));
-            wrong(Rule::UnknownCapability, "capabilities", message, help);
+            report(Rule::UnknownCapability, "capabilities", message, help);
         }
-        if !is_url(&lack.url) {
-            wrong(Rule::BadUrl, "url", format!("invalid URL `{}`", lack.url), None);
+        if !is_url(&missing.url) {
+            report(Rule::BadUrl, "url", format!("invalid URL `{}`", missing.url), None);
         }
     }
 }

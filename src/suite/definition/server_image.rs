@@ -69,56 +69,57 @@ impl ServerImage {
 
     /// The offset and name of each `{name}`. `${name}` belongs to the container's shell.
     pub(crate) fn placeholders(text: &str) -> impl Iterator<Item = (usize, &str)> {
-        text.match_indices('{').filter_map(move |(at, _)| {
-            let (name, _) = text[at + 1..].split_once('}')?;
-            let is_word = name.chars().all(|c| c.is_ascii_alphabetic() || c == '_');
-            (is_word && !name.is_empty() && !text[..at].ends_with('$')).then_some((at, name))
+        text.match_indices('{').filter_map(move |(offset, _)| {
+            let (name, _) = text[offset + 1..].split_once('}')?;
+            let is_name =
+                !name.is_empty() && name.chars().all(|c| c.is_ascii_alphabetic() || c == '_');
+            (is_name && !text[..offset].ends_with('$')).then_some((offset, name))
         })
     }
 
     pub(super) fn validate(&self, source: &Source, route: &Route, problems: &mut Vec<Problem>) {
-        let mut wrong = |key: &str, message: String, help: &str| {
-            let (route, help) = (route.key(key), Some(help.to_owned()));
-            problems.push(source.problem_with_help(Rule::BadImage, &route, message, help));
+        let mut report = |key: &str, message: String, help: &str| {
+            let help = Some(help.to_owned());
+            problems.push(source.problem_with_help(Rule::BadImage, &route.key(key), message, help));
         };
         let Self { server, version, image, .. } = self;
         if !is_pin(version) {
-            wrong("version", format!("invalid version `{version}`"), Rule::BadVersion.help());
+            report("version", format!("invalid version `{version}`"), Rule::BadVersion.help());
         }
         if !is_image(image) {
-            wrong("image", format!("invalid image `{image}`"), Rule::BadImage.help());
+            report("image", format!("invalid image `{image}`"), Rule::BadImage.help());
         }
         if let Some(path) = self.data_path.as_ref().filter(|path| !path.starts_with('/')) {
-            wrong("data_path", format!("invalid data path `{path}`"), "use an absolute path");
+            report("data_path", format!("invalid data path `{path}`"), "use an absolute path");
         }
         let prefix = self.env_prefix.iter().map(|name| ("env_prefix", name));
         for (key, name) in self.env.keys().map(|name| ("env", name)).chain(prefix) {
             if name.contains(['=', ' ']) {
-                wrong(key, format!("invalid variable name `{name}`"), "remove `=` and spaces");
+                report(key, format!("invalid variable name `{name}`"), "remove `=` and spaces");
             }
         }
-        let command = self.command.iter().flatten().map(|word| ("command", word));
-        for (key, text) in command.chain(self.env.values().map(|value| ("env", value))) {
-            for (_, name) in Self::placeholders(text).filter(|(_, name)| !may_be_set(name)) {
+        let arguments = self.command.iter().flatten().map(|argument| ("command", argument));
+        for (key, template) in arguments.chain(self.env.values().map(|value| ("env", value))) {
+            for (_, name) in Self::placeholders(template).filter(|(_, name)| !may_be_set(name)) {
                 let help = "use `{cluster_id}`, `{pgdata}`, or a variable that starts with \
                             `kafka_`, `pulsar_` or `postgres_`";
-                wrong(key, format!("unknown placeholder `{{{name}}}`"), help);
+                report(key, format!("unknown placeholder `{{{name}}}`"), help);
             }
         }
         if let Some(probe) = &self.version_probe {
             if *server != ServerKind::Kafka {
                 let message = format!("{server} reports its own version");
-                wrong("version_probe", message, "remove `version_probe`");
+                report("version_probe", message, "remove `version_probe`");
             } else if probe.is_empty() {
-                wrong("version_probe", "empty command".to_owned(), Rule::EmptyCommand.help());
+                report("version_probe", "empty command".to_owned(), Rule::EmptyCommand.help());
             }
         }
-        if let Some(help) = self.port_error() {
-            wrong("ports", format!("invalid ports for {server}"), help);
+        if let Some(help) = self.invalid_ports_help() {
+            report("ports", format!("invalid ports for {server}"), help);
         }
     }
 
-    fn port_error(&self) -> Option<&'static str> {
+    fn invalid_ports_help(&self) -> Option<&'static str> {
         let ImagePorts { client, observer } = self.ports?;
         let uses = |port: u16| client == Some(port) || observer == Some(port);
         match self.server {

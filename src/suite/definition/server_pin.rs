@@ -1,4 +1,5 @@
-//! The forms of a server pin, and the versions that each one matches.
+//! Parses server pins, which may include a container image, and compares them with reported
+//! versions and with version ranges.
 
 use std::borrow::Cow;
 
@@ -17,12 +18,15 @@ const PRE_RELEASES: [&str; 5] = ["alpha", "beta", "m", "rc", "snapshot"];
 
 /// The version and the image of `IMAGE:VERSION[@DIGEST]` or `VERSION=IMAGE`.
 pub(crate) fn with_image(text: &str) -> Option<(&str, &str)> {
-    let tagged = || Some((text.split('@').next()?.rsplit_once(':')?.1, text));
-    let parts = text.split_once('=').or_else(tagged);
-    parts.filter(|(version, image)| is_pin(version) && is_image(image))
+    let (version, image) = text.split_once('=').or_else(|| {
+        let without_digest = text.split('@').next()?;
+        let (_, tag) = without_digest.rsplit_once(':')?;
+        Some((tag, text))
+    })?;
+    (is_pin(version) && is_image(image)).then_some((version, image))
 }
 
-/// Whether the author meant an image, valid or not.
+/// Whether the pin was meant to include an image, even if it is invalid.
 pub(crate) fn names_image(text: &str) -> bool {
     text.contains([':', '/', '@', '='])
 }
@@ -35,28 +39,29 @@ pub(crate) fn version(text: &str) -> &str {
 /// Whether the version that a server reports matches its pin.
 pub(crate) fn matches(reported: &str, pin: &str) -> bool {
     let (numbers, suffix) = pin.split_once('-').unwrap_or((pin, ""));
-    let word = suffix.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+    let label = suffix.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
     // Apache promotes a release candidate unchanged, so it already has the final version number.
-    if word.eq_ignore_ascii_case("rc") && reported == numbers {
+    let is_promoted_candidate = label.eq_ignore_ascii_case("rc") && reported == numbers;
+    if reported == pin || is_promoted_candidate {
         return true;
     }
-    if reported == pin || PRE_RELEASES.iter().any(|known| known.eq_ignore_ascii_case(word)) {
-        return reported == pin;
+    if PRE_RELEASES.iter().any(|pre_release| pre_release.eq_ignore_ascii_case(label)) {
+        return false;
     }
-    let is_line = numbers.split('.').count() < 3;
+    let is_release_line = numbers.split('.').count() < 3;
     let rest = reported.strip_prefix(numbers);
-    rest.is_some_and(|rest| rest.is_empty() || (is_line && rest.starts_with('.')))
+    rest.is_some_and(|rest| rest.is_empty() || (is_release_line && rest.starts_with('.')))
 }
 
-/// How much of a pin is in a range. Two numbers are a release line of a broker, but one release of
-/// PostgreSQL.
+/// How many of a pin's versions are in a range. Two numbers are a release line of a broker, but one
+/// release of PostgreSQL.
 pub(crate) fn coverage(range: &VersionRange, server: ServerKind, pin: &str) -> Coverage {
     let numbers = version(pin).split('-').next().unwrap_or_default();
     if server == ServerKind::Postgres || numbers.split('.').count() != 2 {
         return range.covers(numbers);
     }
-    let has = |patch: u32| range.admits(&format!("{numbers}.{patch}")) == Some(true);
-    if has(0) && has(u32::MAX) {
+    let has_patch = |patch: u32| range.admits(&format!("{numbers}.{patch}")) == Some(true);
+    if has_patch(0) && has_patch(u32::MAX) {
         Coverage::All
     } else if numbers.parse::<VersionRange>().is_ok_and(|line| range.overlaps(&line)) {
         Coverage::Part
@@ -105,7 +110,7 @@ mod tests {
 
     #[test]
     fn a_label_is_ignored_but_a_pre_release_is_not() {
-        for (pin, same, other) in [
+        for (pin, matching, different) in [
             ("4.3", "4.3.1", "4.30.1"),
             ("4.3.1", "4.3.1", "4.3.10"),
             ("4.3.1", "4.3.1", "4.3.1.2"),
@@ -116,7 +121,7 @@ mod tests {
             ("5.0.0-M1", "5.0.0-M1", "5.0.0"),
             ("4.4.0-SNAPSHOT", "4.4.0-SNAPSHOT", "4.4.0"),
         ] {
-            assert!(matches(same, pin) && !matches(other, pin), "{pin}");
+            assert!(matches(matching, pin) && !matches(different, pin), "{pin}");
         }
     }
 
@@ -124,8 +129,8 @@ mod tests {
     fn a_release_candidate_may_report_its_final_version() {
         for pin in ["4.4.0-rc0", "4.4.0-rc12", "4.4.0-RC1", "4.4.0-rc.1"] {
             assert!(matches("4.4.0", pin) && matches(pin, pin), "{pin}");
-            for other in ["4.4.1", "4.4.0.1", "4.4", "4.4.0-rc2", "4.4.0-SNAPSHOT"] {
-                assert!(!matches(other, pin), "{other} for {pin}");
+            for reported in ["4.4.1", "4.4.0.1", "4.4", "4.4.0-rc2", "4.4.0-SNAPSHOT"] {
+                assert!(!matches(reported, pin), "{reported} for {pin}");
             }
         }
     }

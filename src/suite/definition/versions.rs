@@ -1,45 +1,45 @@
-//! Ranges of versions as deviations name them: `<6.10`, `>=4.1, <4.3`, `17`.
-//! Text comes in; a range that answers for versions and pins comes out, or what is wrong with it.
-//! It must never compare versions as text: `6.10` is later than `6.9`.
+//! Parses version ranges such as `<6.10`, `>=4.1, <4.3` and `17`, and tests versions against them.
+//! Versions are compared as numbers, so `6.10` is later than `6.9`.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// Parts of a version at most, as pins have them.
-const PARTS: usize = 4;
+/// The most dotted numbers in a version, as in pins.
+const MAX_PARTS: usize = 4;
 
-/// The numbers of a version; parts that are not written count as zero.
-type Numbers = [u64; PARTS];
+/// The numbers of a version. Omitted parts are zero.
+type VersionNumbers = [u64; MAX_PARTS];
 
-/// What a range looks like, for help texts.
+/// Help text for an invalid range.
 pub const RANGE_HELP: &str = "use a quoted range such as `<6.10`, `>=4.1, <4.3` or `<=4.2` \
                               (includes all 4.2.x), or a single version or release line such as \
                               `17`";
 
-/// Versions between two bounds. A bound speaks of whole lines: `<=4.2` takes 4.2.9, and `>4.2` does
-/// not. A suffix of a version (`4.3.0-rc1`) is not compared.
+/// The versions between two bounds. A bound refers to a whole release line: `<=4.2` includes 4.2.9,
+/// and `>4.2` does not. A version's suffix (`4.3.0-rc1`) is ignored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VersionRange {
     text: String,
-    from: Numbers,
-    /// The first version above it; absent where it has no upper bound.
-    before: Option<Numbers>,
+    start: VersionNumbers,
+    /// Exclusive. `None` if there is no upper bound.
+    end: Option<VersionNumbers>,
 }
 
-/// How much of a pin's versions are in a range.
+/// How many of the versions that a pin matches are in a range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Coverage {
     All,
-    /// Only for a pin that stands for a whole major version.
+    /// Possible only if the pin is a major version or a release line.
     Part,
     Nothing,
 }
 
-/// Why a text is no range.
+/// Why a string is not a valid version range.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadRange {
+    /// One of the comma-separated bounds is invalid.
     #[error("invalid version bound `{0}`: {RANGE_HELP}")]
     NoBound(String),
     #[error("the version range is empty: its bounds do not overlap")]
@@ -47,42 +47,37 @@ pub enum BadRange {
 }
 
 impl VersionRange {
-    /// Whether it has this version, where that begins with a number.
+    /// Whether the version is in the range. `None` if it does not start with a version number.
     pub fn admits(&self, version: &str) -> Option<bool> {
-        let numbers = leading_numbers(version)?;
-        let below = self.before.is_none_or(|before| numbers < before);
-        Some(numbers >= self.from && below)
+        let numbers = parse_leading_numbers(version)?;
+        Some(numbers >= self.start && is_before(numbers, self.end))
     }
 
-    /// How much of a pin is in it. A pin of one number stands for every version of that major.
+    /// A pin with one number stands for that whole major version, and any other for one version.
     pub fn covers(&self, pin: &str) -> Coverage {
-        let Some(first) = leading_numbers(pin) else { return Coverage::Nothing };
-        let written = if pin.contains('.') { PARTS } else { 1 };
-        let (pin_from, pin_before) = (first, after(first, written));
-        let below = |a: Numbers, b: Option<Numbers>| b.is_none_or(|b| a < b);
-        if !below(pin_from, self.before) || !below(self.from, pin_before) {
+        let Some(pin_start) = parse_leading_numbers(pin) else { return Coverage::Nothing };
+        let part_count = if pin.contains('.') { MAX_PARTS } else { 1 };
+        let pin_end = next_version(pin_start, part_count);
+        if !is_before(pin_start, self.end) || !is_before(self.start, pin_end) {
             return Coverage::Nothing;
         }
-        let ends_inside = match (pin_before, self.before) {
+        let ends_inside = match (pin_end, self.end) {
             (_, None) => true,
             (None, Some(_)) => false,
-            (Some(pin), Some(range)) => pin <= range,
+            (Some(pin_end), Some(range_end)) => pin_end <= range_end,
         };
-        if self.from <= pin_from && ends_inside { Coverage::All } else { Coverage::Part }
+        if self.start <= pin_start && ends_inside { Coverage::All } else { Coverage::Part }
     }
 
-    /// Whether some version is in both.
+    /// Whether some version is in both ranges.
     pub fn overlaps(&self, other: &Self) -> bool {
-        let from = self.from.max(other.from);
-        [self.before, other.before].into_iter().flatten().all(|before| from < before)
+        let start = self.start.max(other.start);
+        is_before(start, self.end) && is_before(start, other.end)
     }
 
-    fn narrow(&mut self, from: Numbers, before: Option<Numbers>) {
-        self.from = self.from.max(from);
-        self.before = match (self.before, before) {
-            (Some(a), Some(b)) => Some(a.min(b)),
-            (a, b) => a.or(b),
-        };
+    fn intersect(&mut self, start: VersionNumbers, end: Option<VersionNumbers>) {
+        self.start = self.start.max(start);
+        self.end = [self.end, end].into_iter().flatten().min();
     }
 }
 
@@ -91,26 +86,23 @@ impl FromStr for VersionRange {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
-        let mut range = Self { text: text.to_owned(), from: [0; PARTS], before: None };
+        let mut range = Self { text: text.to_owned(), start: [0; MAX_PARTS], end: None };
         for bound in text.split(',').map(str::trim) {
-            let no_bound = || BadRange::NoBound(bound.chars().take(60).collect());
-            let operator = bound.len() - bound.trim_start_matches(['<', '>', '=']).len();
-            let (operator, version) = bound.split_at(operator);
-            let (numbers, written) = bound_numbers(version.trim()).ok_or_else(no_bound)?;
-            let next = after(numbers, written);
+            let invalid = || BadRange::NoBound(bound.chars().take(60).collect());
+            let operator_len = bound.len() - bound.trim_start_matches(['<', '>', '=']).len();
+            let (operator, version) = bound.split_at(operator_len);
+            let (numbers, part_count) = parse_numbers(version.trim()).ok_or_else(invalid)?;
+            let next = next_version(numbers, part_count);
             match operator {
-                "" | "=" => range.narrow(numbers, next),
-                "<" => range.narrow([0; PARTS], Some(numbers)),
-                "<=" => range.narrow([0; PARTS], next),
-                ">=" => range.narrow(numbers, None),
-                ">" => range.narrow(next.ok_or_else(no_bound)?, None),
-                _ => return Err(no_bound()),
+                "" | "=" => range.intersect(numbers, next),
+                "<" => range.intersect([0; MAX_PARTS], Some(numbers)),
+                "<=" => range.intersect([0; MAX_PARTS], next),
+                ">=" => range.intersect(numbers, None),
+                ">" => range.intersect(next.ok_or_else(invalid)?, None),
+                _ => return Err(invalid()),
             }
         }
-        match range.before {
-            Some(before) if range.from >= before => Err(BadRange::Empty),
-            _ => Ok(range),
-        }
+        if is_before(range.start, range.end) { Ok(range) } else { Err(BadRange::Empty) }
     }
 }
 
@@ -133,9 +125,13 @@ impl<'de> Deserialize<'de> for VersionRange {
     }
 }
 
-/// The first version after all that begin with these parts; none after the last one there is.
-fn after(mut numbers: Numbers, written: usize) -> Option<Numbers> {
-    for part in (0..written).rev() {
+fn is_before(version: VersionNumbers, end: Option<VersionNumbers>) -> bool {
+    end.is_none_or(|end| version < end)
+}
+
+/// The first version after all that share the first `part_count` numbers. `None` on overflow.
+fn next_version(mut numbers: VersionNumbers, part_count: usize) -> Option<VersionNumbers> {
+    for part in (0..part_count).rev() {
         if let Some(next) = numbers[part].checked_add(1) {
             numbers[part] = next;
             return Some(numbers);
@@ -145,22 +141,24 @@ fn after(mut numbers: Numbers, written: usize) -> Option<Numbers> {
     None
 }
 
-/// The numbers at the begin of a version, whatever follows them (`17.5 (Debian)`, `4.4.0-rc1`).
-fn leading_numbers(version: &str) -> Option<Numbers> {
+/// Ignores whatever follows the numbers, as in `17.5 (Debian)` or `4.4.0-rc1`.
+fn parse_leading_numbers(version: &str) -> Option<VersionNumbers> {
     let end = version.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(version.len());
-    bound_numbers(version[..end].trim_end_matches('.')).map(|(numbers, _)| numbers)
+    parse_numbers(version[..end].trim_end_matches('.')).map(|(numbers, _)| numbers)
 }
 
-/// Dotted numbers and nothing else, and how many parts are written.
-fn bound_numbers(text: &str) -> Option<(Numbers, usize)> {
-    let mut numbers = [0; PARTS];
-    let mut written = 0;
+/// Parses a string of only dotted numbers, and counts them.
+fn parse_numbers(text: &str) -> Option<(VersionNumbers, usize)> {
+    let mut numbers = [0; MAX_PARTS];
+    let mut part_count = 0;
     for part in text.split('.') {
-        let is_number = !part.is_empty() && part.chars().all(|c| c.is_ascii_digit());
-        *numbers.get_mut(written).filter(|_| is_number)? = part.parse().ok()?;
-        written += 1;
+        if part_count == MAX_PARTS || !part.chars().all(|c| c.is_ascii_digit()) {
+            return None;
+        }
+        numbers[part_count] = part.parse().ok()?;
+        part_count += 1;
     }
-    Some((numbers, written))
+    Some((numbers, part_count))
 }
 
 #[cfg(test)]
@@ -175,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn bounds_have_the_versions_that_people_mean() {
+    fn bounds_refer_to_whole_release_lines() {
         for (bounds, inside, outside) in [
             ("<6.10", "6.9.1 6.9 5 0.1 6.9.99-rc1", "6.10 6.10.0 6.10.0-rc1 6.11 7"),
             ("<=6.10", "6.10 6.10.9 6.9", "6.11 7.0"),
@@ -195,13 +193,13 @@ mod tests {
             }
         }
         assert_eq!(range("17").admits("17.5 (Debian 17.5-1)"), Some(true));
-        for nothing in ["", "v4", "unknown", ".4", "4..1", "1.2.3.4.5"] {
-            assert_eq!(range(">=0").admits(nothing), None, "{nothing}");
+        for invalid in ["", "v4", "unknown", ".4", "4..1", "1.2.3.4.5"] {
+            assert_eq!(range(">=0").admits(invalid), None, "{invalid}");
         }
     }
 
     #[test]
-    fn a_major_may_be_in_a_range_in_part() {
+    fn a_major_version_can_be_partly_in_a_range() {
         for (bounds, pin, coverage) in [
             ("<17.5", "17", Coverage::Part),
             (">=17.5", "17", Coverage::Part),
@@ -222,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_range_is_refused() {
+    fn invalid_and_empty_ranges_are_rejected() {
         let bad = ["", "latest", "^4.1", "~4.1", ">=4.1 <4.3", "==4", "=<4", "<", "4.", "<4.1-rc1"];
         for text in bad.into_iter().chain(["1.2.3.4.5", "<4,", "*", ">18446744073709551615"]) {
             assert!(matches!(text.parse::<VersionRange>(), Err(BadRange::NoBound(_))), "{text}");
@@ -234,7 +232,7 @@ mod tests {
 
     #[test]
     fn ranges_overlap_where_a_version_is_in_both() {
-        for (a, b, both) in [
+        for (left, right, expected) in [
             ("<4.3", ">=4.3", false),
             ("<=4.3", ">=4.3", true),
             ("<4.3", ">=4.2.9", true),
@@ -242,13 +240,13 @@ mod tests {
             ("16", "17", false),
             ("17.5", "17", true),
         ] {
-            assert_eq!(range(a).overlaps(&range(b)), both, "{a} and {b}");
-            assert_eq!(range(b).overlaps(&range(a)), both, "{b} and {a}");
+            assert_eq!(range(left).overlaps(&range(right)), expected, "{left} and {right}");
+            assert_eq!(range(right).overlaps(&range(left)), expected, "{right} and {left}");
         }
     }
 
     proptest! {
-        /// Serialised and read again it is the same, and it agrees with itself about pins.
+        /// Also checks that `coverage_of` agrees with `contains` for a single version.
         #[test]
         fn ranges_survive_a_round_trip(
             operator in prop::sample::select(vec!["", "=", "<", "<=", ">", ">="]),
