@@ -64,7 +64,7 @@ pub enum End {
 }
 
 impl End {
-    /// What is mostly so, and left out of documents.
+    /// Lets serde omit the default value.
     pub fn is_new(&self) -> bool {
         *self == Self::New
     }
@@ -83,10 +83,10 @@ pub struct PathSpec {
     #[schemars(with = "Version")]
     pub to: String,
     /// Whether the new version accepts the old version's data. Default: `takes_over`.
-    #[serde(default, skip_serializing_if = "Ending::is_usual")]
+    #[serde(default, skip_serializing_if = "Ending::is_default")]
     pub forth: Ending,
     /// Whether the old version accepts the new version's data in a rollback.
-    #[serde(default, skip_serializing_if = "Ending::is_usual")]
+    #[serde(default, skip_serializing_if = "Ending::is_default")]
     pub back: Ending,
 }
 
@@ -102,21 +102,20 @@ pub enum Ending {
 }
 
 impl Ending {
-    fn is_usual(&self) -> bool {
+    fn is_default(&self) -> bool {
         *self == Self::TakesOver
     }
 }
 
 impl PathSpec {
-    /// The version at an end of the path.
-    pub fn version(&self, end: End) -> &str {
-        match end {
+    pub fn version(&self, side: End) -> &str {
+        match side {
             End::Old => &self.from,
             End::New => &self.to,
         }
     }
 
-    /// What is known to happen on the way that a swap takes.
+    /// Whether the version that the swap starts is expected to accept the data.
     pub fn ending(&self, swap: &SwapSpec) -> Ending {
         swap.expects.unwrap_or(match swap.to {
             End::Old => self.back,

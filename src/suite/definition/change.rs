@@ -1,6 +1,5 @@
-//! Controls as they are written: a defect, the check that must catch it, and what is changed.
-//! YAML comes in through `suite::model`; what a control overrides comes out, still unapplied.
-//! It must never say how a change is applied: that is `suite::control`.
+//! The YAML types of a negative control: its defect, the check that must catch it, and its
+//! overrides of the scenario. `EffectiveScenario` applies the overrides.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +33,7 @@ pub struct ControlSpec {
     #[schemars(with = "CheckName")]
     pub caught_by: String,
     /// The events that the check must fail on.
-    #[serde(default = "struck")]
+    #[serde(default = "affected_events")]
     pub strikes: EventSet,
     /// The overrides that introduce the defect into the scenario.
     pub change: Change,
@@ -44,13 +43,12 @@ pub struct ControlSpec {
 }
 
 impl ControlSpec {
-    /// Whether it is for this broker.
     pub fn concerns(&self, broker: BrokerKind) -> bool {
         self.brokers.is_empty() || self.brokers.contains(&broker)
     }
 }
 
-fn struck() -> EventSet {
+fn affected_events() -> EventSet {
     EventSet::Struck
 }
 

@@ -1,6 +1,5 @@
-//! A control applied to its scenario: the same story with one deliberate defect.
-//! A scenario and a control come in; the parts that a unit runs, changed, come out.
-//! It must never change what the control does not name, or a catch would prove nothing.
+//! Builds the scenario that a unit runs, by applying client-specific options, version-specific
+//! checks and a negative control's overrides to the scenario as written.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +7,10 @@ use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, Role};
 use crate::spec::FaultSpec;
 use crate::spec::withhold::Piece;
-use crate::suite::change::Change;
+use crate::suite::change::{Change, FaultChange, WorkerChange};
 use crate::suite::model::{Presence, Scenario, Topology, WorkerSpec};
 
-/// The parts of a scenario that a control can change.
+/// The parts of a scenario that can differ between its units.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Story {
     pub topology: Topology,
@@ -21,31 +20,29 @@ pub struct Story {
 }
 
 impl Story {
-    /// The scenario as it is written.
+    /// The scenario as written, without overrides.
     pub fn of(scenario: &Scenario) -> Self {
-        let worker = |(name, spec): (&String, &serde_saphyr::Spanned<WorkerSpec>)| {
-            (name.clone(), spec.value.clone())
-        };
+        let workers = scenario.workers.iter();
         Self {
             topology: scenario.topology.clone(),
-            workers: scenario.workers.iter().map(worker).collect(),
+            workers: workers.map(|(name, worker)| (name.clone(), worker.value.clone())).collect(),
             faults: scenario.faults.iter().map(|fault| fault.value.clone()).collect(),
             checks: scenario.checks.iter().map(|check| check.value.clone()).collect(),
         }
     }
 
-    /// The story with the options of the client libraries, by role, as workers are given them.
+    /// Merges each worker's `client_options` for the library of its role into its `options`.
     pub fn of_clients<'a>(
         mut self,
         broker: BrokerKind,
-        library: impl Fn(Role) -> &'a String,
+        library_of: impl Fn(Role) -> &'a String,
     ) -> Self {
         for worker in self.workers.values_mut() {
-            let library = library(worker.role);
-            let own = std::mem::take(&mut worker.client_options).remove(library);
-            let Some(own) = own else { continue };
+            let mut options_by_library = std::mem::take(&mut worker.client_options);
+            let library = library_of(worker.role);
+            let Some(library_options) = options_by_library.remove(library) else { continue };
             let options = worker.options.entry(broker).or_default();
-            for (name, value) in own {
+            for (name, value) in library_options {
                 match value {
                     Some(value) => options.insert(name, value),
                     None => options.remove(&name),
@@ -55,51 +52,41 @@ impl Story {
         self
     }
 
-    /// The story with the change of a control.
-    pub fn with(mut self, change: &Change) -> Self {
-        for (name, changed) in &change.workers {
+    /// Applies a negative control's overrides. Everything else must stay the same, or a failed
+    /// check would not show that the defect was caught.
+    pub fn with(mut self, overrides: &Change) -> Self {
+        for (name, worker_overrides) in &overrides.workers {
             if let Some(worker) = self.workers.get_mut(name) {
-                if changed.pattern.is_some() || changed.program.is_some() {
-                    worker.program = changed.program.clone();
-                }
-                worker.pattern = changed.pattern.clone().or(worker.pattern.take());
-                if let Some(handler) = &changed.handler {
-                    worker.handler = handler.clone();
-                }
-                worker.outbox = changed.outbox.clone().or(worker.outbox.take());
-                overlay(&mut worker.options, &changed.options);
-                overlay(&mut worker.client_options, &changed.client_options);
-                worker.count = changed.count.unwrap_or(worker.count);
-                if let Some(letter) = &mut worker.dead_letter {
-                    letter.mode = changed.dead_letter_mode.unwrap_or(letter.mode);
-                    letter.max_deliveries = changed.max_deliveries.unwrap_or(letter.max_deliveries);
-                    letter.on_failure = changed.on_dead_letter_failure.unwrap_or(letter.on_failure);
-                }
+                override_worker(worker, worker_overrides);
             }
         }
-        self.faults = self.faults.into_iter().map(|fault| moved(fault, change)).collect();
-        self.faults.extend(change.lies.iter().cloned().map(FaultSpec::Frame));
-        overlay(&mut self.topology.settings, &change.settings);
-        self.topology.database.extend(change.database.clone());
-        for (name, subscription) in &change.subscriptions {
+        for fault in &mut self.faults {
+            if let Some(fault_overrides) = overrides.faults.get(fault.id()) {
+                override_fault(fault, fault_overrides);
+            }
+        }
+        self.faults.extend(overrides.lies.iter().cloned().map(FaultSpec::Frame));
+        override_settings(&mut self.topology.settings, &overrides.settings);
+        self.topology.database.extend(overrides.database.clone());
+        for (name, subscription) in &overrides.subscriptions {
             if let Some(destination) = self.topology.destinations.get_mut(name) {
                 destination.subscription = *subscription;
             }
         }
-        if let Some(dead_letter) = &change.dead_letter {
-            self.topology.dead_letter = Some(dead_letter.clone());
-            self.drop_what_is_not_withheld();
+        if let Some(dlq) = &overrides.dead_letter {
+            self.topology.dead_letter = Some(dlq.clone());
+            self.remove_obsolete_withhold_faults();
         }
-        self = self.expecting(&change.checks);
+        self = self.expecting(&overrides.checks);
         for check in &mut self.checks {
             if let CheckSpec::State(spec) = check {
-                spec.withheld = change.withhold_event;
+                spec.withheld = overrides.withhold_event;
             }
         }
         self
     }
 
-    /// The story with other expectations: they replace the checks of the same kind.
+    /// Adds the checks, replacing existing checks of the same kind.
     pub fn expecting(mut self, checks: &[CheckSpec]) -> Self {
         let replaced: Vec<&str> = checks.iter().map(CheckSpec::name).collect();
         self.checks.retain(|check| !replaced.contains(&check.name()));
@@ -107,59 +94,74 @@ impl Story {
         self
     }
 
-    /// A piece that the control creates cannot be withheld too, and nothing happens during that.
-    fn drop_what_is_not_withheld(&mut self) {
-        let Some(dead_letter) = &self.topology.dead_letter else { return };
-        let made = |fault: &FaultSpec| match fault {
+    /// A DLQ resource that the control creates cannot also be withheld. Removes such `withhold`
+    /// faults, and the checks that apply only while they are active.
+    fn remove_obsolete_withhold_faults(&mut self) {
+        let Some(dlq) = &self.topology.dead_letter else { return };
+        let is_obsolete = |fault: &&FaultSpec| match fault {
             FaultSpec::Withhold(spec) => match spec.piece {
                 Piece::Subscription => false,
-                Piece::DeadLetterTopic => dead_letter.topic == Presence::Created,
-                Piece::DeadLetterSubscription => dead_letter.subscription == Presence::Created,
+                Piece::DeadLetterTopic => dlq.topic == Presence::Created,
+                Piece::DeadLetterSubscription => dlq.subscription == Presence::Created,
             },
             _ => false,
         };
-        let gone: Vec<String> =
-            self.faults.iter().filter(|f| made(f)).map(|f| f.id().to_owned()).collect();
-        self.faults.retain(|fault| !gone.iter().any(|id| id == fault.id()));
+        let obsolete_ids: Vec<String> =
+            self.faults.iter().filter(is_obsolete).map(|fault| fault.id().to_owned()).collect();
+        self.faults.retain(|fault| !obsolete_ids.iter().any(|id| id == fault.id()));
         self.checks.retain(|check| match check {
-            CheckSpec::NotAdvanced(spec) => !gone.contains(&spec.during),
+            CheckSpec::NotAdvanced(spec) => !obsolete_ids.contains(&spec.during),
             _ => true,
         });
     }
 }
 
-/// Settings by broker or client, put over others one by one.
-type Settings<Of, Value> = BTreeMap<Of, BTreeMap<String, Value>>;
-
-fn overlay<Of: Ord + Clone, Value: Clone>(
-    below: &mut Settings<Of, Value>,
-    above: &Settings<Of, Value>,
-) {
-    for (of, settings) in above {
-        let own = below.entry(of.clone()).or_default();
-        own.extend(settings.iter().map(|(name, value)| (name.clone(), value.clone())));
+fn override_worker(worker: &mut WorkerSpec, overrides: &WorkerChange) {
+    // A new pattern also removes the worker's program.
+    if overrides.pattern.is_some() || overrides.program.is_some() {
+        worker.program = overrides.program.clone();
+    }
+    worker.pattern = overrides.pattern.clone().or(worker.pattern.take());
+    if let Some(handler) = &overrides.handler {
+        worker.handler = handler.clone();
+    }
+    worker.outbox = overrides.outbox.clone().or(worker.outbox.take());
+    override_settings(&mut worker.options, &overrides.options);
+    override_settings(&mut worker.client_options, &overrides.client_options);
+    worker.count = overrides.count.unwrap_or(worker.count);
+    if let Some(policy) = &mut worker.dead_letter {
+        policy.mode = overrides.dead_letter_mode.unwrap_or(policy.mode);
+        policy.max_deliveries = overrides.max_deliveries.unwrap_or(policy.max_deliveries);
+        policy.on_failure = overrides.on_dead_letter_failure.unwrap_or(policy.on_failure);
     }
 }
 
-fn moved(fault: FaultSpec, change: &Change) -> FaultSpec {
-    let Some(changed) = change.faults.get(fault.id()) else { return fault };
-    let mut fault = fault;
-    if let Some(when) = fault.trigger_mut() {
-        when.point = changed.at.unwrap_or(when.point);
-        when.event = changed.event.unwrap_or(when.event);
+fn override_fault(fault: &mut FaultSpec, overrides: &FaultChange) {
+    if let Some(trigger) = fault.trigger_mut() {
+        trigger.point = overrides.at.unwrap_or(trigger.point);
+        trigger.event = overrides.event.unwrap_or(trigger.event);
     }
-    match (&mut fault, &changed.until) {
+    match (fault, &overrides.until) {
         (FaultSpec::Stall(spec), Some(until)) => spec.until = until.clone(),
         (FaultSpec::Freeze(spec), Some(until)) => spec.until = until.clone(),
         (FaultSpec::Frame(spec), _) => {
-            spec.frame = changed.frame.clone().unwrap_or(std::mem::take(&mut spec.frame));
-            spec.action = changed.action.unwrap_or(spec.action);
+            spec.frame = overrides.frame.clone().unwrap_or(std::mem::take(&mut spec.frame));
+            spec.action = overrides.action.unwrap_or(spec.action);
         }
         (FaultSpec::Cut(spec), _) => {
-            spec.how = changed.how.unwrap_or(spec.how);
-            spec.lasts = changed.lasts.unwrap_or(spec.lasts);
+            spec.how = overrides.how.unwrap_or(spec.how);
+            spec.lasts = overrides.lasts.unwrap_or(spec.lasts);
         }
         _ => {}
     }
-    fault
+}
+
+/// Overrides single settings. `Scope` is a broker or a client library.
+fn override_settings<Scope: Ord + Clone, Value: Clone>(
+    settings: &mut BTreeMap<Scope, BTreeMap<String, Value>>,
+    overrides: &BTreeMap<Scope, BTreeMap<String, Value>>,
+) {
+    for (scope, values) in overrides {
+        settings.entry(scope.clone()).or_default().extend(values.clone());
+    }
 }

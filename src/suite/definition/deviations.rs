@@ -1,6 +1,5 @@
-//! Deviations that everybody knows about, and what is expected instead in some versions.
-//! YAML of scenarios and of `kind: deviations` comes in; typed entries come out.
-//! It must never decide whether one of them showed: that is for the verdict.
+//! The YAML types of known deviations (expected failures of some client or server versions) and of
+//! version-specific checks. The verdict decides whether a deviation occurred.
 
 use std::fmt;
 
@@ -138,21 +137,21 @@ impl From<&DeviationSpec> for KnownSpec {
 }
 
 impl DeviationSpec {
-    /// Its globs over `property/scenario`.
+    /// The compiled patterns of `scenarios`.
     pub fn globs(&self) -> Globs {
         Globs::of(self.scenarios.iter().map(String::as_str))
     }
 }
 
 impl VersionsOf {
-    /// Whose versions; absent where that is not said, or said twice.
+    /// The versioned component. `None` unless exactly one of `client` and `server` is set.
     pub fn subject(&self) -> Option<PinSubject> {
         subject(self.client.as_deref(), self.server)
     }
 }
 
 impl ExpectFor {
-    /// Whose versions; absent where that is not said, or said twice.
+    /// The versioned component. `None` unless exactly one of `client` and `server` is set.
     pub fn subject(&self) -> Option<PinSubject> {
         subject(self.client.as_deref(), self.server)
     }

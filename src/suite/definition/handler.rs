@@ -1,6 +1,5 @@
-//! What a handler does with events beside its pattern: fail, be slow, hang, forget, give back, die.
-//! Rules of a worker come in; for each event the ones that concern it come out, in their order.
-//! It must never describe a fault: a fault strikes from outside, this is how the handler behaves.
+//! Handler rules, which make a worker fail, delay, nack or crash on selected events. Unlike faults,
+//! which the runner injects from outside, they are part of the worker's behaviour.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,13 +8,12 @@ use crate::names::{BrokerKind, EventSet};
 use crate::spec::time::Time;
 use crate::suite::model::Workload;
 
-/// Events of a workload at most; one beyond that is a problem of its own.
+/// The most events in a workload. Validation reports a larger one, so other code ignores the rest.
 pub const MOST_EVENTS: u32 = 9_999_999;
 
-/// Exit code of a process whose handler was told to crash (`docs/worker-protocol.md`, section 6.3).
+/// A worker's exit code after the `crash` action (`docs/worker-protocol.md`, section 6.3).
 pub const CRASH_CODE: i32 = 70;
-/// Exit code of a process that gave up, and said so in its `bye` (`docs/worker-protocol.md`,
-/// section 1).
+/// A worker's exit code after it reports a fatal error in `bye` (the same document, section 1).
 pub const FATAL_CODE: i32 = 1;
 
 /// A handler rule. The first matching rule that has not exhausted its `times` applies. If none
@@ -88,7 +86,7 @@ pub enum Behaviour {
 }
 
 impl Selection {
-    /// The events of a set that the workload alone decides.
+    /// `None` for the sets that depend on faults, and not only on the workload.
     pub fn of(set: EventSet) -> Option<Self> {
         match set {
             EventSet::All => Some(Self::All),
@@ -100,31 +98,31 @@ impl Selection {
         }
     }
 
-    /// Whether any event of the workload is concerned.
     pub fn takes_any(&self, workload: &Workload) -> bool {
         self.ordinals(workload, MOST_EVENTS).next().is_some()
     }
 
-    /// The events that are concerned, of the first `most` of a workload, by ordinals from 1.
+    /// The 1-based ordinals of the matching events among the workload's first `max_events`.
     pub fn ordinals<'a>(
         &'a self,
         workload: &'a Workload,
-        most: u32,
+        max_events: u32,
     ) -> Box<dyn Iterator<Item = u32> + 'a> {
-        let last = workload.events.min(most);
-        let is_there = move |ordinal: &u32| (1..=last).contains(ordinal);
+        let last = workload.events.min(max_events);
+        let is_in_range = move |ordinal: &u32| (1..=last).contains(ordinal);
         match self {
             Self::All => Box::new(1..=last),
-            Self::Poison => Box::new(workload.poison.iter().copied().filter(is_there)),
-            Self::Marked => Box::new(workload.marked.iter().copied().filter(is_there)),
-            Self::Events(ordinals) => Box::new(ordinals.iter().copied().filter(is_there)),
+            Self::Poison => Box::new(workload.poison.iter().copied().filter(is_in_range)),
+            Self::Marked => Box::new(workload.marked.iter().copied().filter(is_in_range)),
+            Self::Events(ordinals) => Box::new(ordinals.iter().copied().filter(is_in_range)),
             Self::Healthy | Self::Unmarked => {
-                let own = if *self == Self::Healthy { &workload.poison } else { &workload.marked };
-                let mut others = vec![true; last as usize];
-                for ordinal in own.iter().filter(|ordinal| is_there(ordinal)) {
-                    others[*ordinal as usize - 1] = false;
+                let excluded =
+                    if *self == Self::Healthy { &workload.poison } else { &workload.marked };
+                let mut is_selected = vec![true; last as usize];
+                for ordinal in excluded.iter().copied().filter(is_in_range) {
+                    is_selected[ordinal as usize - 1] = false;
                 }
-                Box::new((1..=last).filter(move |ordinal| others[*ordinal as usize - 1]))
+                Box::new((1..=last).filter(move |ordinal| is_selected[*ordinal as usize - 1]))
             }
             Self::Every(step) => {
                 let step = (*step).max(1);
@@ -133,7 +131,7 @@ impl Selection {
         }
     }
 
-    /// Whether the n-th event (from 1) is concerned.
+    /// Whether the event with this 1-based ordinal is selected.
     pub fn takes(&self, ordinal: u32, workload: &Workload) -> bool {
         match self {
             Self::All => true,
@@ -148,20 +146,19 @@ impl Selection {
 }
 
 impl Behaviour {
-    /// The time in it, if there is one.
     pub fn time(self) -> Option<Time> {
         match self {
-            Self::Slow(time) | Self::ReconsumeLater(time) => Some(time),
+            Self::Slow(duration) | Self::ReconsumeLater(duration) => Some(duration),
             _ => None,
         }
     }
 
-    /// Whether the handling ends without an effect.
+    /// Whether the handler fails without writing an effect.
     pub fn fails(self) -> bool {
         matches!(self, Self::Fail | Self::FailForGood | Self::Undecodable)
     }
 
-    /// The capability that a client needs for it.
+    /// The capability that the client needs for this action.
     pub fn needs(self, broker: BrokerKind) -> Option<&'static str> {
         match (self, broker) {
             (Self::Nack | Self::NackFirst, _) => Some("negative_ack"),
@@ -171,33 +168,33 @@ impl Behaviour {
         }
     }
 
-    /// The same, with a relative time turned into milliseconds.
+    /// Converts a multiple of the ack timeout to milliseconds, if that timeout is known.
     pub fn resolved(self, ack_timeout_ms: Option<u64>) -> Self {
-        let ms = |time: Time| time.ms(ack_timeout_ms).map_or(time, Time::Ms);
+        let absolute = |duration: Time| duration.ms(ack_timeout_ms).map_or(duration, Time::Ms);
         match self {
-            Self::Slow(time) => Self::Slow(ms(time)),
-            Self::ReconsumeLater(time) => Self::ReconsumeLater(ms(time)),
-            other => other,
+            Self::Slow(duration) => Self::Slow(absolute(duration)),
+            Self::ReconsumeLater(duration) => Self::ReconsumeLater(absolute(duration)),
+            _ => self,
         }
     }
 }
 
-/// For each event the rule that decides first, if one does. Looking through the rules anew for each
-/// event would take seconds where both are many.
+/// The first matching rule of each event, in workload order. It loops over the rules only once,
+/// because a search per event would take seconds with many rules and events.
 pub fn deciding<'a>(
     rules: impl IntoIterator<Item = &'a HandlerRule>,
     workload: &Workload,
 ) -> Vec<Option<&'a HandlerRule>> {
-    let mut deciding = vec![None; workload.events.min(MOST_EVENTS) as usize];
+    let mut first_rules = vec![None; workload.events.min(MOST_EVENTS) as usize];
     for rule in rules {
         for ordinal in rule.of.ordinals(workload, MOST_EVENTS) {
-            deciding[ordinal as usize - 1].get_or_insert(rule);
+            first_rules[ordinal as usize - 1].get_or_insert(rule);
         }
     }
-    deciding
+    first_rules
 }
 
-/// Rules that concern the n-th event, in their order.
+/// The rules that match the event with this 1-based ordinal, in order.
 pub fn rules_of<'a>(
     rules: &'a [HandlerRule],
     ordinal: u32,
@@ -224,36 +221,36 @@ mod tests {
         }
     }
 
-    fn taken(of: &Selection) -> Vec<u32> {
-        (1..=6).filter(|n| of.takes(*n, &workload())).collect()
+    fn selected(selector: &Selection) -> Vec<u32> {
+        (1..=6).filter(|ordinal| selector.takes(*ordinal, &workload())).collect()
     }
 
     #[test]
-    fn selections_take_their_events() {
-        assert_eq!(taken(&Selection::All), [1, 2, 3, 4, 5, 6]);
-        assert_eq!(taken(&Selection::Poison), [2, 5]);
-        assert_eq!(taken(&Selection::Healthy), [1, 3, 4, 6]);
-        assert_eq!(taken(&Selection::Marked), [1]);
-        assert_eq!(taken(&Selection::Unmarked), [2, 3, 4, 5, 6]);
-        assert_eq!(taken(&Selection::Events(vec![4, 1])), [1, 4]);
-        assert_eq!(taken(&Selection::Every(3)), [3, 6]);
-        assert!(taken(&Selection::Every(0)).is_empty());
+    fn selectors_match_their_events() {
+        assert_eq!(selected(&Selection::All), [1, 2, 3, 4, 5, 6]);
+        assert_eq!(selected(&Selection::Poison), [2, 5]);
+        assert_eq!(selected(&Selection::Healthy), [1, 3, 4, 6]);
+        assert_eq!(selected(&Selection::Marked), [1]);
+        assert_eq!(selected(&Selection::Unmarked), [2, 3, 4, 5, 6]);
+        assert_eq!(selected(&Selection::Events(vec![4, 1])), [1, 4]);
+        assert_eq!(selected(&Selection::Every(3)), [3, 6]);
+        assert!(selected(&Selection::Every(0)).is_empty());
     }
 
     #[test]
-    fn the_first_rule_of_an_event_decides() {
+    fn each_event_gets_its_first_matching_rule() {
         let workload = workload();
-        let of = [Selection::Events(vec![2, 9]), Selection::Every(3), Selection::Healthy];
+        let selectors = [Selection::Events(vec![2, 9]), Selection::Every(3), Selection::Healthy];
         let rules: Vec<HandlerRule> =
-            of.map(|of| HandlerRule { of, does: Behaviour::Hang, times: None }).into();
-        let found = deciding(&rules, &workload);
-        let looked = (1..=6).map(|event| rules_of(&rules, event, &workload).next());
-        assert_eq!(found, looked.collect::<Vec<_>>());
-        assert_eq!(found[4], None);
+            selectors.map(|of| HandlerRule { of, does: Behaviour::Hang, times: None }).into();
+        let first_rules = deciding(&rules, &workload);
+        let expected = (1..=6).map(|ordinal| rules_of(&rules, ordinal, &workload).next());
+        assert_eq!(first_rules, expected.collect::<Vec<_>>());
+        assert_eq!(first_rules[4], None);
     }
 
     #[test]
-    fn relative_times_are_resolved_where_a_limit_is_known() {
+    fn relative_durations_become_absolute_if_the_ack_timeout_is_known() {
         let half = Time::Of { thousandths: 500, value: crate::spec::time::Configured::AckTimeout };
         assert_eq!(Behaviour::Slow(half).resolved(Some(3000)), Behaviour::Slow(Time::Ms(1500)));
         assert_eq!(Behaviour::Slow(half).resolved(None), Behaviour::Slow(half));

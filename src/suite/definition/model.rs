@@ -1,6 +1,5 @@
-//! The vocabulary of suite files: what a person writes, before anything is resolved.
-//! YAML comes in through `suite::load`; spanned, typed files come out.
-//! It must never resolve a reference or know a version: that is for `validate` and `plan`.
+//! The YAML types of a suite file: scenarios, with their topology, workers and phases.
+//! They hold values as written; validation and planning resolve references and versions.
 
 use std::collections::BTreeMap;
 
@@ -9,26 +8,21 @@ use serde::Deserialize;
 use serde_saphyr::Spanned;
 
 use crate::checks::CheckSpec;
-use crate::suite::handler::{Behaviour, HandlerRule, Selection};
-use crate::suite::schema::{
-    CapabilityName, ClauseId, Id, Instead, Keyed, PatternName, Scalar, Word,
-};
-
 use crate::names::{BrokerKind, Level, Role, TopicRole};
 use crate::spec::FaultSpec;
 use crate::spec::swap::End;
 use crate::suite::change::ControlSpec;
 use crate::suite::compose::{Combination, FragmentsFile};
 use crate::suite::deviations::{ExpectFor, KnownSpec};
+use crate::suite::handler::{Behaviour, HandlerRule, Selection};
 use crate::suite::program::ProgramSpec;
 use crate::suite::repeat::RepeatSpec;
-
+use crate::suite::schema::{
+    CapabilityName, ClauseId, Id, Instead, Keyed, PatternName, Scalar, Word,
+};
 pub use crate::suite::share::Share;
 use crate::suite::vocabulary::RECORD_LOCK;
 pub use crate::suite::workload::{Again, AgainPayload, RawPayload, Workload};
-
-/// Pulsar's own name for the setting; it is off unless somebody asks for it.
-const COORDINATOR: &str = "transactionCoordinatorEnabled";
 
 /// A suite file: scenarios that test one property.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -126,7 +120,7 @@ pub struct Scenario {
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, Vec<Scalar>>")]
     pub matrix: BTreeMap<String, Vec<String>>,
-    /// Which of the combinations this one is; not written by people.
+    /// The matrix combination that generated this scenario. The loader sets it.
     #[serde(skip)]
     pub combination: Option<Combination>,
 }
@@ -169,45 +163,48 @@ pub struct Topology {
 }
 
 impl Topology {
-    /// Whether the runner makes the dead letter topic.
+    /// Whether the runner creates the DLQ topic during provisioning.
     pub fn creates_dead_letters(&self) -> bool {
-        self.dead_letter.as_ref().is_some_and(|letters| letters.topic == Presence::Created)
+        self.dead_letter.as_ref().is_some_and(|dlq| dlq.topic == Presence::Created)
     }
 
-    /// Partitions of the dead letter topic, once there is one.
     pub fn dead_letter_partitions(&self) -> u32 {
-        let own = self.dead_letter.as_ref().and_then(|letters| letters.partitions);
-        own.unwrap_or(self.partitions)
+        self.dead_letter.as_ref().and_then(|dlq| dlq.partitions).unwrap_or(self.partitions)
     }
 
-    /// Whether the records that this worker receives come from a share group.
+    /// Whether the worker consumes from a Kafka share group.
     pub fn is_shared_out(&self, worker: &WorkerSpec) -> bool {
-        let destination = worker.destination.as_ref().and_then(|own| self.destinations.get(own));
-        worker.role == Role::Consumer
-            && destination.is_some_and(|own| own.subscription == SubscriptionType::ShareGroup)
+        let subscription = self.destination_of(worker).map(|destination| destination.subscription);
+        worker.role == Role::Consumer && subscription == Some(SubscriptionType::ShareGroup)
     }
 
-    /// For how many milliseconds a share group locks a record for this worker; none where it
-    /// receives from anything else, or the setting is no number.
+    /// The record lock duration of the worker's share group. `None` if the worker is not in a share
+    /// group, or the setting is not a number.
     pub fn record_lock_ms(&self, worker: &WorkerSpec) -> Option<u64> {
-        let (name, default) = RECORD_LOCK;
-        let group = &self.destinations.get(worker.destination.as_ref()?)?.group;
-        let set = group.get(name).map_or(Some(default), |ms| ms.trim().parse().ok());
-        set.filter(|_| self.is_shared_out(worker))
+        if !self.is_shared_out(worker) {
+            return None;
+        }
+        let (name, default_ms) = RECORD_LOCK;
+        let configured = self.destination_of(worker)?.group.get(name);
+        configured.map_or(Some(default_ms), |ms| ms.trim().parse().ok())
     }
 
-    /// Whether Pulsar is asked for its coordinator of transactions, without which it has none.
+    fn destination_of(&self, worker: &WorkerSpec) -> Option<&Destination> {
+        self.destinations.get(worker.destination.as_ref()?)
+    }
+
+    /// Whether Pulsar's transaction coordinator is enabled.
     pub fn coordinates_transactions(&self) -> bool {
         self.server.get(&BrokerKind::Pulsar).is_some_and(has_coordinator)
     }
 
-    /// Settings of what the unit owns on this broker.
+    /// The unit's Kafka topic configs or Pulsar namespace policies.
     pub fn settings_of(&self, broker: BrokerKind) -> impl Iterator<Item = (&str, &str)> {
-        let own = self.settings.get(&broker).into_iter().flatten();
-        own.map(|(name, value)| (name.as_str(), value.as_str()))
+        let settings = self.settings.get(&broker).into_iter().flatten();
+        settings.map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// Whether Kafka keeps the newest message of each key, and removes others in its own time.
+    /// Whether the Kafka topics use log compaction, which may remove older messages at any time.
     pub fn is_compacted(&self) -> bool {
         self.settings_of(BrokerKind::Kafka).any(|(name, value)| {
             name == "cleanup.policy" && value.split(',').any(|policy| policy.trim() == "compact")
@@ -215,9 +212,9 @@ impl Topology {
     }
 }
 
-/// Whether these settings of a Pulsar ask for its coordinator of transactions.
+/// Whether these Pulsar settings enable the transaction coordinator, which is off by default.
 pub fn has_coordinator(settings: &BTreeMap<String, String>) -> bool {
-    settings.get(COORDINATOR).is_some_and(|value| value == "true")
+    settings.get("transactionCoordinatorEnabled").is_some_and(|value| value == "true")
 }
 
 /// An HTTP payment service that charges for events. It supports idempotency keys and charge status
@@ -346,19 +343,19 @@ pub(crate) fn one() -> u32 {
     1
 }
 
-/// What is mostly so, and left out of documents.
+/// Lets serde omit a count that has its default value.
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
 pub(crate) fn is_one(number: &u32) -> bool {
     *number == 1
 }
 
 impl WorkerSpec {
-    /// Whether a rule of its handler lets a process of it end itself.
+    /// Whether a handler rule makes the worker exit.
     pub fn may_crash(&self) -> bool {
         self.handler.iter().any(|rule| rule.does == Behaviour::Crash)
     }
 
-    /// Whether its handler gives events to the client's own retry topic.
+    /// Whether a handler rule sends events to the client's retry topic.
     pub fn puts_off(&self) -> bool {
         self.handler.iter().any(|rule| matches!(rule.does, Behaviour::ReconsumeLater(_)))
     }
@@ -466,7 +463,7 @@ pub enum Until {
 }
 
 impl Until {
-    /// Whether every fault that a worker triggers has to be over.
+    /// Whether the phase also waits until every fault that a worker triggers has finished.
     pub fn awaits_faults(&self) -> bool {
         matches!(self, Self::Drained | Self::Redriven | Self::Acknowledged(_) | Self::FaultsDone)
     }

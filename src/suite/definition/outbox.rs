@@ -1,11 +1,9 @@
-//! Outboxes of a scenario: each application has one of its own, and relays publish them.
-//! Workers by name come in; the applications, and whose outbox a worker is at, come out.
-//! It must never know a table: what an outbox is called in the database is for `env`.
+//! Resolves which application's outbox a worker writes to or relays.
 
 use crate::names::Role;
 use crate::suite::model::WorkerSpec;
 
-/// The applications among the workers, in the order of their names.
+/// The names of the workers in the application role. Each has its own outbox.
 pub fn applications<'a>(
     workers: impl IntoIterator<Item = (&'a String, &'a WorkerSpec)>,
 ) -> impl Iterator<Item = &'a str> {
@@ -13,15 +11,15 @@ pub fn applications<'a>(
     workers.map(|(name, _)| name.as_str())
 }
 
-/// Whose outbox a worker writes or publishes: that of the application which it names, else its own
-/// or that of the only one.
+/// The application whose outbox the worker uses. The default is the worker itself if it is an
+/// application, and the only application if it is a relay.
 pub fn outbox_of<'a>(
     name: &'a str,
     spec: &'a WorkerSpec,
     mut applications: impl Iterator<Item = &'a str>,
 ) -> Option<&'a str> {
     match (spec.role, &spec.outbox) {
-        (Role::Application | Role::Relay, Some(named)) => Some(named),
+        (Role::Application | Role::Relay, Some(application)) => Some(application),
         (Role::Application, None) => Some(name),
         (Role::Relay, None) => applications.next(),
         (Role::Consumer | Role::Producer | Role::Redriver | Role::Reconciler, _) => None,

@@ -1,6 +1,5 @@
-//! A consumer that is an ordinary program: how it is started, what it reads, where it writes.
-//! YAML comes in as part of a worker; a typed description comes out, nothing filled in.
-//! It must never ask the program for anything: it does not know that it is watched.
+//! The `program` key of a worker, which describes an unmodified (black-box) service: its command,
+//! messages, topics and tables. Also validates and fills the `{name}` placeholders in these.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::suite::schema::Scalar;
 
-/// Names in a message that stand for the event's id: as text, as a whole number, as a UUID.
+/// The message placeholders for the event id: as a string, an integer and a UUID.
 pub const IDS: [&str; 3] = ["event", "integer", "uuid"];
 
 /// Placeholders of message templates.
@@ -142,9 +141,11 @@ impl Sample {
     }
 
     pub(crate) fn problem(&self) -> Option<String> {
-        let decoded = STANDARD.decode(self.base64.as_ref()?);
-        let both = self.value.as_ref().map(|_| String::from("set `value` or `base64`, not both"));
-        both.or_else(|| decoded.err().map(|e| format!("invalid Base64: {e}")))
+        let encoded = self.base64.as_ref()?;
+        if self.value.is_some() {
+            return Some(String::from("set `value` or `base64`, not both"));
+        }
+        STANDARD.decode(encoded).err().map(|error| format!("invalid Base64: {error}"))
     }
 }
 
@@ -158,16 +159,15 @@ impl ProgramSpec {
         self.topics.iter().chain(&self.dlq).chain(&self.retry_topic).chain(&self.outputs)
     }
 
-    /// The first invalid value. Unless `is_strict`, unknown words in braces are allowed.
+    /// Describes the first invalid value. Unknown placeholders count only if `is_strict`.
     pub(crate) fn problem(&self, is_strict: bool) -> Option<String> {
-        if let Some((name, known)) = self.unknown_placeholders().first().filter(|_| is_strict) {
+        if is_strict && let Some((name, known)) = self.first_unknown_placeholder() {
             let known = known.join("}, {");
             return Some(format!("unknown placeholder `{{{name}}}`: expected one of {{{known}}}"));
         }
-        let is_valid = |c: char| c.is_ascii_alphanumeric() || "._-/:={}".contains(c);
-        if let Some(name) =
-            self.topic_names().find(|own| own.is_empty() || !own.chars().all(is_valid))
-        {
+        let is_valid_char = |c: char| c.is_ascii_alphanumeric() || "._-/:={}".contains(c);
+        let is_invalid_topic = |name: &&String| name.is_empty() || !name.chars().all(is_valid_char);
+        if let Some(name) = self.topic_names().find(is_invalid_topic) {
             return Some(format!(
                 "invalid topic name `{name}`: use letters, digits, `.`, `_` and `-`"
             ));
@@ -175,61 +175,60 @@ impl ProgramSpec {
         let is_reserved = |name: &&String| {
             ["", "ackproof", "ackproof_worker", "template0", "template1"].contains(&name.as_str())
         };
-        let reserved = self.database_name.iter().chain(&self.database_user).find(is_reserved);
-        let reserved =
-            reserved.map(|name| format!("the database or user name `{name}` is reserved"));
-        reserved.or_else(|| self.samples.iter().find_map(Sample::problem))
+        if let Some(name) = self.database_name.iter().chain(&self.database_user).find(is_reserved) {
+            return Some(format!("the database or user name `{name}` is reserved"));
+        }
+        self.samples.iter().find_map(Sample::problem)
     }
 
-    /// Each unknown placeholder, with the placeholders that are valid in its place.
-    fn unknown_placeholders(&self) -> Vec<(&str, &'static [&'static str])> {
+    /// The name of the first unknown placeholder, and the names that are valid in its place.
+    fn first_unknown_placeholder(&self) -> Option<(&str, &'static [&'static str])> {
         // An argument with spaces can be a script, which has braces of its own.
-        let words = self.command.iter().chain(&self.migrate);
-        let commands =
-            words.filter(|own| !own.contains(char::is_whitespace)).chain(self.env.values());
+        let arguments = self.command.iter().chain(&self.migrate);
+        let arguments = arguments.filter(|argument| !argument.contains(char::is_whitespace));
         let samples = self.samples.iter().flat_map(Sample::templates);
         let messages = self.message.iter().chain(&self.poison).chain(samples);
-        let texts = commands
-            .map(|text| (text, &PLACEHOLDERS[..]))
-            .chain(messages.map(|text| (text, &MESSAGE_PLACEHOLDERS[..])))
-            .chain(self.topic_names().map(|text| (text, &["topic", "group"][..])));
-        let used = texts.flat_map(|(text, known)| placeholders(text).map(move |own| (own, known)));
-        used.filter(|(name, known)| !known.contains(name)).collect()
+        first_unknown(arguments.chain(self.env.values()), &PLACEHOLDERS)
+            .or_else(|| first_unknown(messages, &MESSAGE_PLACEHOLDERS))
+            .or_else(|| first_unknown(self.topic_names(), &["topic", "group"]))
     }
+}
+
+fn first_unknown<'a>(
+    templates: impl Iterator<Item = &'a String>,
+    known: &'static [&'static str],
+) -> Option<(&'a str, &'static [&'static str])> {
+    let mut names = templates.flat_map(|template| placeholders(template));
+    names.find(|name| !known.contains(name)).map(|name| (name, known))
 }
 
 /// The names in `{name}`, except in `${name}`, `%{name}` and `{{name}}`, which other tools expand.
-pub(crate) fn placeholders(text: &str) -> impl Iterator<Item = &str> {
-    text.match_indices('{').filter_map(|(at, _)| {
-        let (name, _) = text[at + 1..].split_once('}')?;
+pub(crate) fn placeholders(template: &str) -> impl Iterator<Item = &str> {
+    template.match_indices('{').filter_map(|(offset, _)| {
+        let (name, _) = template[offset + 1..].split_once('}')?;
         let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic())
             && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '-');
-        (is_name && !text[..at].ends_with(['$', '%', '{'])).then_some(name)
+        (is_name && !template[..offset].ends_with(['$', '%', '{'])).then_some(name)
     })
 }
 
-/// Puts values in the place of `{name}`; what has no value stays as it is.
-pub fn filled(text: &str, values: &[(&str, &str)]) -> String {
-    let mut filled = String::new();
-    let mut rest = text;
-    while let Some((before, behind)) = rest.split_once('{') {
-        filled.push_str(before);
-        let value = behind.split_once('}').and_then(|(name, after)| {
-            let (_, value) = values.iter().find(|(known, _)| *known == name)?;
-            Some((value, after))
-        });
-        match value {
-            Some((value, after)) => {
-                filled.push_str(value);
-                rest = after;
-            }
-            None => {
-                filled.push('{');
-                rest = behind;
-            }
+/// Replaces each `{name}` with its value. A name without a value stays as it is.
+pub fn filled(template: &str, values: &[(&str, &str)]) -> String {
+    let mut output = String::new();
+    let mut rest = template;
+    while let Some((before_brace, after_brace)) = rest.split_once('{') {
+        output.push_str(before_brace);
+        if let Some((name, after_placeholder)) = after_brace.split_once('}')
+            && let Some((_, value)) = values.iter().find(|(known, _)| *known == name)
+        {
+            output.push_str(value);
+            rest = after_placeholder;
+        } else {
+            output.push('{');
+            rest = after_brace;
         }
     }
-    filled + rest
+    output + rest
 }
 
 #[cfg(test)]
@@ -237,11 +236,11 @@ mod tests {
     use super::filled;
 
     #[test]
-    fn names_become_values_and_all_else_stays() {
+    fn only_known_placeholders_are_replaced() {
         let values = [("event", "e-0001"), ("amount", "7"), ("key", "{event}")];
-        let text = r#"{"id":"{event}","of":{"cents":{amount}},"key":"{key}","{no}":{}"#;
-        let said = r#"{"id":"e-0001","of":{"cents":7},"key":"{event}","{no}":{}"#;
-        assert_eq!(filled(text, &values), said);
+        let template = r#"{"id":"{event}","of":{"cents":{amount}},"key":"{key}","{no}":{}"#;
+        let expected = r#"{"id":"e-0001","of":{"cents":7},"key":"{event}","{no}":{}"#;
+        assert_eq!(filled(template, &values), expected);
         assert_eq!(filled("{event", &values), "{event");
     }
 }

@@ -1,6 +1,5 @@
-//! Repetition: a story that is told several times and judged as a rate.
-//! YAML comes in; how often, from which seed, and how many of the runs must hold comes out.
-//! It must never be a retry: a run that fails counts as one that failed.
+//! The `repeat` key, which runs a scenario several times and judges its pass rate.
+//! Repetitions are not retries: every failed run counts.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

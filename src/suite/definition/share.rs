@@ -1,6 +1,4 @@
-//! Shares of producers: which part of the workload each of them publishes.
-//! A share and the workload come in; the events that it takes, or that nobody takes, come out.
-//! It must never say when a producer publishes: phases start it, and the workload has the order.
+//! A producer's `publishes` key: the subset of the workload that it publishes.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -30,7 +28,7 @@ pub enum Share {
 }
 
 impl Share {
-    /// The events that it publishes for the first time; none where it has copies alone.
+    /// The events that are published for the first time. `None` if the subset has only repeats.
     pub fn firsts(&self) -> Option<Selection> {
         match self {
             Self::Once => Some(Selection::All),
@@ -44,28 +42,31 @@ impl Share {
     }
 }
 
-/// Whether a producer publishes the second publications; one without a share has everything.
-pub fn has_copies(share: Option<&Share>) -> bool {
-    matches!(share, None | Some(Share::Again))
+/// Whether a producer publishes the repeats in `workload.again`. Without a subset, a producer
+/// publishes the whole workload.
+pub fn has_copies(subset: Option<&Share>) -> bool {
+    matches!(subset, None | Some(Share::Again))
 }
 
-/// Whether a producer publishes the n-th event, from 1, for the first time.
-pub fn has_first(share: Option<&Share>, ordinal: u32, workload: &Workload) -> bool {
-    let own = share.map_or(Some(Selection::All), Share::firsts);
-    own.is_some_and(|own| own.takes(ordinal, workload))
+/// Whether a producer makes the first publish of the event with this 1-based ordinal.
+pub fn has_first(subset: Option<&Share>, ordinal: u32, workload: &Workload) -> bool {
+    first_publish_selector(subset).is_some_and(|selector| selector.takes(ordinal, workload))
 }
 
-/// The first event, by ordinal, that none of the producers publishes for the first time.
+/// The lowest ordinal of an event whose first publish is in no producer's subset.
 pub(in crate::suite) fn left_out<'a>(
-    shares: impl Iterator<Item = Option<&'a Share>>,
+    subsets: impl Iterator<Item = Option<&'a Share>>,
     workload: &Workload,
 ) -> Option<usize> {
     let mut published = vec![false; taken(&Selection::All, workload).len()];
-    for share in shares {
-        if let Some(own) = share.map_or(Some(Selection::All), Share::firsts) {
-            let own = taken(&own, workload);
-            published.iter_mut().zip(own).for_each(|(published, own)| *published |= own);
+    for selector in subsets.filter_map(first_publish_selector) {
+        for (is_published, is_selected) in published.iter_mut().zip(taken(&selector, workload)) {
+            *is_published |= is_selected;
         }
     }
-    published.iter().position(|published| !published).map(|n| n + 1)
+    published.iter().position(|is_published| !is_published).map(|index| index + 1)
+}
+
+fn first_publish_selector(subset: Option<&Share>) -> Option<Selection> {
+    subset.map_or(Some(Selection::All), Share::firsts)
 }

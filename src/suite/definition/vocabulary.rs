@@ -1,13 +1,12 @@
-//! Words that suites may use and that no Rust type lists: patterns, capabilities, clauses.
-//! It takes nothing and gives tables, so that a new word is one line here.
-//! It must never hold a rule: what a word means is known by workers, checks and the contract.
+//! Tables of the names that suites may use and that are not Rust enums: worker patterns, client
+//! capabilities and contract clauses. Workers, checks and the contract define their meaning.
 
 use crate::checks::CheckSpec;
 use crate::names::syntax::MAX_NAME;
 pub use crate::names::syntax::{is_image, is_word};
 use crate::names::{BrokerKind, EventSet, Role};
 
-/// The consumer that has nothing to do with the database, and is given none.
+/// The consumer pattern that uses no database, and so is not given one.
 pub const WITHOUT_DATABASE: &str = "announce-without-effect";
 
 /// Patterns that every reference worker has, by role (`docs/worker-protocol.md`).
@@ -28,7 +27,7 @@ pub const PATTERNS: &[(&str, Role)] = &[
     ("fresh-id", Role::Redriver),
 ];
 
-/// Those that a worker has only if its manifest says so (`patterns`).
+/// Patterns that a worker has only if its manifest lists them in `patterns`.
 pub const SPECIAL_PATTERNS: &[(&str, Role)] = &[
     ("limited-issue", Role::Consumer),
     ("read-then-issue", Role::Consumer),
@@ -70,7 +69,7 @@ const KAFKA: &[BrokerKind] = &[BrokerKind::Kafka];
 const PULSAR: &[BrokerKind] = &[BrokerKind::Pulsar];
 const BOTH: &[BrokerKind] = &BrokerKind::ALL;
 
-/// What a client can do or lacks, and on which brokers the question makes sense.
+/// Client capabilities, each with the brokers that it applies to.
 pub const CAPABILITIES: &[(&str, &[BrokerKind])] = &[
     ("ack_receipt", PULSAR),
     ("ack_timeout", PULSAR),
@@ -118,12 +117,12 @@ pub(crate) const OPTIONAL: &[&str] = &[
     "streamed_workload",
 ];
 
-/// Whether a capability is one of this broker's clients; nothing else is asked of them.
+/// Whether the capability applies to this broker. Its clients never need any other.
 pub fn concerns(capability: &str, broker: BrokerKind) -> bool {
     CAPABILITIES.iter().any(|(name, brokers)| *name == capability && brokers.contains(&broker))
 }
 
-/// Version of the delivery contract: grows with every clause that comes, goes or changes.
+/// Version of the delivery contract. Increase it when a clause is added, removed or changed.
 pub const CONTRACT_VERSION: u32 = 1;
 
 /// Clauses of the delivery contract.
@@ -136,7 +135,7 @@ pub const CLAUSES: &[&str] = &[
     "CON-8", "DLT-1", "DLT-2", "DLT-3", "SNP-1", "SNP-2", "SNP-3",
 ];
 
-/// The events that a check is about, where it says so.
+/// The events that a check examines, if it has an `of` key.
 pub fn check_events(spec: &CheckSpec) -> Option<EventSet> {
     match spec {
         CheckSpec::Effects(spec) => Some(spec.of),
@@ -181,7 +180,7 @@ pub fn check_events(spec: &CheckSpec) -> Option<EventSet> {
     }
 }
 
-/// The option in which a client is told its ack timeout, under the client's own name.
+/// The name of the client option that sets the ack timeout.
 pub fn ack_timeout_option(broker: BrokerKind) -> &'static str {
     match broker {
         BrokerKind::Pulsar => "ack_timeout_ms",
@@ -189,23 +188,24 @@ pub fn ack_timeout_option(broker: BrokerKind) -> &'static str {
     }
 }
 
-/// The setting of a share group that limits a handling, and its default (Kafka 4.3.1).
+/// The share group config that limits processing time, and its default in Kafka 4.3.1.
 pub const RECORD_LOCK: (&str, u64) = ("share.record.lock.duration.ms", 30_000);
 
-/// What `is_id` asks for, in words.
+/// Help text for a name that `is_id` rejects.
 pub const ID_HELP: &str = "use up to 60 characters from a-z, 0-9, `-` and `_`, starting with a-z: \
                            names are used in paths";
 
-/// Whether a text can name something that comes to stand in paths, topics and groups.
+/// Whether the string is a valid id. Ids become part of paths, topic names and group names.
 pub fn is_id(text: &str) -> bool {
-    let inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
+    let is_id_char =
+        |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
     text.len() <= MAX_NAME
         && text.starts_with(|c: char| c.is_ascii_lowercase())
-        && text.chars().all(inner)
+        && text.chars().all(is_id_char)
 }
 
-/// Whether a reader's browser could follow it.
+/// Whether the string looks like an HTTP or HTTPS URL.
 pub fn is_url(text: &str) -> bool {
-    let place = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
-    place.is_some_and(|place| !place.is_empty() && !text.contains(char::is_whitespace))
+    let after_scheme = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
+    after_scheme.is_some_and(|rest| !rest.is_empty() && !text.contains(char::is_whitespace))
 }

@@ -1,29 +1,30 @@
-//! Waits that the configured timers force on a unit, however fast the machine is.
-//! A story and its broker come in; named milliseconds come out.
-//! It must never measure anything: these are what the settings say, to be compared with what was.
+//! Computes the waits that configured timers, such as session timeouts and retry backoff, force on
+//! a unit however fast the machine is. They come from settings, for comparison with measured times.
 
 use serde::{Deserialize, Serialize};
 
 use crate::names::{BrokerKind, Role};
 use crate::spec::FaultSpec;
 use crate::spec::freeze::FreezeSpec;
-use crate::spec::kill::AfterKill;
+use crate::spec::kill::{AfterKill, KillSpec};
 use crate::spec::stall::{StallEnd, StallSpec};
+use crate::spec::time::Time;
 use crate::suite::control::Story;
 use crate::suite::handler::{Behaviour, HandlerRule, deciding};
 use crate::suite::lint::MOST_RULES;
-use crate::suite::model::{OnDeadLetterFailure, Phase, Topology, Until, WorkerSpec, Workload};
+use crate::suite::model::{Phase, Topology, Until, WorkerSpec, Workload};
 use crate::suite::vocabulary::{RECORD_LOCK, ack_timeout_option};
 
-/// A wait that the configured timers force, however fast the machine is.
+/// A wait that a configured timer forces.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ComputedWait {
+    /// A description of the wait, for reports.
     pub what: String,
     pub ms: u64,
 }
 
-/// librdkafka's defaults (CONFIGURATION.md) for what a suite leaves unset.
+/// librdkafka's defaults (CONFIGURATION.md) for options that a suite does not set.
 const KAFKA_DEFAULTS: &[(&str, u64)] = &[
     ("session.timeout.ms", 45_000),
     ("producer.message.timeout.ms", 300_000),
@@ -33,133 +34,146 @@ const KAFKA_DEFAULTS: &[(&str, u64)] = &[
 /// The reference workers' default wait after a failure (`docs/worker-protocol.md`, section 9).
 const DEFAULT_BACKOFF_MS: u64 = 50;
 
-/// An option of a worker in milliseconds, or the client's default where it is known.
-pub(crate) fn option_ms(spec: &WorkerSpec, broker: BrokerKind, name: &str) -> Option<u64> {
-    let given = spec.options.get(&broker).and_then(|options| options.get(name));
-    match given {
-        Some(text) => text.trim().parse().ok(),
+fn configured_option<'a>(
+    worker: &'a WorkerSpec,
+    broker: BrokerKind,
+    name: &str,
+) -> Option<&'a String> {
+    worker.options.get(&broker)?.get(name)
+}
+
+/// A worker's option in milliseconds, or the client's default if that is known.
+pub(crate) fn option_ms(worker: &WorkerSpec, broker: BrokerKind, name: &str) -> Option<u64> {
+    match configured_option(worker, broker, name) {
+        Some(value) => value.trim().parse().ok(),
         None if broker == BrokerKind::Kafka => {
-            KAFKA_DEFAULTS.iter().find(|(known, _)| *known == name).map(|(_, ms)| *ms)
+            KAFKA_DEFAULTS.iter().find(|(option, _)| *option == name).map(|(_, ms)| *ms)
         }
         None => None,
     }
 }
 
-/// After how long an event in hand is given to somebody else: the setting's name, and milliseconds.
+/// The setting, and its value in milliseconds, after which a message that the worker has not
+/// acknowledged is redelivered to another consumer.
 pub(crate) fn limit(
     topology: &Topology,
-    spec: &WorkerSpec,
+    worker: &WorkerSpec,
     broker: BrokerKind,
 ) -> Option<(&'static str, u64)> {
-    if topology.is_shared_out(spec) {
-        return Some((RECORD_LOCK.0, topology.record_lock_ms(spec)?));
+    if topology.is_shared_out(worker) {
+        return Some((RECORD_LOCK.0, topology.record_lock_ms(worker)?));
     }
     let name = ack_timeout_option(broker);
-    Some((name, option_ms(spec, broker, name)?))
+    Some((name, option_ms(worker, broker, name)?))
 }
 
-/// The waits of a story, in the order of faults, phases and workers.
+/// The waits of a scenario: first those of its faults, then of its phases, then of its workers.
 pub(crate) fn compute(
-    story: &Story,
+    scenario: &Story,
     broker: BrokerKind,
     phases: &[Phase],
     workload: &Workload,
 ) -> Vec<ComputedWait> {
     let mut waits: Vec<ComputedWait> =
-        story.faults.iter().filter_map(|fault| fault_wait(story, broker, fault)).collect();
+        scenario.faults.iter().filter_map(|fault| fault_wait(scenario, broker, fault)).collect();
     if phases.iter().any(|phase| phase.until == Until::DeadLetterRefused) {
-        waits.extend(refusal_wait(story, broker));
+        waits.extend(dlq_rejection_wait(scenario, broker));
     }
-    for (name, spec) in &story.workers {
-        waits.extend(backoff_wait(name, spec, broker, workload));
-        let limit = limit(&story.topology, spec, broker).map(|(_, ms)| ms);
-        waits.extend(slow_wait(name, spec, limit, workload));
+    for (name, worker) in &scenario.workers {
+        waits.extend(backoff_wait(name, worker, broker, workload));
+        let ack_timeout_ms = limit(&scenario.topology, worker, broker).map(|(_, ms)| ms);
+        waits.extend(slow_handler_wait(name, worker, ack_timeout_ms, workload));
     }
     waits
 }
 
-fn fault_wait(story: &Story, broker: BrokerKind, fault: &FaultSpec) -> Option<ComputedWait> {
-    let lasts = match fault {
+fn fault_wait(scenario: &Story, broker: BrokerKind, fault: &FaultSpec) -> Option<ComputedWait> {
+    let outage = |duration: Time, what| duration.ms(None).map(|ms| ComputedWait { what, ms });
+    let target = fault.trigger().and_then(|trigger| scenario.workers.get(&trigger.worker));
+    match fault {
         FaultSpec::Cut(spec) => {
-            Some((spec.lasts, format!("network fault {}: time until it is healed", spec.id)))
+            outage(spec.lasts, format!("network fault {}: time until it is healed", spec.id))
         }
         FaultSpec::Restart(spec) => {
-            Some((spec.down_for, format!("restart {}: server downtime", spec.id)))
+            outage(spec.down_for, format!("restart {}: server downtime", spec.id))
         }
         FaultSpec::Swap(spec) => {
-            Some((spec.down_for, format!("swap {}: downtime between versions", spec.id)))
+            outage(spec.down_for, format!("swap {}: downtime between versions", spec.id))
         }
-        _ => None,
-    };
-    if let Some((time, what)) = lasts {
-        return Some(ComputedWait { what, ms: time.ms(None)? });
-    }
-    let target = story.workers.get(&fault.trigger()?.worker)?;
-    match fault {
         FaultSpec::Stall(StallSpec { id, until, .. })
         | FaultSpec::Freeze(FreezeSpec { id, until, .. }) => {
-            let found = limit(&story.topology, target, broker);
-            let (what, ms) = match until {
-                StallEnd::ReceivedElsewhere => {
-                    let (option, ms) = found?;
-                    (format!("{option} until redelivery to another consumer"), ms)
-                }
-                StallEnd::AnotherAtWork => return None,
-                StallEnd::PercentOfAckTimeout(percent) => {
-                    let (option, ms) = found?;
-                    let share = ms.saturating_mul(u64::from(*percent)) / 100;
-                    (format!("{percent} percent of {option}"), share)
-                }
-                StallEnd::AfterMs(ms) => (format!("{ms} ms"), u64::from(*ms)),
-                // It lasts as long as the story needs anyway.
-                StallEnd::Phase(_) => return None,
-            };
-            Some(ComputedWait { what: format!("stall {id}: {what}"), ms })
+            stall_wait(id, until, limit(&scenario.topology, target?, broker))
         }
-        // Who only publishes is no member of a group.
-        FaultSpec::Kill(_) if target.role.publishes() => None,
-        // What one leaves who stays dead, others get; where there are none, nobody waits.
-        FaultSpec::Kill(spec)
-            if spec.then == AfterKill::StayDead && !has_others(story, &spec.when.worker) =>
-        {
-            None
-        }
-        FaultSpec::Kill(spec) if broker == BrokerKind::Kafka => {
-            if story.topology.is_shared_out(target) {
-                let (option, ms) = limit(&story.topology, target, broker)?;
-                return Some(ComputedWait { what: format!("kill {}: {option}", spec.id), ms });
-            }
-            // A static member takes its partitions over at once; any other waits for the session.
-            let options = target.options.get(&broker);
-            let is_static = options.is_some_and(|own| own.contains_key("group.instance.id"));
-            if is_static && spec.then == AfterKill::Restart {
-                return None;
-            }
-            let ms = option_ms(target, broker, "session.timeout.ms")?;
-            let what = format!("kill {}: session.timeout.ms of the killed member", spec.id);
-            Some(ComputedWait { what, ms })
-        }
+        FaultSpec::Kill(spec) => kill_wait(scenario, broker, spec, target?),
         _ => None,
     }
 }
 
-/// Whether another process consumes for the same destination.
-fn has_others(story: &Story, worker: &str) -> bool {
-    let Some(own) = story.workers.get(worker) else { return false };
-    let mut workers = story.workers.iter();
-    own.count > 1
-        || workers.any(|(name, spec)| {
-            name != worker && spec.role == own.role && spec.destination == own.destination
+fn stall_wait(id: &str, until: &StallEnd, timeout: Option<(&str, u64)>) -> Option<ComputedWait> {
+    let (description, ms) = match until {
+        StallEnd::ReceivedElsewhere => {
+            let (option, timeout_ms) = timeout?;
+            (format!("{option} until redelivery to another consumer"), timeout_ms)
+        }
+        StallEnd::PercentOfAckTimeout(percent) => {
+            let (option, timeout_ms) = timeout?;
+            let stall_ms = timeout_ms.saturating_mul(u64::from(*percent)) / 100;
+            (format!("{percent} percent of {option}"), stall_ms)
+        }
+        StallEnd::AfterMs(ms) => (format!("{ms} ms"), u64::from(*ms)),
+        // These stalls end with the scenario's progress, not with a timer.
+        StallEnd::AnotherAtWork | StallEnd::Phase(_) => return None,
+    };
+    Some(ComputedWait { what: format!("stall {id}: {description}"), ms })
+}
+
+/// How long Kafka takes to give the messages of a killed consumer to another process.
+fn kill_wait(
+    scenario: &Story,
+    broker: BrokerKind,
+    kill: &KillSpec,
+    target: &WorkerSpec,
+) -> Option<ComputedWait> {
+    // A worker that only publishes is not a group member.
+    if broker != BrokerKind::Kafka || target.role.publishes() {
+        return None;
+    }
+    // No process is left to wait for the messages.
+    if kill.then == AfterKill::StayDead && !has_other_consumers(scenario, &kill.when.worker) {
+        return None;
+    }
+    if scenario.topology.is_shared_out(target) {
+        let (option, ms) = limit(&scenario.topology, target, broker)?;
+        return Some(ComputedWait { what: format!("kill {}: {option}", kill.id), ms });
+    }
+    // A restarted static member gets its partitions back at once, without a session timeout.
+    let is_static_member = configured_option(target, broker, "group.instance.id").is_some();
+    if is_static_member && kill.then == AfterKill::Restart {
+        return None;
+    }
+    let ms = option_ms(target, broker, "session.timeout.ms")?;
+    let what = format!("kill {}: session.timeout.ms of the killed member", kill.id);
+    Some(ComputedWait { what, ms })
+}
+
+/// Whether another process consumes in the same group or subscription as this worker.
+fn has_other_consumers(scenario: &Story, worker_name: &str) -> bool {
+    let Some(worker) = scenario.workers.get(worker_name) else { return false };
+    worker.count > 1
+        || scenario.workers.iter().any(|(name, peer)| {
+            name != worker_name
+                && peer.role == worker.role
+                && peer.destination == worker.destination
         })
 }
 
-/// How long a client tries before it says that the letter was refused.
-fn refusal_wait(story: &Story, broker: BrokerKind) -> Option<ComputedWait> {
+/// How long a Kafka client retries before it reports that a DLQ publish was rejected.
+fn dlq_rejection_wait(scenario: &Story, broker: BrokerKind) -> Option<ComputedWait> {
     if broker != BrokerKind::Kafka {
         return None;
     }
-    // librdkafka has two, the Java client and franz-go one each, and kafkajs waits between its
-    // tries.
+    // librdkafka has two such timeouts, and the Java client and franz-go have one each. kafkajs has
+    // only a backoff between retries.
     let options = [
         "producer.message.timeout.ms",
         "producer.topic.metadata.propagation.max.ms",
@@ -167,80 +181,73 @@ fn refusal_wait(story: &Story, broker: BrokerKind) -> Option<ComputedWait> {
         "producer.delivery.timeout.ms",
         "producer.retry.backoff.ms",
     ];
-    let writers = story.workers.values().filter(|spec| {
-        spec.dead_letter.as_ref().is_some_and(|letter| {
-            matches!(letter.on_failure, OnDeadLetterFailure::Retry | OnDeadLetterFailure::LogAndAck)
-        })
+    let dlq_publishers = scenario.workers.values().filter(|worker| worker.dead_letter.is_some());
+    let timeouts = dlq_publishers.flat_map(|worker| {
+        options.iter().filter_map(|option| Some((option_ms(worker, broker, option)?, *option)))
     });
-    let (ms, option) = writers
-        .flat_map(|spec| {
-            options.iter().filter_map(|option| Some((option_ms(spec, broker, option)?, *option)))
-        })
-        .min()?;
+    let (ms, option) = timeouts.min()?;
     Some(ComputedWait { what: format!("DLQ publish rejected: {option}"), ms })
 }
 
-/// Failed handlings wait one after the other: the handler takes one event at a time.
+/// A handler processes one event at a time, so the backoffs of all failing events add up.
 fn backoff_wait(
     name: &str,
-    spec: &WorkerSpec,
+    worker: &WorkerSpec,
     broker: BrokerKind,
     workload: &Workload,
 ) -> Option<ComputedWait> {
-    let letter = spec.dead_letter.as_ref()?;
-    if spec.role != Role::Consumer || spec.handler.is_empty() {
+    let dlq_policy = worker.dead_letter.as_ref()?;
+    if worker.role != Role::Consumer || worker.handler.is_empty() {
         return None;
     }
-    let given = spec.options.get(&broker).and_then(|options| options.get("attempt_backoff_ms"));
-    let list: Vec<u64> = match given {
-        Some(text) => text.split(',').filter_map(|part| part.trim().parse().ok()).collect(),
+    let backoffs_ms: Vec<u64> = match configured_option(worker, broker, "attempt_backoff_ms") {
+        Some(list) => list.split(',').filter_map(|ms| ms.trim().parse().ok()).collect(),
         None => vec![DEFAULT_BACKOFF_MS],
     };
-    let last = *list.last()?;
-    let most = u64::from(letter.max_deliveries.saturating_sub(1));
-    // What a list leaves open is its last wait again.
-    let each = |failures: u64| -> u64 {
-        let listed: u64 = list.iter().take(failures as usize).sum();
-        listed + last * failures.saturating_sub(list.len() as u64)
+    let last_backoff_ms = *backoffs_ms.last()?;
+    let max_retries = u64::from(dlq_policy.max_deliveries.saturating_sub(1));
+    // Retries beyond the end of the list repeat its last backoff.
+    let total_ms = |retries: u64| -> u64 {
+        let listed_ms: u64 = backoffs_ms.iter().take(retries as usize).sum();
+        listed_ms + last_backoff_ms * retries.saturating_sub(backoffs_ms.len() as u64)
     };
-    let ms = looked_at(spec, workload).map(|rule| each(failures(rule, most))).sum();
+    let rules = applied_rules(worker, workload);
+    let ms = rules.map(|rule| total_ms(retry_count(rule, max_retries))).sum();
     (ms > 0)
         .then(|| ComputedWait { what: format!("retry backoff of {name} on failing events"), ms })
 }
 
-/// The rules that decide for events, of as many as a handler may have.
-fn looked_at<'a>(
-    spec: &'a WorkerSpec,
+/// The first matching rule of each event that has one. Rules beyond the limit are ignored.
+fn applied_rules<'a>(
+    worker: &'a WorkerSpec,
     workload: &Workload,
 ) -> impl Iterator<Item = &'a HandlerRule> {
-    deciding(spec.handler.iter().take(MOST_RULES), workload).into_iter().flatten()
+    deciding(worker.handler.iter().take(MOST_RULES), workload).into_iter().flatten()
 }
 
-/// How often the handler gives an event back before it is done with it: `most` at most.
-fn failures(rule: &HandlerRule, most: u64) -> u64 {
-    match rule {
-        HandlerRule { does: Behaviour::Fail, times, .. } => {
-            times.map_or(most, |times| most.min(times.into()))
-        }
+/// How often an event that matches the rule fails and is retried.
+fn retry_count(rule: &HandlerRule, max_retries: u64) -> u64 {
+    match rule.does {
+        Behaviour::Fail => rule.times.map_or(max_retries, |times| max_retries.min(times.into())),
         _ => 0,
     }
 }
 
-/// Handlers work on one event at a time, so that slow ones add up.
-fn slow_wait(
+/// Each process handles one event at a time, so the delays of `slow` rules add up.
+fn slow_handler_wait(
     name: &str,
-    spec: &WorkerSpec,
-    limit: Option<u64>,
+    worker: &WorkerSpec,
+    ack_timeout_ms: Option<u64>,
     workload: &Workload,
 ) -> Option<ComputedWait> {
-    if spec.handler.is_empty() {
+    if worker.handler.is_empty() {
         return None;
     }
-    let slow = |rule: &HandlerRule| match rule.does {
-        Behaviour::Slow(time) => time.ms(limit),
+    let delay_ms = |rule: &HandlerRule| match rule.does {
+        Behaviour::Slow(duration) => duration.ms(ack_timeout_ms),
         _ => None,
     };
-    let ms: u64 =
-        looked_at(spec, workload).filter_map(slow).sum::<u64>() / u64::from(spec.count.max(1));
+    let total_ms: u64 = applied_rules(worker, workload).filter_map(delay_ms).sum();
+    let ms = total_ms / u64::from(worker.count.max(1));
     (ms > 0).then(|| ComputedWait { what: format!("slow processing in {name}"), ms })
 }

@@ -1,6 +1,5 @@
-//! What a scenario publishes: how many events, what they carry, which of them come twice.
-//! YAML comes in as part of a scenario; typed numbers and payloads come out, nothing filled in.
-//! It must never hold an event itself: those are made from the plan, by the run.
+//! The YAML types of a scenario's workload: the number of events, their payloads and any repeat
+//! publishes. The events themselves are generated during the run.
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -80,7 +79,7 @@ pub(crate) enum Attribute {
 }
 
 impl Attribute {
-    /// The capability that the producer needs for it.
+    /// The capability that the producer's client needs for this attribute.
     pub(crate) fn needs(self) -> Option<&'static str> {
         match self {
             Self::NullValue => Some("null_value"),
