@@ -1,31 +1,30 @@
-//! Every rule that a suite file or a request can break, by a name that never changes.
-//! Nothing comes in; a closed table of rules with name, severity, one line and help comes out.
-//! It must never hold a rule's logic: that is in `validate`, `lint`, and where requests are read.
+//! The table of validation rules, each with its stable name, description and default help.
+//! Their logic is elsewhere: in `validate`, `lint` and the code that reads files and options.
 
 use std::fmt;
 
 use serde::{Serialize, Serializer};
 
-/// How much a broken rule matters.
+/// Whether a problem prevents a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
     /// Nothing is run.
     Error,
-    /// It is run, and something of it may prove nothing.
+    /// The scenario runs, but part of it may prove nothing.
     Warning,
 }
 
 macro_rules! rules {
     ($($variant:ident $name:literal $about:literal $help:literal)+) => {
-        /// A rule; its name stands in `error[name]` and is an interface.
+        /// A validation rule. Its name, as printed in `error[name]`, is a public interface.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Rule {
             $(#[doc = $about] $variant,)+
         }
 
         impl Rule {
-            /// All rules, in the order in which a file meets them.
+            /// All rules, in the order in which they are applied to a file.
             pub const ALL: &[Self] = &[$(Self::$variant,)+];
 
             /// The stable name, in lower case with dashes.
@@ -33,12 +32,12 @@ macro_rules! rules {
                 match self { $(Self::$variant => $name,)+ }
             }
 
-            /// What breaks the rule, in one line.
+            /// A one-line description of the problem.
             pub fn about(self) -> &'static str {
                 match self { $(Self::$variant => $about,)+ }
             }
 
-            /// What to do about it, where a problem has nothing more precise to say.
+            /// The help for a problem that has no more specific advice.
             pub fn help(self) -> &'static str {
                 match self { $(Self::$variant => $help,)+ }
             }
@@ -47,7 +46,7 @@ macro_rules! rules {
 }
 
 rules! {
-    // Reading.
+    // Reading and parsing.
     UnreadableFile "unreadable-file" "a file or directory cannot be read"
         "pass a readable YAML file, or a directory of YAML files"
     NoSuiteFile "no-suite-file" "a directory contains no YAML files"
@@ -277,7 +276,7 @@ rules! {
     BadUrl "bad-url" "a URL is invalid"
         "give an http:// or https:// URL that documents the limitation"
 
-    // The contract.
+    // The delivery contract.
     RedeliveryUnchecked "redelivery-unchecked" "no check covers a redelivery after an ack timeout"
         "add an `overlap` or `deliveries` check for these events, or stay below the ack timeout"
     DedupWindow "dedup-window" "inbox rows expire while a redelivery is still possible"
@@ -297,7 +296,7 @@ rules! {
     StallNeverEnds "stall-never-ends" "a stall's end condition can never be met"
         "start two consumers in the consumer group or subscription, or change `until`"
 
-    // Requests: the command line against what the files say.
+    // Command-line arguments, and how they match the files.
     BadFilter "bad-filter" "a filter expression is invalid"
         "use a filter such as `id(GLOB)`, for example `id(dead-letter/*)`"
     BadOption "bad-option" "a command-line option has an invalid value"
@@ -327,7 +326,7 @@ rules! {
 }
 
 impl Rule {
-    /// Whether a run stops for it.
+    /// The default severity of this rule's problems.
     pub fn severity(self) -> Severity {
         match self {
             Self::FewerPartitions | Self::CheckUntested | Self::DeadlineTooShort => {
@@ -337,7 +336,7 @@ impl Rule {
         }
     }
 
-    /// Whether it comes from the delivery contract: its problems name a clause.
+    /// Whether the rule comes from the delivery contract, so that its problems cite a clause.
     pub fn is_of_contract(self) -> bool {
         matches!(
             self,
@@ -353,12 +352,12 @@ impl Rule {
         )
     }
 
-    /// Whether it is about one key or value, so that the rest of the file can still be read.
+    /// Whether the rule concerns one key or value, so that the rest of the file can be parsed.
     pub fn is_of_one_entry(self) -> bool {
         matches!(self, Self::UnknownKey | Self::MissingKey | Self::UnknownWord | Self::WrongType)
     }
 
-    /// Whether it is about a name that nothing has.
+    /// Whether the rule reports a reference to something that is not defined.
     pub fn is_of_a_name(self) -> bool {
         matches!(
             self,
@@ -372,7 +371,7 @@ impl Rule {
         )
     }
 
-    /// Whether it is about a request, and not about what stands in a file.
+    /// Whether the rule concerns the command line rather than the content of a file.
     pub fn is_of_request(self) -> bool {
         matches!(
             self,
@@ -418,12 +417,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_kebab_case_and_stand_once() {
+    fn rule_names_are_kebab_case_and_unique() {
         for (index, rule) in Rule::ALL.iter().enumerate() {
             let is_kebab = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
             assert!(rule.name().chars().all(is_kebab), "{rule}");
-            let earlier = &Rule::ALL[..index];
-            assert!(earlier.iter().all(|other| other.name() != rule.name()), "{rule}");
+            let earlier_rules = &Rule::ALL[..index];
+            assert!(earlier_rules.iter().all(|earlier| earlier.name() != rule.name()), "{rule}");
             assert!(!rule.about().is_empty() && !rule.help().is_empty(), "{rule}");
         }
     }

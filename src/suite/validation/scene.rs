@@ -1,158 +1,223 @@
-//! One scenario under examination: what `validate` and `lint` ask of it, and where they report.
-//! A source and its typed scenario come in; problems are gathered with their places.
-//! It must never judge by itself, except that names are names and references have a target.
+//! The state that `validate` and `lint` share while they check one scenario: look-ups into the
+//! scenario, and the problems found so far.
 
-use std::collections::BTreeMap;
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
+use super::lint::clause_note;
+use super::location::Location;
+use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, Role};
+use crate::spec::FaultSpec;
 use crate::suite::library::Libraries;
-use crate::suite::model::{Scenario, WorkerSpec};
+use crate::suite::model::{Phase, Scenario, WorkerSpec};
 use crate::suite::problem::{MOST_PROBLEMS, Problem, Words, others, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::source::{Route, Source};
-use crate::suite::vocabulary::{ID_HELP, ack_timeout_option, is_id};
+use crate::suite::vocabulary::ack_timeout_option;
 
-/// One scenario under examination.
-pub(in crate::suite) struct Scene<'a> {
-    pub(in crate::suite) source: &'a Source,
-    pub(in crate::suite) scenario: &'a Scenario,
-    /// Client libraries that a worker has; empty where none is known.
-    pub(in crate::suite) libraries: &'a Libraries,
-    pub(in crate::suite) route: Route,
-    pub(in crate::suite) problems: Vec<Problem>,
+pub(super) struct Validator<'a> {
+    pub(super) source: &'a Source,
+    pub(super) scenario: &'a Scenario,
+    /// The client libraries of the known workers. Empty if no worker is known.
+    pub(super) libraries: &'a Libraries,
+    /// Where the scenario is in its file.
+    pub(super) route: Route,
+    pub(super) problems: Vec<Problem>,
 }
 
-impl<'a> Scene<'a> {
-    pub(in crate::suite) fn report(
-        &mut self,
-        rule: Rule,
-        route: &Route,
-        message: impl Into<String>,
-    ) {
-        self.say(rule, route, Words::new(message));
-    }
-
-    pub(in crate::suite) fn report_with_help(
-        &mut self,
-        rule: Rule,
-        route: &Route,
-        message: impl Into<String>,
-        help: impl Into<Option<String>>,
-    ) {
-        self.say(rule, route, Words::new(message).help(help));
-    }
-
-    /// A problem in whatever words.
-    pub(in crate::suite) fn say(&mut self, rule: Rule, route: &Route, words: Words) {
-        match self.problems.len() {
-            found if found < MOST_PROBLEMS => {
-                self.problems.push(self.source.said(rule, route, words));
-            }
-            MOST_PROBLEMS => {
-                self.problems.push(self.source.problem(Rule::TooLarge, route, others()));
-            }
-            _ => {}
-        }
-    }
-
-    /// A name that comes to stand in paths, topics and groups.
-    pub(in crate::suite) fn is_named(&mut self, route: &Route, name: &str) {
-        named(self.source, route, name, &mut self.problems);
-    }
-
-    pub(in crate::suite) fn at(&self, key: &str) -> Route {
+// Reporting problems.
+impl<'a> Validator<'a> {
+    /// The route to a top-level key of the scenario.
+    pub(super) fn route_to(&self, key: &str) -> Route {
         self.route.key(key)
     }
 
-    pub(in crate::suite) fn workers(
-        &self,
-    ) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> + use<'a> {
-        let scenario = self.scenario;
-        scenario.workers.iter().map(|(name, spec)| (name, &spec.value))
+    pub(super) fn location(&self, route: &Route) -> Location<'a> {
+        Location { source: self.source, route: route.clone() }
     }
 
-    pub(in crate::suite) fn consumers(
-        &self,
-    ) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> + use<'a> {
-        self.workers().filter(|(_, spec)| spec.role == Role::Consumer)
+    /// Reports a problem with the rule's default help.
+    pub(super) fn report(&mut self, rule: Rule, route: &Route, message: impl Into<String>) {
+        self.report_diagnostic(rule, route, Words::new(message));
     }
 
-    pub(in crate::suite) fn worker(&self, name: &str) -> Option<&'a WorkerSpec> {
-        self.scenario.workers.get(name).map(|spec| &spec.value)
-    }
-
-    /// A reference to a worker that has to exist.
-    pub(in crate::suite) fn known_worker(
+    pub(super) fn report_with_help(
         &mut self,
+        rule: Rule,
         route: &Route,
-        name: &str,
-    ) -> Option<&'a WorkerSpec> {
-        let found = self.worker(name);
-        if found.is_none() {
-            let help = suggest(name, self.scenario.workers.keys().map(String::as_str));
-            self.report_with_help(
-                Rule::UnknownWorker,
-                route,
-                format!("unknown worker `{name}`"),
-                help,
-            );
-        }
-        found
+        message: impl Into<String>,
+        help: impl Into<String>,
+    ) {
+        self.report_with_suggestion(rule, route, message, Some(help.into()));
     }
 
-    /// Says so where a destination is named that the topology does not have.
-    pub(in crate::suite) fn is_destination(&mut self, route: &Route, name: &str) {
-        let known = &self.scenario.topology.destinations;
-        if !known.contains_key(name) {
-            let help = suggest(name, known.keys().map(String::as_str));
-            let message = format!("unknown consumer group or subscription `{name}`");
-            self.report_with_help(Rule::UnknownDestination, route, message, help);
-        }
+    /// Without a suggestion, the rule's default help is shown.
+    pub(super) fn report_with_suggestion(
+        &mut self,
+        rule: Rule,
+        route: &Route,
+        message: impl Into<String>,
+        suggestion: Option<String>,
+    ) {
+        self.report_diagnostic(rule, route, Words::new(message).help(suggestion));
     }
 
-    /// Whether something on this broker takes an event from a worker that is late with it.
-    pub(in crate::suite) fn has_ack_timeout(&self, spec: &WorkerSpec, broker: BrokerKind) -> bool {
-        let is_set = |own: &BTreeMap<_, _>| own.contains_key(ack_timeout_option(broker));
-        self.scenario.topology.is_shared_out(spec) || spec.options.get(&broker).is_some_and(is_set)
+    /// Reports a problem with a note that refers to a clause of the delivery contract.
+    pub(super) fn report_with_clause(
+        &mut self,
+        rule: Rule,
+        route: &Route,
+        message: impl Into<String>,
+        clause: &str,
+    ) {
+        self.report_diagnostic(rule, route, Words::new(message).note(clause_note(clause)));
     }
 
-    pub(in crate::suite) fn puts_off(&self) -> bool {
-        self.consumers().any(|(_, spec)| spec.puts_off())
-    }
-
-    pub(in crate::suite) fn is_started(&self, name: &str) -> bool {
-        self.scenario.phases.iter().any(|phase| phase.value.start.iter().any(|w| w == name))
-    }
-
-    pub(in crate::suite) fn brokers(&self) -> &'a [BrokerKind] {
-        &self.scenario.brokers
-    }
-
-    /// Processes that consume for one destination side by side.
-    pub(in crate::suite) fn processes_of(&self, destination: Option<&str>) -> u32 {
-        let serves = |spec: &&WorkerSpec| spec.destination.as_deref() == destination;
-        // None at all is a problem of its own.
-        let count = |spec: &WorkerSpec| spec.count.max(1);
-        let counts = self.consumers().map(|(_, spec)| spec).filter(serves).map(count);
-        // Not a sum: what is far too many is a problem of its own, not an overflow.
-        counts.fold(0, u32::saturating_add)
+    /// Problems beyond the limit are replaced by a single notice.
+    pub(super) fn report_diagnostic(&mut self, rule: Rule, route: &Route, diagnostic: Words) {
+        let problem = match self.problems.len().cmp(&MOST_PROBLEMS) {
+            Ordering::Less => self.source.said(rule, route, diagnostic),
+            Ordering::Equal => self.source.problem(Rule::TooLarge, route, others()),
+            Ordering::Greater => return,
+        };
+        self.problems.push(problem);
     }
 }
 
-/// Names become parts of files, topics and groups: one rule for all of them.
-pub(in crate::suite) fn named(
-    source: &Source,
-    route: &Route,
-    name: &str,
-    problems: &mut Vec<Problem>,
-) {
-    if !is_id(name) {
-        let message = format!("invalid name `{name}`");
-        problems.push(source.problem_with_help(
-            Rule::BadName,
-            route,
-            message,
-            Some(ID_HELP.to_owned()),
-        ));
+// Names and references. Each `require_*` method reports a problem if its target does not exist.
+impl<'a> Validator<'a> {
+    pub(super) fn validate_name(&mut self, route: &Route, name: &str) {
+        self.location(route).validate_name(name, &mut self.problems);
+    }
+
+    pub(super) fn require_worker(&mut self, route: &Route, name: &str) -> Option<&'a WorkerSpec> {
+        let worker = self.worker(name);
+        if worker.is_none() {
+            let message = format!("unknown worker `{name}`");
+            let help = suggest(name, self.scenario.workers.keys().map(String::as_str));
+            self.report_with_suggestion(Rule::UnknownWorker, route, message, help);
+        }
+        worker
+    }
+
+    pub(super) fn require_fault(&mut self, route: &Route, id: &str) -> Option<&'a FaultSpec> {
+        let fault = self.fault(id);
+        if fault.is_none() {
+            let message = format!("unknown fault `{id}`");
+            let help = suggest(id, self.faults().map(FaultSpec::id));
+            self.report_with_suggestion(Rule::UnknownFault, route, message, help);
+        }
+        fault
+    }
+
+    pub(super) fn require_phase(&mut self, route: &Route, name: &str) {
+        if self.phase_index(name).is_none() {
+            let message = format!("unknown phase `{name}`");
+            let help = suggest(name, self.phases().map(|phase| phase.name.as_str()));
+            self.report_with_suggestion(Rule::UnknownPhase, route, message, help);
+        }
+    }
+
+    pub(super) fn require_destination(&mut self, route: &Route, name: &str) {
+        let destinations = &self.scenario.topology.destinations;
+        if !destinations.contains_key(name) {
+            let message = format!("unknown consumer group or subscription `{name}`");
+            let help = suggest(name, destinations.keys().map(String::as_str));
+            self.report_with_suggestion(Rule::UnknownDestination, route, message, help);
+        }
+    }
+
+    /// Returns whether the workload has an event with this 1-based ordinal.
+    pub(super) fn require_event(&mut self, route: &Route, ordinal: u32) -> bool {
+        let events = self.scenario.workload.events;
+        let exists = (1..=events).contains(&ordinal);
+        if !exists {
+            let message = format!("unknown event {ordinal}: the workload has {events}");
+            self.report(Rule::UnknownEvent, route, message);
+        }
+        exists
+    }
+}
+
+// Look-ups. Their results borrow only the scenario, so a caller can report while it iterates.
+impl<'a> Validator<'a> {
+    pub(super) fn brokers(&self) -> &'a [BrokerKind] {
+        &self.scenario.brokers
+    }
+
+    pub(super) fn workers(&self) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> + use<'a> {
+        self.scenario.workers.iter().map(|(name, spec)| (name, &spec.value))
+    }
+
+    pub(super) fn consumers(&self) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> + use<'a> {
+        self.workers().filter(|(_, spec)| spec.role == Role::Consumer)
+    }
+
+    pub(super) fn phases(&self) -> impl Iterator<Item = &'a Phase> + use<'a> {
+        self.scenario.phases.iter().map(|phase| &phase.value)
+    }
+
+    pub(super) fn faults(&self) -> impl Iterator<Item = &'a FaultSpec> + use<'a> {
+        self.scenario.faults.iter().map(|fault| &fault.value)
+    }
+
+    pub(super) fn checks(&self) -> impl Iterator<Item = &'a CheckSpec> + use<'a> {
+        self.scenario.checks.iter().map(|check| &check.value)
+    }
+
+    pub(super) fn worker(&self, name: &str) -> Option<&'a WorkerSpec> {
+        self.scenario.workers.get(name).map(|spec| &spec.value)
+    }
+
+    pub(super) fn role_of(&self, worker: &str) -> Option<Role> {
+        self.worker(worker).map(|spec| spec.role)
+    }
+
+    pub(super) fn fault(&self, id: &str) -> Option<&'a FaultSpec> {
+        self.faults().find(|fault| fault.id() == id)
+    }
+
+    pub(super) fn phase_index(&self, name: &str) -> Option<usize> {
+        self.phases().position(|phase| phase.name == name)
+    }
+
+    pub(super) fn runs_on(&self, broker: BrokerKind) -> bool {
+        self.brokers().contains(&broker)
+    }
+
+    pub(super) fn declares_need(&self, capability: &str) -> bool {
+        self.scenario.needs.iter().any(|need| need.value == capability)
+    }
+
+    /// Whether the broker redelivers an event that this worker is too slow to acknowledge.
+    pub(super) fn has_ack_timeout(&self, spec: &WorkerSpec, broker: BrokerKind) -> bool {
+        let options = spec.options.get(&broker);
+        let is_set = options.is_some_and(|map| map.contains_key(ack_timeout_option(broker)));
+        is_set || self.scenario.topology.is_shared_out(spec)
+    }
+
+    pub(super) fn uses_retry_topic(&self) -> bool {
+        self.consumers().any(|(_, spec)| spec.puts_off())
+    }
+
+    /// Whether any phase starts this worker.
+    pub(super) fn is_started(&self, worker: &str) -> bool {
+        self.phases().any(|phase| phase.start.iter().any(|name| name == worker))
+    }
+
+    /// The workers that this phase or an earlier one starts.
+    pub(super) fn workers_started_by(&self, phase_index: usize) -> BTreeSet<&'a str> {
+        let phases = self.phases().take(phase_index + 1);
+        phases.flat_map(|phase| phase.start.iter().map(String::as_str)).collect()
+    }
+
+    /// The number of consumer processes in a consumer group or subscription.
+    pub(super) fn consumer_processes(&self, destination: Option<&str>) -> u32 {
+        self.consumers()
+            .filter(|(_, spec)| spec.destination.as_deref() == destination)
+            // A `count` of zero is reported separately, and so is one that would overflow.
+            .map(|(_, spec)| spec.count.max(1))
+            .fold(0, u32::saturating_add)
     }
 }

@@ -1,6 +1,5 @@
-//! What handlers do with their events in the end, by their rules.
-//! A worker and the workload come in; events that are never done with, or late, come out.
-//! It must never call an event stuck that a rule lets go after some times.
+//! Predicts the outcome of a worker's handler rules: which events it never finishes, and whether it
+//! exceeds its ack timeout. A mask has one flag for each event, in workload order.
 
 use std::collections::BTreeSet;
 
@@ -11,45 +10,54 @@ use serde_json::Value;
 use crate::names::BrokerKind;
 use crate::suite::handler::{Behaviour, MOST_EVENTS, Selection};
 use crate::suite::model::{DeadLetterMode, WorkerSpec, Workload};
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
 use crate::suite::vocabulary::ack_timeout_option;
 
-/// Events that the lint looks at: what a rule does, it does to one of the first if to any.
-pub(super) const FIRST: u32 = 1_000;
-/// Rules of a handler that are looked at; more of them are a problem of their own.
+/// The lint examines only this many events, assuming that a rule matches one of them if any.
+const SAMPLED_EVENTS: u32 = 1_000;
+/// Further rules of a handler are ignored, and reported as out of bounds.
 pub(in crate::suite) const MOST_RULES: usize = 100;
-/// max.poll.interval.ms where nobody sets it.
-const KAFKA_DEFAULT_MS: u64 = 300_000;
+const DEFAULT_MAX_POLL_INTERVAL_MS: u64 = 300_000;
 
-/// For each event of the workload, whether a selection takes it.
-pub(in crate::suite) fn taken(of: &Selection, workload: &Workload) -> Vec<bool> {
-    marked(of, workload, MOST_EVENTS)
+/// Whether publishing to the dead letter queue (DLQ) succeeds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum DlqState {
+    Available,
+    Unavailable,
 }
 
-/// The same for the first events only.
-pub(super) fn taken_first(of: &Selection, workload: &Workload) -> Vec<bool> {
-    marked(of, workload, FIRST)
+/// For each event of the workload, whether the selection matches it.
+pub(in crate::suite) fn taken(selection: &Selection, workload: &Workload) -> Vec<bool> {
+    mask_of_first_events(selection, workload, MOST_EVENTS)
 }
 
-fn marked(of: &Selection, workload: &Workload, most: u32) -> Vec<bool> {
-    let mut events = vec![false; workload.events.min(most) as usize];
-    for ordinal in of.ordinals(workload, most) {
-        events[ordinal as usize - 1] = true;
+/// For each sampled event, whether the selection matches it.
+pub(super) fn sampled_mask(selection: &Selection, workload: &Workload) -> Vec<bool> {
+    mask_of_first_events(selection, workload, SAMPLED_EVENTS)
+}
+
+fn mask_of_first_events(selection: &Selection, workload: &Workload, limit: u32) -> Vec<bool> {
+    let mut mask = vec![false; workload.events.min(limit) as usize];
+    for ordinal in selection.ordinals(workload, limit) {
+        mask[ordinal as usize - 1] = true;
     }
-    events
+    mask
 }
 
-/// For each event, whether the handler never comes to an end with it.
-pub(super) fn stuck(scene: &Scene, spec: &WorkerSpec, letters: Letters) -> Vec<bool> {
-    let workload = &scene.scenario.workload;
-    // A share group gives up what came back too often.
-    let limited = scene.scenario.topology.is_shared_out(spec);
-    let own = spec.dead_letter.as_ref().map(|letter| letter.mode);
-    let is_stuck = |does: Behaviour| match does {
-        Behaviour::Fail | Behaviour::FailForGood | Behaviour::Undecodable => {
-            own.map_or(!limited, |_| letters == Letters::Refused)
+/// For each sampled event, whether the consumer never finishes processing it.
+pub(super) fn stuck_mask(validator: &Validator, spec: &WorkerSpec, dlq: DlqState) -> Vec<bool> {
+    let workload = &validator.scenario.workload;
+    // A share group gives up on a record that has been redelivered too often.
+    let has_delivery_limit = validator.scenario.topology.is_shared_out(spec);
+    let dlq_mode = spec.dead_letter.as_ref().map(|policy| policy.mode);
+    let never_finishes = |action: Behaviour| match action {
+        Behaviour::Fail | Behaviour::FailForGood | Behaviour::Undecodable => match dlq_mode {
+            Some(_) => dlq == DlqState::Unavailable,
+            None => !has_delivery_limit,
+        },
+        Behaviour::Nack | Behaviour::NackFirst => {
+            !has_delivery_limit && dlq_mode != Some(DeadLetterMode::Client)
         }
-        Behaviour::Nack | Behaviour::NackFirst => !limited && own != Some(DeadLetterMode::Client),
         Behaviour::Hang | Behaviour::ForgetAck => true,
         Behaviour::Ok
         | Behaviour::Decode
@@ -58,39 +66,36 @@ pub(super) fn stuck(scene: &Scene, spec: &WorkerSpec, letters: Letters) -> Vec<b
         | Behaviour::AckCumulative
         | Behaviour::Crash => false,
     };
-    let unreadable = unreadable(workload);
-    let mut events = vec![false; workload.events.min(FIRST) as usize];
-    let mut decided = events.clone();
-    let mut does = vec![Behaviour::Ok; events.len()];
-    // Rules with `times` are used up; the first one without decides for good.
-    let rules = spec.handler.iter().take(MOST_RULES);
-    for rule in rules.filter(|rule| rule.times.is_none()) {
-        let (stuck, unread) = (is_stuck(rule.does), is_stuck(Behaviour::Undecodable));
-        for (n, _) in
-            taken_first(&rule.of, workload).iter().enumerate().filter(|(_, taken)| **taken)
-        {
-            if !decided[n] {
-                decided[n] = true;
-                does[n] = rule.does;
-                let fails = rule.does == Behaviour::Decode && unreadable.contains(&n);
-                events[n] = if fails { unread } else { stuck };
-            }
-        }
-    }
-    // A later ACK can confirm what was forgotten before it.
-    let confirms_all = |does: Behaviour| match scene.brokers() {
-        [BrokerKind::Kafka] => !is_stuck(does),
-        _ => does == Behaviour::AckCumulative,
+    let acks_cumulatively = |action: &Behaviour| match validator.brokers() {
+        [BrokerKind::Kafka] => !never_finishes(*action),
+        _ => *action == Behaviour::AckCumulative,
     };
-    let last = does.iter().rposition(|does| confirms_all(*does)).unwrap_or(0);
-    for n in (0..last).filter(|n| does[*n] == Behaviour::ForgetAck) {
-        events[n] = false;
-    }
-    events
+    let actions = final_actions(spec, workload);
+    let last_cumulative_ack = actions.iter().rposition(acks_cumulatively).unwrap_or(0);
+    let undecodable = undecodable_events(workload);
+    let is_stuck = |(index, action): (usize, Behaviour)| match action {
+        Behaviour::Decode if undecodable.contains(&index) => never_finishes(Behaviour::Undecodable),
+        // A later cumulative ACK covers a forgotten one.
+        Behaviour::ForgetAck if index < last_cumulative_ack => false,
+        _ => never_finishes(action),
+    };
+    actions.into_iter().enumerate().map(is_stuck).collect()
 }
 
-/// Places (from 0) of the events that a handler cannot read as the JSON of an order.
-fn unreadable(workload: &Workload) -> BTreeSet<usize> {
+/// The handler's action for each sampled event, once all rules with `times` are used up.
+fn final_actions(spec: &WorkerSpec, workload: &Workload) -> Vec<Behaviour> {
+    let mut actions: Vec<Option<Behaviour>> =
+        vec![None; workload.events.min(SAMPLED_EVENTS) as usize];
+    for rule in spec.handler.iter().take(MOST_RULES).filter(|rule| rule.times.is_none()) {
+        for ordinal in rule.of.ordinals(workload, SAMPLED_EVENTS) {
+            actions[ordinal as usize - 1].get_or_insert(rule.does);
+        }
+    }
+    actions.into_iter().map(|action| action.unwrap_or(Behaviour::Ok)).collect()
+}
+
+/// The 0-based indexes of the events whose raw payload is not a JSON order.
+fn undecodable_events(workload: &Workload) -> BTreeSet<usize> {
     let is_order = |payload: &[u8]| match serde_json::from_slice(payload) {
         Ok(Value::Object(order)) => {
             order.get("entity").is_some_and(Value::is_string)
@@ -98,55 +103,51 @@ fn unreadable(workload: &Workload) -> BTreeSet<usize> {
         }
         _ => false,
     };
-    let raw = workload.bytes.iter().take(MOST_EVENTS as usize);
-    let unreadable = raw.filter(|raw| STANDARD.decode(&raw.base64).is_ok_and(|p| !is_order(&p)));
-    unreadable.filter_map(|raw| (raw.event as usize).checked_sub(1)).collect()
+    let raw_payloads = workload.bytes.iter().take(MOST_EVENTS as usize);
+    raw_payloads
+        .filter(|raw| STANDARD.decode(&raw.base64).is_ok_and(|payload| !is_order(&payload)))
+        .filter_map(|raw| (raw.event as usize).checked_sub(1))
+        .collect()
 }
 
-/// Whether dead letters can be written at that time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Letters {
-    Taken,
-    Refused,
-}
-
-/// Whether a rule can make a dead letter of an event.
-pub(super) fn makes_letters(spec: &WorkerSpec) -> bool {
-    let can = |does: Behaviour| {
-        does.fails()
-            || matches!(
-                does,
-                Behaviour::Decode
-                    | Behaviour::Nack
-                    | Behaviour::NackFirst
-                    | Behaviour::ReconsumeLater(_)
-            )
+/// Whether one of the worker's rules can send an event to the DLQ.
+pub(super) fn can_dead_letter(spec: &WorkerSpec) -> bool {
+    let leads_to_dlq = |action: Behaviour| match action {
+        Behaviour::Decode
+        | Behaviour::Nack
+        | Behaviour::NackFirst
+        | Behaviour::ReconsumeLater(_) => true,
+        _ => action.fails(),
     };
-    spec.dead_letter.is_some() && spec.handler.iter().any(|rule| can(rule.does))
+    spec.dead_letter.is_some() && spec.handler.iter().any(|rule| leads_to_dlq(rule.does))
 }
 
-/// The worker's ack timeout on a broker; none where it is off, or no number.
-pub(super) fn ack_timeout_ms(scene: &Scene, spec: &WorkerSpec, broker: BrokerKind) -> Option<u64> {
-    let topology = &scene.scenario.topology;
+/// The worker's ack timeout on a broker, or `None` if it is disabled or not a number.
+pub(super) fn ack_timeout_ms(
+    validator: &Validator,
+    spec: &WorkerSpec,
+    broker: BrokerKind,
+) -> Option<u64> {
+    let topology = &validator.scenario.topology;
     if topology.is_shared_out(spec) {
         return topology.record_lock_ms(spec);
     }
-    let set = spec.options.get(&broker).and_then(|own| own.get(ack_timeout_option(broker)));
-    match (set, broker) {
-        (Some(text), _) => text.trim().parse().ok().filter(|limit| *limit > 0),
-        (None, BrokerKind::Kafka) => Some(KAFKA_DEFAULT_MS),
+    let options = spec.options.get(&broker);
+    match (options.and_then(|options| options.get(ack_timeout_option(broker))), broker) {
+        (Some(value), _) => value.trim().parse().ok().filter(|ms| *ms > 0),
+        (None, BrokerKind::Kafka) => Some(DEFAULT_MAX_POLL_INTERVAL_MS),
         (None, BrokerKind::Pulsar) => None,
     }
 }
 
-/// Whether the handling outlasts the worker's ack timeout on one of the scenario's brokers.
-pub(super) fn outlasts(scene: &Scene, spec: &WorkerSpec, does: Behaviour) -> bool {
-    scene.brokers().iter().any(|broker| {
-        let Some(limit) = ack_timeout_ms(scene, spec, *broker) else { return false };
-        match does {
-            Behaviour::Slow(time) => time.ms(Some(limit)).is_some_and(|ms| ms >= limit),
+/// Whether the action exceeds the worker's ack timeout on one of the scenario's brokers.
+pub(super) fn exceeds_timeout(validator: &Validator, spec: &WorkerSpec, action: Behaviour) -> bool {
+    validator.brokers().iter().any(|broker| {
+        let Some(timeout_ms) = ack_timeout_ms(validator, spec, *broker) else { return false };
+        match action {
+            Behaviour::Slow(time) => time.ms(Some(timeout_ms)).is_some_and(|ms| ms >= timeout_ms),
             Behaviour::Hang => true,
-            // Kafka's client goes on polling: what it was not told of, stays where it is.
+            // A Kafka client keeps polling, so an uncommitted record is not redelivered.
             Behaviour::ForgetAck => *broker == BrokerKind::Pulsar,
             _ => false,
         }

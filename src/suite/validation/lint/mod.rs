@@ -1,6 +1,5 @@
-//! The contract lint: scenarios that are well formed and would all the same prove nothing.
-//! A scene comes in; a problem for each, with the clause that it is about, goes into it.
-//! It must never look at a server, nor say twice what `validate` says already.
+//! The contract lint: finds scenarios that are well formed but would prove nothing. It does not
+//! repeat problems that `validate` reports.
 
 mod handling;
 mod letters;
@@ -8,13 +7,11 @@ mod reach;
 mod redelivery;
 mod waits;
 
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
 pub(in crate::suite) use handling::{MOST_RULES, taken};
-pub(in crate::suite) use waits::comes_in_time;
 
-/// For each clause that the lint names: the scenario under `suites/` that proves it, if there is
-/// one.
-pub(in crate::suite) const PROOFS: &[(&str, Option<&str>)] = &[
+/// Clauses that the lint cites, each with the scenario under `suites/` that tests it, if any.
+const CLAUSE_SCENARIOS: &[(&str, Option<&str>)] = &[
     ("ACK-1", Some("findings/nack-in-batch")),
     ("ACK-3", Some("at-least-once/sigkill-before-ack")),
     ("INB-1", Some("inbox/kept-long-enough")),
@@ -32,19 +29,18 @@ pub(in crate::suite) const PROOFS: &[(&str, Option<&str>)] = &[
     ("VER-1", Some("upgrade/there-and-back")),
 ];
 
-pub(in crate::suite) fn lint(scene: &mut Scene) {
-    redelivery::lint(scene);
-    letters::lint(scene);
-    reach::lint(scene);
-    waits::lint(scene);
+pub(super) fn lint(validator: &mut Validator) {
+    redelivery::lint(validator);
+    letters::lint(validator);
+    reach::lint(validator);
+    waits::lint(validator);
 }
 
-/// The note below a problem: the clause, and the scenario that proves it.
-pub(in crate::suite) fn contract(clause: &str) -> String {
-    let proof = PROOFS.iter().find(|(known, _)| *known == clause).and_then(|(_, proof)| *proof);
-    match proof {
-        Some(scenario) => format!("see contract clause {clause}, tested by `{scenario}`"),
-        None => format!("see contract clause {clause}"),
+/// The note that refers a problem to a contract clause and to the scenario that tests it.
+pub(super) fn clause_note(clause: &str) -> String {
+    match CLAUSE_SCENARIOS.iter().find(|(listed, _)| *listed == clause) {
+        Some((_, Some(id))) => format!("see contract clause {clause}, tested by `{id}`"),
+        _ => format!("see contract clause {clause}"),
     }
 }
 
@@ -53,21 +49,20 @@ mod tests {
     use super::*;
     use crate::suite::{load, scenario_id};
 
-    /// Both ways: nothing is named that is not there, and a new proof is named.
     #[test]
-    fn the_proofs_are_scenarios_of_this_project() {
+    fn clauses_cite_a_scenario_that_tests_them_if_there_is_one() {
         let loaded = load(&["suites"]);
-        for (clause, proof) in PROOFS {
-            let shows: Vec<String> = loaded
+        for (clause, cited) in CLAUSE_SCENARIOS {
+            let candidates: Vec<String> = loaded
                 .scenarios()
                 .filter(|(_, _, scenario)| scenario.clauses.iter().any(|c| c.value == *clause))
                 .map(|(suite, _, scenario)| scenario_id(&suite.file, scenario))
-                // What somebody else has met is an example, and may not run here.
+                // Reproductions of upstream bug reports are examples, and may not run here.
                 .filter(|id| !id.starts_with("reports/"))
                 .collect();
-            match proof {
-                Some(id) => assert!(shows.iter().any(|s| s == id), "{clause}: {id} is no proof"),
-                None => assert!(shows.is_empty(), "{clause}: name one of {shows:?} in PROOFS"),
+            match cited {
+                Some(id) => assert!(candidates.contains(&id.to_string()), "{id} lacks {clause}"),
+                None => assert!(candidates.is_empty(), "{clause}: cite one of {candidates:?}"),
             }
         }
     }

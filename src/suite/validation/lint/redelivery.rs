@@ -1,129 +1,119 @@
-//! Handlers that outlast the ack timeout: the event is given to somebody else, and must be seen to.
-//! A scene comes in; its problems go into it.
-//! It must never ask this of a control: a deliberate defect is caught by the check that it names.
+//! Lints redeliveries after an ack timeout: a check has to cover them, and the inbox has to retain
+//! its rows until they arrive. Negative controls are exempt, as each names its own check.
 
-use super::contract;
-use super::handling::{MOST_RULES, ack_timeout_ms, outlasts, taken_first};
-use super::reach::can_hold;
+use super::handling::{MOST_RULES, ack_timeout_ms, exceeds_timeout, sampled_mask};
+use super::reach::trigger_can_match;
 use crate::checks::CheckSpec;
-use crate::names::{EventSet, Role};
+use crate::names::{BrokerKind, EventSet, Role};
 use crate::spec::FaultSpec;
 use crate::spec::stall::StallEnd;
 use crate::suite::handler::Selection;
-use crate::suite::problem::Words;
+use crate::suite::model::WorkerSpec;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
 use crate::suite::vocabulary::ack_timeout_option;
 
-/// The workers' own option for how long an inbox row is kept (`docs/worker-protocol.md`, section
-/// 9).
-const INBOX_KEEP: &str = "inbox_keep_ms";
-/// From this share on the limit is reached.
-const WHOLE: u32 = 100;
+/// The worker option for how long an inbox row is kept (`docs/worker-protocol.md`, section 9).
+const INBOX_KEEP_MS: &str = "inbox_keep_ms";
 
-pub(super) fn lint(scene: &mut Scene) {
-    stalls(scene);
-    handlers(scene);
-    windows(scene);
+pub(super) fn lint(validator: &mut Validator) {
+    lint_long_stalls(validator);
+    lint_slow_handlers(validator);
+    lint_inbox_retention(validator);
 }
 
-/// Inboxes that forget an event before the broker's own timer can bring it again.
-fn windows(scene: &mut Scene) {
-    let workers = scene.at("workers");
-    for (name, spec) in scene.consumers() {
-        for broker in scene.brokers().to_vec() {
-            let option = |name: &str| spec.options.get(&broker)?.get(name)?.trim().parse().ok();
-            let (Some(keep), Some(horizon)) =
-                (option(INBOX_KEEP), ack_timeout_ms(scene, spec, broker))
-            else {
-                continue;
-            };
-            let keep: u64 = keep;
-            if keep >= horizon {
-                continue;
-            }
-            let timer = ack_timeout_option(broker);
-            let message = format!(
-                "worker `{name}` expires inbox rows after {keep} ms, but {timer} can cause a \
-                 redelivery after {horizon} ms"
-            );
-            let route = workers.key(name).key("options").name(&broker.to_string()).key(INBOX_KEEP);
-            let words = Words::new(message).note(contract("INB-1"));
-            scene.say(Rule::DedupWindow, &route, words);
+fn lint_long_stalls(validator: &mut Validator) {
+    for (index, fault) in validator.faults().enumerate() {
+        let (id, trigger, until) = match fault {
+            FaultSpec::Stall(spec) => (&spec.id, &spec.when, &spec.until),
+            FaultSpec::Freeze(spec) => (&spec.id, &spec.when, &spec.until),
+            _ => continue,
+        };
+        let is_consumer = validator.role_of(&trigger.worker) == Some(Role::Consumer);
+        let times_out = match until {
+            StallEnd::ReceivedElsewhere => true,
+            StallEnd::PercentOfAckTimeout(percent) => *percent >= 100,
+            StallEnd::AfterMs(ms) => reaches_ack_timeout(validator, &trigger.worker, *ms),
+            StallEnd::Phase(_) | StallEnd::AnotherAtWork => false,
+        };
+        if !is_consumer || !times_out {
+            continue;
+        }
+        if !checks_redelivery(validator, |set| trigger_can_match(validator, trigger, set)) {
+            let message =
+                format!("fault `{id}` exceeds the ack timeout, but no check covers the redelivery");
+            let keyword = fault.describe().keyword;
+            let route = validator.route_to("faults").item(index).key(keyword).key("until");
+            validator.report_with_clause(Rule::RedeliveryUnchecked, &route, message, "LIFE-2");
         }
     }
 }
 
-/// Rules of handlers that are slower than the limit.
-fn handlers(scene: &mut Scene) {
-    let workers = scene.at("workers");
-    let workload = &scene.scenario.workload;
-    for (name, spec) in scene.consumers() {
+/// Whether a stall of this length reaches the worker's ack timeout on one of the brokers.
+fn reaches_ack_timeout(validator: &Validator, worker: &str, stall_ms: u32) -> bool {
+    let Some(spec) = validator.worker(worker) else { return false };
+    validator.brokers().iter().any(|broker| {
+        ack_timeout_ms(validator, spec, *broker).is_some_and(|ms| u64::from(stall_ms) >= ms)
+    })
+}
+
+fn lint_slow_handlers(validator: &mut Validator) {
+    let workload = &validator.scenario.workload;
+    for (name, spec) in validator.consumers() {
         for (index, rule) in spec.handler.iter().take(MOST_RULES).enumerate() {
-            if !outlasts(scene, spec, rule.does) {
+            if !exceeds_timeout(validator, spec, rule.does) {
                 continue;
             }
-            let late = taken_first(&rule.of, workload);
-            let holds = |set: EventSet| match Selection::of(set) {
-                Some(own) => late.iter().zip(taken_first(&own, workload)).any(|(a, b)| *a && b),
-                None => set == EventSet::Unstruck,
+            let late_events = sampled_mask(&rule.of, workload);
+            let has_late_event = |set: EventSet| {
+                let Some(selection) = Selection::of(set) else { return set == EventSet::Unstruck };
+                let members = sampled_mask(&selection, workload);
+                late_events.iter().zip(members).any(|(is_late, is_member)| *is_late && is_member)
             };
-            if !late.contains(&true) || looks(scene, holds) {
+            if !late_events.contains(&true) || checks_redelivery(validator, has_late_event) {
                 continue;
             }
             let message = format!(
                 "worker `{name}` exceeds the ack timeout, but no check covers the redelivery"
             );
-            let route = workers.key(name).key("handler").item(index).key("does");
-            let words = Words::new(message).note(contract("LIFE-2"));
-            scene.say(Rule::RedeliveryUnchecked, &route, words);
+            let handler = validator.route_to("workers").key(name).key("handler");
+            let route = handler.item(index).key("does");
+            validator.report_with_clause(Rule::RedeliveryUnchecked, &route, message, "LIFE-2");
         }
     }
 }
 
-/// Whether so many milliseconds reach the limit of a worker on one of its brokers.
-fn reaches_limit(scene: &Scene, worker: &str, ms: u32) -> bool {
-    let Some(spec) = scene.worker(worker) else { return false };
-    let limits = scene.brokers().iter().filter_map(|broker| ack_timeout_ms(scene, spec, *broker));
-    limits.into_iter().any(|limit| u64::from(ms) >= limit)
-}
-
-/// Whether a check sees that events of its set, of which `holds` speaks, came again.
-fn looks(scene: &Scene, holds: impl Fn(EventSet) -> bool) -> bool {
-    scene.scenario.checks.iter().any(|check| match &check.value {
-        CheckSpec::Overlap(spec) => holds(spec.of),
-        CheckSpec::RedeliveryCounts(spec) => holds(spec.of),
-        CheckSpec::Gaps(spec) => holds(spec.of),
-        CheckSpec::Deliveries(spec) => holds(spec.of) && !spec.count.admits(1),
+/// Whether a check examines redeliveries in one of the event sets that are affected.
+fn checks_redelivery(validator: &Validator, is_affected: impl Fn(EventSet) -> bool) -> bool {
+    validator.checks().any(|check| match check {
+        CheckSpec::Overlap(spec) => is_affected(spec.of),
+        CheckSpec::RedeliveryCounts(spec) => is_affected(spec.of),
+        CheckSpec::Gaps(spec) => is_affected(spec.of),
+        CheckSpec::Deliveries(spec) => is_affected(spec.of) && !spec.count.admits(1),
         _ => false,
     })
 }
 
-fn stalls(scene: &mut Scene) {
-    let faults = scene.at("faults");
-    for (index, fault) in scene.scenario.faults.iter().enumerate() {
-        let (id, when, until) = match &fault.value {
-            FaultSpec::Stall(spec) => (&spec.id, &spec.when, &spec.until),
-            FaultSpec::Freeze(spec) => (&spec.id, &spec.when, &spec.until),
-            _ => continue,
-        };
-        let is_consumer =
-            scene.worker(&when.worker).is_some_and(|spec| spec.role == Role::Consumer);
-        let lasts = match until {
-            StallEnd::ReceivedElsewhere => true,
-            StallEnd::PercentOfAckTimeout(percent) => *percent >= WHOLE,
-            StallEnd::AfterMs(ms) => reaches_limit(scene, &when.worker, *ms),
-            StallEnd::Phase(_) | StallEnd::AnotherAtWork => false,
-        };
-        if !is_consumer || !lasts {
-            continue;
-        }
-        if !looks(scene, |set| can_hold(scene, when, set)) {
-            let message =
-                format!("fault `{id}` exceeds the ack timeout, but no check covers the redelivery");
-            let route = faults.item(index).key(fault.value.describe().keyword).key("until");
-            let words = Words::new(message).note(contract("LIFE-2"));
-            scene.say(Rule::RedeliveryUnchecked, &route, words);
+fn lint_inbox_retention(validator: &mut Validator) {
+    for (name, spec) in validator.consumers() {
+        for &broker in validator.brokers() {
+            let Some(retention_ms) = inbox_retention_ms(spec, broker) else { continue };
+            let Some(timeout_ms) = ack_timeout_ms(validator, spec, broker) else { continue };
+            if retention_ms >= timeout_ms {
+                continue;
+            }
+            let timeout_option = ack_timeout_option(broker);
+            let message = format!(
+                "worker `{name}` expires inbox rows after {retention_ms} ms, but {timeout_option} \
+                 can cause a redelivery after {timeout_ms} ms"
+            );
+            let options = validator.route_to("workers").key(name).key("options");
+            let route = options.name(&broker.to_string()).key(INBOX_KEEP_MS);
+            validator.report_with_clause(Rule::DedupWindow, &route, message, "INB-1");
         }
     }
+}
+
+fn inbox_retention_ms(spec: &WorkerSpec, broker: BrokerKind) -> Option<u64> {
+    spec.options.get(&broker)?.get(INBOX_KEEP_MS)?.trim().parse().ok()
 }

@@ -1,167 +1,156 @@
-//! Waits that no trigger ends: a unit would stand there until its deadline, and then prove nothing.
-//! A scene comes in; phases and stalls without an end go into it.
-//! It must never call a wait endless that a story could end, however late.
+//! Finds scenarios that would run into their deadline: a phase's `until` can never be met, or a
+//! configured timer is longer than the deadline. A phase that can end, however late, is accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::contract;
-use super::handling::{Letters, makes_letters, stuck};
+use super::handling::{DlqState, can_dead_letter, stuck_mask};
 use crate::checks::Need;
 use crate::names::{BrokerKind, Role, TopicRole};
 use crate::spec::FaultSpec;
 use crate::spec::kill::AfterKill;
-use crate::spec::withhold::Piece;
+use crate::spec::withhold::{Piece, WithholdSpec};
 use crate::suite::control::Story;
-use crate::suite::model::{Phase, Scenario, Until, WorkerSpec};
+use crate::suite::model::{Phase, Until, WorkerSpec};
 use crate::suite::outbox::{applications, outbox_of};
-use crate::suite::problem::Words;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
 use crate::suite::share::left_out;
 use crate::suite::waits::{ComputedWait, compute};
 
-/// The pattern of a relay that comes to an end by itself.
-const REQUEUE: &str = "requeue";
+/// The relay pattern that exits by itself.
+const REQUEUE_PATTERN: &str = "requeue";
+const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
 
-pub(super) fn lint(scene: &mut Scene) {
-    let phases = scene.at("phases");
-    let mut fates = BTreeMap::new();
-    for (name, spec) in scene.consumers() {
-        for letters in [Letters::Taken, Letters::Refused] {
-            fates.insert((name.as_str(), letters), stuck(scene, spec, letters));
+pub(super) fn lint(validator: &mut Validator) {
+    lint_phases(validator);
+    lint_deadline(validator);
+}
+
+fn lint_phases(validator: &mut Validator) {
+    let mut stuck_masks = BTreeMap::new();
+    for (name, spec) in validator.consumers() {
+        for dlq in [DlqState::Available, DlqState::Unavailable] {
+            stuck_masks.insert((name.as_str(), dlq), stuck_mask(validator, spec, dlq));
         }
     }
-    for (index, phase) in scene.scenario.phases.iter().enumerate() {
-        let moment = Moment { scene, index, started: started_by(scene, index), fates: &fates };
-        let (why, clause) = match &phase.value.until {
-            Until::Drained => (moment.not_drained(), "ACK-3"),
-            Until::DeadLettered => (moment.no_letters().or(moment.not_drained()), "DLQ-4"),
-            Until::DeadLetterRefused => (moment.no_refusal(), "DLT-2"),
-            Until::Redriven => (moment.no_redriver().or(moment.not_drained()), "RDR-3"),
+    for (index, phase) in validator.phases().enumerate() {
+        let started = validator.workers_started_by(index);
+        let state = PhaseState { validator, index, started, stuck_masks: &stuck_masks };
+        let (reason, clause) = match &phase.until {
+            Until::Drained => (state.why_not_drained(), "ACK-3"),
+            Until::DeadLettered => (state.why_dlq_is_empty().or(state.why_not_drained()), "DLQ-4"),
+            Until::DeadLetterRefused => (state.why_no_dlq_rejection(), "DLT-2"),
+            Until::Redriven => (state.why_no_redrive().or(state.why_not_drained()), "RDR-3"),
             Until::Acknowledged(TopicRole::Source | TopicRole::Retry) => {
-                (moment.not_handled(), "ACK-3")
+                (state.why_not_consumed(), "ACK-3")
             }
-            Until::Acknowledged(TopicRole::DeadLetter) => (moment.no_redriver(), "RDR-3"),
-            Until::Exited(name) => (moment.goes_on(name), "LIFE-3"),
-            Until::Forgotten(name) => (moment.remembered(name), "ACK-3"),
-            Until::Assigned(name) => (moment.without_partitions(name), "CON-7"),
-            Until::Relayed(name) => (moment.not_relayed(name), "OUT-4"),
+            Until::Acknowledged(TopicRole::DeadLetter) => (state.why_no_redrive(), "RDR-3"),
+            Until::Exited(worker) => (state.why_no_exit(worker), "LIFE-3"),
+            Until::Forgotten(group) => (state.why_offsets_remain(group), "ACK-3"),
+            Until::Assigned(worker) => (state.why_not_assigned(worker), "CON-7"),
+            Until::Relayed(application) => (state.why_not_relayed(application), "OUT-4"),
             Until::AfterMs(_) => continue,
-            Until::FaultsDone => (moment.no_trigger(), "ACK-3"),
-            Until::Triggered(fault) => (moment.never_triggered(fault), "ACK-3"),
+            Until::FaultsDone => (state.why_no_fault_triggers(), "ACK-3"),
+            Until::Triggered(fault) => (state.why_not_triggered(fault), "ACK-3"),
         };
-        if let Some(why) = why {
-            let words = Words::new(format!("this phase never ends: {why}")).note(contract(clause));
-            scene.say(Rule::PhaseNeverEnds, &phases.item(index).key("until"), words);
+        if let Some(reason) = reason {
+            let message = format!("this phase never ends: {reason}");
+            let route = validator.route_to("phases").item(index).key("until");
+            validator.report_with_clause(Rule::PhaseNeverEnds, &route, message, clause);
         }
     }
-    deadline(scene);
 }
 
-/// A deadline that passes before a timer of the story itself ends.
-fn deadline(scene: &mut Scene) {
-    let Scenario { phases, workload, limits, .. } = scene.scenario;
-    let phases: Vec<Phase> = phases.iter().map(|phase| phase.value.clone()).collect();
-    let (story, others) = (Story::of(scene.scenario), String::new());
-    let named = story.workers.values().flat_map(|spec| spec.client_options.keys());
-    let libraries: BTreeSet<&String> = named.chain([&others]).collect();
-    let longest = |broker, library| {
-        let told = story.clone().of_clients(broker, |_| library);
-        compute(&told, broker, &phases, workload).into_iter().max_by_key(|wait| wait.ms)
+/// The deadline is too short only if it is too short with every client library.
+fn lint_deadline(validator: &mut Validator) {
+    let scenario = validator.scenario;
+    let phases: Vec<Phase> = validator.phases().cloned().collect();
+    let setup = Story::of(scenario);
+    // The empty name represents the libraries that have no `client_options`.
+    let other_library = String::new();
+    let configured = setup.workers.values().flat_map(|spec| spec.client_options.keys());
+    let libraries: BTreeSet<&String> = configured.chain([&other_library]).collect();
+    let longest_wait = |broker, library| {
+        let setup = setup.clone().of_clients(broker, |_| library);
+        compute(&setup, broker, &phases, &scenario.workload).into_iter().max_by_key(|wait| wait.ms)
     };
-    for broker in scene.brokers() {
-        // It is too short where it is so for every client.
-        let each: Option<Vec<ComputedWait>> =
-            libraries.iter().map(|library| longest(*broker, library)).collect();
-        let least = each.and_then(|waits| waits.into_iter().min_by_key(|wait| wait.ms));
-        let Some(ComputedWait { what, ms }) = least else { continue };
-        if ms >= u64::from(limits.deadline_s) * 1000 {
+    for broker in validator.brokers() {
+        let longest_by_library: Option<Vec<ComputedWait>> =
+            libraries.iter().map(|library| longest_wait(*broker, library)).collect();
+        let shortest = longest_by_library.into_iter().flatten().min_by_key(|wait| wait.ms);
+        let Some(ComputedWait { what: cause, ms }) = shortest else { continue };
+        if ms >= u64::from(scenario.limits.deadline_s) * 1000 {
             let seconds = ms.div_ceil(1000);
-            let message = format!("the scenario needs at least {seconds} s on {broker}: {what}");
-            let help =
-                "increase `deadline_s`, or shorten the timer in the worker's `options`".to_owned();
-            let route = scene.at("limits").key("deadline_s");
-            scene.report_with_help(Rule::DeadlineTooShort, &route, message, help);
+            let message = format!("the scenario needs at least {seconds} s on {broker}: {cause}");
+            let help = "increase `deadline_s`, or shorten the timer in the worker's `options`";
+            let route = validator.route_to("limits").key("deadline_s");
+            validator.report_with_help(Rule::DeadlineTooShort, &route, message, help);
         }
     }
 }
 
-/// Whether a second consumer of the target's destination is there before the phase that waits for
-/// the stall of the target.
-pub(in crate::suite) fn comes_in_time(scene: &Scene, target: &WorkerSpec) -> bool {
-    let phases = &scene.scenario.phases;
-    let is_target = |name: &&String| scene.worker(name).is_some_and(|w| std::ptr::eq(w, target));
-    let struck = phases.iter().position(|phase| phase.value.start.iter().any(|n| is_target(&n)));
-    let Some(struck) = struck else { return scene.processes_of(target.destination.as_deref()) > 1 };
-    let last = (struck..phases.len()).find(|index| phases[*index].value.until.awaits_faults());
-    let there = started_by(scene, last.unwrap_or(phases.len() - 1));
-    let serves = |(name, spec): &(&String, &WorkerSpec)| {
-        there.contains(name.as_str()) && spec.destination == target.destination
-    };
-    let processes = scene.consumers().filter(serves).map(|(_, spec)| spec.count);
-    processes.fold(0, u32::saturating_add) > 1
-}
-
-/// Workers that a phase or one before it starts.
-fn started_by<'a>(scene: &Scene<'a>, index: usize) -> BTreeSet<&'a str> {
-    let phases = scene.scenario.phases.iter().take(index + 1);
-    phases.flat_map(|phase| phase.value.start.iter().map(String::as_str)).collect()
-}
-
-/// The story up to a phase, and into it.
-struct Moment<'s, 'a> {
-    scene: &'s Scene<'a>,
+/// The scenario during one phase. Each `why_*` method returns the reason why an end condition can
+/// never be met, or `None` if it can.
+struct PhaseState<'v, 'a> {
+    validator: &'v Validator<'a>,
     index: usize,
+    /// The workers that this phase or an earlier one starts.
     started: BTreeSet<&'a str>,
-    /// By consumer: the events that it is never done with.
-    fates: &'s BTreeMap<(&'a str, Letters), Vec<bool>>,
+    /// The events that each consumer never finishes, with and without a working DLQ.
+    stuck_masks: &'v BTreeMap<(&'a str, DlqState), Vec<bool>>,
 }
 
-type Why = Option<String>;
-
-impl<'a> Moment<'_, 'a> {
-    fn consumers(&self) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> {
-        self.scene.consumers().filter(|(name, _)| self.started.contains(name.as_str()))
+impl<'a> PhaseState<'_, 'a> {
+    fn started_workers(&self) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> {
+        self.validator.workers().filter(|(name, _)| self.started.contains(name.as_str()))
     }
 
-    fn faults(&self) -> impl Iterator<Item = &'a FaultSpec> + use<'a> {
-        self.scene.scenario.faults.iter().map(|fault| &fault.value)
+    fn started_consumers(&self) -> impl Iterator<Item = (&'a String, &'a WorkerSpec)> {
+        self.started_workers().filter(|(_, spec)| spec.role == Role::Consumer)
     }
 
-    fn has_poison(&self) -> bool {
-        !self.scene.scenario.workload.poison.is_empty()
-    }
-
-    /// Every event has to be published, and acknowledged for every destination.
-    fn not_drained(&self) -> Why {
-        let workers = &self.scene.scenario.workers;
-        // A worker that is not there is a problem of its own.
-        let is_producer =
-            |name: &&str| workers.get(*name).is_none_or(|spec| spec.value.role.has_workload());
-        let has_producers = workers.values().any(|spec| spec.value.role.has_workload());
-        if has_producers && !self.started.iter().any(is_producer) {
+    /// Every event has to be published, and acknowledged by every group or subscription.
+    fn why_not_drained(&self) -> Option<String> {
+        // An unknown worker is reported separately.
+        let may_be_producer =
+            |name: &&str| self.validator.role_of(name).is_none_or(|role| role.has_workload());
+        let has_producers = self.validator.workers().any(|(_, spec)| spec.role.has_workload());
+        if has_producers && !self.started.iter().any(may_be_producer) {
             return Some("no producer has started yet".to_owned());
         }
-        if let Some(event) = self.unpublished() {
+        if let Some(event) = self.first_unpublished_event() {
             return Some(format!("the producer of event {event} has not started yet"));
         }
-        self.not_handled()
+        self.why_not_consumed()
     }
 
-    /// Every destination needs a consumer that is done with each event.
-    fn not_handled(&self) -> Why {
-        for name in self.scene.scenario.topology.destinations.keys() {
-            let serves = |spec: &WorkerSpec| spec.destination.as_ref() == Some(name);
-            let is_served = self.scene.consumers().any(|(_, spec)| serves(spec));
-            let there = || self.consumers().filter(|(_, spec)| serves(spec)).map(|(name, _)| name);
-            if is_served && there().next().is_none() {
+    /// The ordinal of the first event whose producers all start in later phases.
+    fn first_unpublished_event(&self) -> Option<usize> {
+        let workload = &self.validator.scenario.workload;
+        let producers = self.validator.workers().filter(|(_, spec)| spec.role.has_workload());
+        // An event that has no producer at all is reported separately.
+        if left_out(producers.map(|(_, spec)| spec.publishes.as_ref()), workload).is_some() {
+            return None;
+        }
+        let started = self.started_workers().filter(|(_, spec)| spec.role.has_workload());
+        left_out(started.map(|(_, spec)| spec.publishes.as_ref()), workload)
+    }
+
+    /// In every group or subscription, each event needs a consumer that finishes it.
+    fn why_not_consumed(&self) -> Option<String> {
+        for name in self.validator.scenario.topology.destinations.keys() {
+            let is_member = |spec: &WorkerSpec| spec.destination.as_ref() == Some(name);
+            let has_members = self.validator.consumers().any(|(_, spec)| is_member(spec));
+            let members = self.started_consumers().filter(|(_, spec)| is_member(spec));
+            let members: Vec<&'a str> = members.map(|(worker, _)| worker.as_str()).collect();
+            if has_members && members.is_empty() {
                 return Some(format!("no consumer of `{name}` has started yet"));
             }
-            if let Some(event) = self.stuck_event(there(), Letters::Taken) {
+            if let Some(event) = self.first_stuck_event(&members, DlqState::Available) {
                 return Some(format!("no consumer of `{name}` finishes processing event {event}"));
             }
-            if let Some(event) = self.stuck_event(there(), Letters::Refused)
-                && self.topic_is_missing()
+            if let Some(event) = self.first_stuck_event(&members, DlqState::Unavailable)
+                && self.is_dlq_topic_withheld()
             {
                 let message = "the DLQ topic is still withheld, which blocks event";
                 return Some(format!("{message} {event}"));
@@ -170,164 +159,150 @@ impl<'a> Moment<'_, 'a> {
         None
     }
 
-    /// The first event, by ordinal, whose producers are all started later.
-    fn unpublished(&self) -> Option<usize> {
-        let workload = &self.scene.scenario.workload;
-        let own = || self.scene.workers().filter(|(_, spec)| spec.role.has_workload());
-        let all = own().map(|(_, spec)| spec.publishes.as_ref());
-        // What nobody publishes at all is a problem of its own.
-        if left_out(all, workload).is_some() {
-            return None;
-        }
-        let there = own().filter(|(name, _)| self.started.contains(name.as_str()));
-        left_out(there.map(|(_, spec)| spec.publishes.as_ref()), workload)
+    /// The ordinal of the first event that none of these consumers ever finishes.
+    fn first_stuck_event(&self, consumers: &[&'a str], dlq: DlqState) -> Option<usize> {
+        let masks: Vec<&Vec<bool>> =
+            consumers.iter().filter_map(|name| self.stuck_masks.get(&(*name, dlq))).collect();
+        let event_count = masks.first()?.len();
+        let index = (0..event_count).find(|index| masks.iter().all(|mask| mask[*index]))?;
+        Some(index + 1)
     }
 
-    /// The first event, by ordinal, that none of the consumers is ever done with.
-    fn stuck_event<'n>(
-        &self,
-        consumers: impl Iterator<Item = &'n String>,
-        letters: Letters,
-    ) -> Option<usize> {
-        let each = consumers.filter_map(|name| self.fates.get(&(name.as_str(), letters)).cloned());
-        let all: Vec<bool> =
-            each.reduce(|all, one| all.iter().zip(&one).map(|(a, b)| *a && *b).collect())?;
-        all.iter().position(|stuck| *stuck).map(|n| n + 1)
-    }
-
-    fn no_letters(&self) -> Why {
-        if !self.has_poison() {
+    fn why_dlq_is_empty(&self) -> Option<String> {
+        if self.validator.scenario.workload.poison.is_empty() {
             return Some("`workload.poison` is empty".to_owned());
         }
-        if self.consumers().any(|(_, spec)| spec.program.is_some()) {
+        if self.started_consumers().any(|(_, spec)| spec.program.is_some()) {
             return None;
         }
-        let writes = |spec: &WorkerSpec| spec.dead_letter.is_some();
-        if !self.scene.consumers().any(|(_, spec)| writes(spec)) {
+        if !self.validator.consumers().any(|(_, spec)| spec.dead_letter.is_some()) {
             return Some("no consumer publishes to the DLQ".to_owned());
         }
-        (!self.consumers().any(|(_, spec)| makes_letters(spec)))
-            .then(|| "no consumer that publishes to the DLQ has started yet".to_owned())
+        let has_publisher = self.started_consumers().any(|(_, spec)| can_dead_letter(spec));
+        (!has_publisher).then(|| "no consumer that publishes to the DLQ has started yet".to_owned())
     }
 
-    fn no_refusal(&self) -> Why {
-        if !self.withholds().any(|_| true) {
+    fn why_no_dlq_rejection(&self) -> Option<String> {
+        if self.dlq_topic_faults().next().is_none() {
             return Some("no fault withholds the DLQ topic".to_owned());
         }
-        if !self.topic_is_missing() {
+        if !self.is_dlq_topic_withheld() {
             return Some("the DLQ topic already exists in this phase".to_owned());
         }
-        self.no_letters()
+        self.why_dlq_is_empty()
     }
 
-    fn no_redriver(&self) -> Why {
-        let is_redriver =
-            |name: &&str| self.scene.worker(name).is_some_and(|spec| spec.role == Role::Redriver);
-        (!self.started.iter().any(is_redriver)).then(|| "no redriver has started yet".to_owned())
+    fn dlq_topic_faults(&self) -> impl Iterator<Item = &'a WithholdSpec> + use<'a> {
+        self.validator.faults().filter_map(|fault| match fault {
+            FaultSpec::Withhold(spec) if spec.piece == Piece::DeadLetterTopic => Some(spec),
+            _ => None,
+        })
     }
 
-    /// Somebody has to write the outbox, and somebody to publish it.
-    fn not_relayed(&self, name: &str) -> Why {
-        let applications = || applications(self.scene.workers());
-        if !applications().any(|known| known == name) {
+    fn is_dlq_topic_withheld(&self) -> bool {
+        self.dlq_topic_faults().any(|fault| {
+            let heal_phase = fault.heal_in.as_deref();
+            let heal_index = heal_phase.and_then(|name| self.validator.phase_index(name));
+            heal_index.is_none_or(|index| index > self.index)
+        })
+    }
+
+    fn why_no_redrive(&self) -> Option<String> {
+        let has_redriver = self.started_workers().any(|(_, spec)| spec.role == Role::Redriver);
+        (!has_redriver).then(|| "no redriver has started yet".to_owned())
+    }
+
+    /// The application has to write to its outbox, and a relay has to publish from it.
+    fn why_not_relayed(&self, name: &str) -> Option<String> {
+        let application_names = || applications(self.validator.workers());
+        if !application_names().any(|application| application == name) {
             return Some(format!("unknown application `{name}`"));
         }
         if !self.started.contains(name) {
             return Some(format!("`{name}` has not started yet"));
         }
-        let of = |name, spec| outbox_of(name, spec, applications());
-        let own = self.scene.worker(name).and_then(|spec| of(name, spec));
-        let relays = self.scene.workers().filter(|(_, spec)| spec.role == Role::Relay);
-        let mut relays = relays.filter(|(relay, _)| self.started.contains(relay.as_str()));
-        (!relays.any(|(relay, spec)| of(relay, spec) == own))
-            .then(|| format!("no relay for `{name}` has started yet"))
-    }
-
-    /// Producers end when all is published; others by a signal, or by a handler that crashes.
-    fn goes_on(&self, name: &str) -> Why {
-        let spec = self.scene.worker(name)?;
-        let dies = self.faults().any(|fault| match fault {
-            FaultSpec::Kill(kill) => kill.when.worker == name && kill.then == AfterKill::StayDead,
-            FaultSpec::Terminate(own) => own.when.worker == name && own.then == AfterKill::StayDead,
-            _ => false,
+        let application = self.validator.worker(name);
+        let outbox = application.and_then(|spec| outbox_of(name, spec, application_names()));
+        let has_relay = self.started_workers().any(|(worker, spec)| {
+            spec.role == Role::Relay && outbox_of(worker, spec, application_names()) == outbox
         });
-        let is_done = spec.role.has_workload()
-            || spec.role == Role::Reconciler
-            || spec.pattern.as_deref() == Some(REQUEUE);
-        let mut checks = self.scene.scenario.checks.iter();
-        let gives_up = checks.any(|check| check.value.needs() == Some(Need::End(name)));
-        let ends = is_done || gives_up || (dies || spec.may_crash()) && spec.count == 1;
-        (!ends).then(|| format!("a {} runs until it is stopped", spec.role))
+        (!has_relay).then(|| format!("no relay for `{name}` has started yet"))
     }
 
-    /// Kafka gives a partition to one process of a group.
-    fn without_partitions(&self, name: &str) -> Why {
-        let spec = self.scene.worker(name)?;
+    /// Producers exit when they have published everything. Most other workers need a signal or a
+    /// crash.
+    fn why_no_exit(&self, name: &str) -> Option<String> {
+        let spec = self.validator.worker(name)?;
+        let finishes = spec.role.has_workload()
+            || spec.role == Role::Reconciler
+            || spec.pattern.as_deref() == Some(REQUEUE_PATTERN);
+        let gives_up = self.validator.checks().any(|check| check.needs() == Some(Need::End(name)));
+        let is_killed = self.validator.faults().any(|fault| {
+            let (trigger, then) = match fault {
+                FaultSpec::Kill(kill) => (&kill.when, kill.then),
+                FaultSpec::Terminate(terminate) => (&terminate.when, terminate.then),
+                _ => return false,
+            };
+            trigger.worker == name && then == AfterKill::StayDead
+        });
+        let loses_only_process = spec.count == 1 && (is_killed || spec.may_crash());
+        let exits = finishes || gives_up || loses_only_process;
+        (!exits).then(|| format!("a {} runs until it is stopped", spec.role))
+    }
+
+    /// Kafka assigns each partition to only one member of a consumer group.
+    fn why_not_assigned(&self, name: &str) -> Option<String> {
+        let spec = self.validator.worker(name)?;
         if spec.role != Role::Consumer {
             return Some(format!("role `{}` is not assigned partitions", spec.role));
         }
-        let topology = &self.scene.scenario.topology;
-        if topology.is_shared_out(spec) {
+        let topology = &self.validator.scenario.topology;
+        if topology.is_shared_out(spec) || !self.validator.runs_on(BrokerKind::Kafka) {
             return None;
         }
         let partitions = topology.partitions;
-        let of_group = self.consumers().filter(|(_, other)| other.destination == spec.destination);
-        let processes = of_group.map(|(_, other)| other.count).fold(0, u32::saturating_add);
-        let many = self.scene.brokers().contains(&BrokerKind::Kafka) && processes > partitions;
-        many.then(|| format!("{processes} processes share only {partitions} Kafka partition(s)"))
+        let group = self.started_consumers().filter(|(_, w)| w.destination == spec.destination);
+        let processes = group.map(|(_, member)| member.count).fold(0, u32::saturating_add);
+        (processes > partitions)
+            .then(|| format!("{processes} processes share only {partitions} Kafka partition(s)"))
     }
 
-    /// Only Kafka forgets, and nobody who is there.
-    fn remembered(&self, name: &str) -> Why {
-        const RETENTION: &str = "offsets.retention.minutes";
-        let Scenario { phases, topology, .. } = self.scene.scenario;
-        if self.scene.brokers().contains(&BrokerKind::Pulsar) {
-            return Some(String::from("a Pulsar subscription persists until it is deleted"));
+    /// Only Kafka expires offsets, and only those of an empty group.
+    fn why_offsets_remain(&self, group: &str) -> Option<String> {
+        if self.validator.runs_on(BrokerKind::Pulsar) {
+            return Some("a Pulsar subscription persists until it is deleted".to_owned());
         }
-        if !topology.server.get(&BrokerKind::Kafka).is_some_and(|own| own.contains_key(RETENTION)) {
-            return Some(format!("Kafka retains offsets for days unless `{RETENTION}` is set"));
+        let kafka_settings = self.validator.scenario.topology.server.get(&BrokerKind::Kafka);
+        if !kafka_settings.is_some_and(|settings| settings.contains_key(OFFSETS_RETENTION)) {
+            let reason =
+                format!("Kafka retains offsets for days unless `{OFFSETS_RETENTION}` is set");
+            return Some(reason);
         }
-        let earlier = || phases.iter().take(self.index).map(|phase| &phase.value);
-        let of_group = |spec: &WorkerSpec| spec.destination.as_deref() == Some(name);
-        let mut started = earlier().flat_map(|phase| &phase.start);
-        if !started.any(|worker| self.scene.worker(worker).is_some_and(of_group)) {
-            let why = format!("group `{name}` has had no members, so it has no offsets to expire");
-            return Some(why);
+        let earlier_phases = || self.validator.phases().take(self.index);
+        let is_member = |spec: &WorkerSpec| spec.destination.as_deref() == Some(group);
+        let mut started_earlier = earlier_phases().flat_map(|phase| &phase.start);
+        if !started_earlier.any(|worker| self.validator.worker(worker).is_some_and(is_member)) {
+            let reason =
+                format!("group `{group}` has had no members, so it has no offsets to expire");
+            return Some(reason);
         }
-        let is_stopped = |worker: &String| earlier().any(|phase| phase.stop.contains(worker));
-        let mut there = self.consumers().filter(|(name, spec)| of_group(spec) && !is_stopped(name));
-        there.next().map(|(worker, _)| format!("`{worker}` is still in the group"))
+        let is_stopped = |name: &String| earlier_phases().any(|phase| phase.stop.contains(name));
+        let (worker, _) =
+            self.started_consumers().find(|(name, spec)| is_member(spec) && !is_stopped(name))?;
+        Some(format!("`{worker}` is still in the group"))
     }
 
-    fn never_triggered(&self, id: &str) -> Why {
-        let awaited = self.faults().find(|fault| fault.id() == id).map(FaultSpec::awaited);
-        match awaited {
-            // A fault that is not there is a problem of its own.
-            None => None,
-            Some(None) => Some(format!("fault `{id}` has no failpoint trigger")),
-            Some(Some(worker)) => (!self.started.contains(worker))
-                .then(|| format!("worker `{worker}` has not started yet")),
-        }
+    fn why_not_triggered(&self, id: &str) -> Option<String> {
+        // An unknown fault is reported separately.
+        let fault = self.validator.fault(id)?;
+        let Some(worker) = fault.awaited() else {
+            return Some(format!("fault `{id}` has no failpoint trigger"));
+        };
+        (!self.started.contains(worker)).then(|| format!("worker `{worker}` has not started yet"))
     }
 
-    fn no_trigger(&self) -> Why {
-        let is_triggered = self.faults().any(|fault| fault.awaited().is_some());
-        (!is_triggered).then(|| "no fault has a failpoint trigger".to_owned())
-    }
-
-    /// The phases, by position, in which a withheld dead letter topic is made; none if never.
-    fn withholds(&self) -> impl Iterator<Item = Option<usize>> {
-        let phases = &self.scene.scenario.phases;
-        self.faults().filter_map(move |fault| match fault {
-            FaultSpec::Withhold(spec) if spec.piece == Piece::DeadLetterTopic => {
-                let heals = spec.heal_in.as_ref();
-                Some(heals.and_then(|name| phases.iter().position(|p| p.value.name == *name)))
-            }
-            _ => None,
-        })
-    }
-
-    fn topic_is_missing(&self) -> bool {
-        self.withholds().any(|healed| healed.is_none_or(|healed| healed > self.index))
+    fn why_no_fault_triggers(&self) -> Option<String> {
+        let has_trigger = self.validator.faults().any(|fault| fault.awaited().is_some());
+        (!has_trigger).then(|| "no fault has a failpoint trigger".to_owned())
     }
 }

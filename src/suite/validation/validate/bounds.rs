@@ -1,6 +1,5 @@
-//! Numbers of a scenario: how much may be asked of a broker, a machine and an hour.
-//! A scene comes in; a problem for each number outside of its bound goes into it.
-//! It must never leave a number without a greatest value: a typing error would run for days.
+//! Validates a scenario's list lengths, workload, topology and limits. Every number has an upper
+//! bound, so that a typing error cannot start a run that takes days.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,249 +9,220 @@ use base64::engine::general_purpose::STANDARD;
 use crate::names::BrokerKind;
 use crate::suite::handler::MOST_EVENTS;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
 use crate::suite::source::Route;
 
 /// The limit on keys, redrive sizes and lists of events.
-pub(super) const EVENTS: u64 = 100_000;
-/// Why processes and partitions have a greatest number.
-pub(super) const MACHINE: &str = "use fewer: they all run on one machine";
-/// Why events and what is counted like them have a greatest number.
-pub(super) const STORY: &str = "use a smaller value: scenarios test correctness, not load";
+pub(super) const MAX_COUNT: u64 = 100_000;
+/// The limit on other lists, whose items are compared pairwise.
+const MAX_LIST_LENGTH: u64 = 64;
 
-/// Bytes of a payload at most: room is left for the envelope and for the properties beside it.
-const PAYLOAD: u64 = 900_000;
-/// Why payloads have a greatest size.
-const LIMIT: &str = "use a smaller payload: a broker's default message limit is 1 MiB";
+pub(super) const ONE_MACHINE_HELP: &str = "use fewer: they all run on one machine";
+pub(super) const NOT_LOAD_HELP: &str = "use a smaller value: scenarios test correctness, not load";
 
-/// What a number may be, both ends included.
-pub(super) struct Bound {
-    /// What is counted, for the message.
-    pub of: &'static str,
-    pub least: u64,
-    pub most: u64,
-    /// Why it is bounded.
-    pub why: &'static str,
+/// The maximum leaves room for the envelope and the message properties.
+const PAYLOAD_BYTES: Bounds = Bounds {
+    label: "payload bytes",
+    min: 0,
+    max: 900_000,
+    help: "use a smaller payload: a broker's default message limit is 1 MiB",
+};
+
+/// The inclusive range of a number.
+pub(super) struct Bounds {
+    /// What the number counts, for the message.
+    pub label: &'static str,
+    pub min: u64,
+    pub max: u64,
+    /// Shown only for a value that is too large, because it explains the maximum.
+    pub help: &'static str,
 }
 
-/// A problem at the route when the number is outside.
-pub(super) fn keep(scene: &mut Scene, route: &Route, number: u64, bound: &Bound) {
-    if (bound.least..=bound.most).contains(&number) {
-        return;
+impl Bounds {
+    pub(super) fn enforce(&self, validator: &mut Validator, route: &Route, value: u64) {
+        let Self { label, min, max, help } = *self;
+        if !(min..=max).contains(&value) {
+            let message = format!("{label}: {value} is out of range ({min} to {max})");
+            let help = (value > max).then(|| help.to_owned());
+            validator.report_with_suggestion(Rule::OutOfBounds, route, message, help);
+        }
     }
-    let message =
-        format!("{}: {number} is out of range ({} to {})", bound.of, bound.least, bound.most);
-    // Why there is a greatest number is no answer to a missing one.
-    let help = (number > bound.most).then(|| bound.why.to_owned());
-    scene.report_with_help(Rule::OutOfBounds, route, message, help);
 }
 
-/// Things of one kind in a scenario at most: each is looked at beside all of the others.
-const LIST: u64 = 64;
-
-/// Whether every list of the scenario is short enough to be looked at.
-pub(super) fn is_a_story(scene: &mut Scene) -> bool {
-    let before = scene.problems.len();
-    let scenario = scene.scenario;
-    let mut lists = vec![
-        ("clauses", scene.at("clauses"), scenario.clauses.len()),
-        ("capabilities", scene.at("needs"), scenario.needs.len()),
-        ("brokers", scene.at("brokers"), scenario.brokers.len()),
-        (
-            "destinations",
-            scene.at("topology").key("destinations"),
-            scenario.topology.destinations.len(),
-        ),
-        ("workers", scene.at("workers"), scenario.workers.len()),
-        ("phases", scene.at("phases"), scenario.phases.len()),
-        ("faults", scene.at("faults"), scenario.faults.len()),
-        ("checks", scene.at("checks"), scenario.checks.len()),
-        ("controls", scene.at("controls"), scenario.controls.len()),
-        ("known deviations", scene.at("known"), scenario.known.len()),
-        ("expectations", scene.at("expect_for"), scenario.expect_for.len()),
-    ];
+pub(super) fn validate_list_lengths(validator: &mut Validator) {
+    let scenario = validator.scenario;
+    let root = validator.route.clone();
+    let mut limit_length = |label: &'static str, route: Route, length: usize| {
+        let bounds = Bounds { label, min: 0, max: MAX_LIST_LENGTH, help: NOT_LOAD_HELP };
+        bounds.enforce(validator, &route, length as u64);
+    };
+    limit_length("clauses", root.key("clauses"), scenario.clauses.len());
+    limit_length("capabilities", root.key("needs"), scenario.needs.len());
+    limit_length("brokers", root.key("brokers"), scenario.brokers.len());
+    let destinations = root.key("topology").key("destinations");
+    limit_length("destinations", destinations, scenario.topology.destinations.len());
+    limit_length("workers", root.key("workers"), scenario.workers.len());
+    limit_length("phases", root.key("phases"), scenario.phases.len());
+    limit_length("faults", root.key("faults"), scenario.faults.len());
+    limit_length("checks", root.key("checks"), scenario.checks.len());
+    limit_length("controls", root.key("controls"), scenario.controls.len());
+    limit_length("known deviations", root.key("known"), scenario.known.len());
+    limit_length("expectations", root.key("expect_for"), scenario.expect_for.len());
     for (index, phase) in scenario.phases.iter().enumerate() {
-        let route = scene.at("phases").item(index);
-        lists.push(("workers to start", route.key("start"), phase.value.start.len()));
-        lists.push(("workers to stop", route.key("stop"), phase.value.stop.len()));
+        let route = root.key("phases").item(index);
+        limit_length("workers to start", route.key("start"), phase.value.start.len());
+        limit_length("workers to stop", route.key("stop"), phase.value.stop.len());
     }
     for (index, control) in scenario.controls.iter().enumerate() {
-        let (control, route) = (&control.value, scene.at("controls").item(index));
-        let change = route.key("change");
-        lists.push(("brokers", route.key("brokers"), control.brokers.len()));
-        lists.push(("workers", change.key("workers"), control.change.workers.len()));
-        lists.push(("faults", change.key("faults"), control.change.faults.len()));
-        lists.push(("checks", change.key("checks"), control.change.checks.len()));
+        let route = root.key("controls").item(index);
+        let change = &control.value.change;
+        limit_length("brokers", route.key("brokers"), control.value.brokers.len());
+        limit_length("workers", route.key("change").key("workers"), change.workers.len());
+        limit_length("faults", route.key("change").key("faults"), change.faults.len());
+        limit_length("checks", route.key("change").key("checks"), change.checks.len());
     }
-    for (of, route, length) in lists {
-        let bound = Bound { of, least: 0, most: LIST, why: STORY };
-        keep(scene, &route, length as u64, &bound);
-    }
-    scene.problems.len() == before
 }
 
-pub(super) fn validate(scene: &mut Scene) {
-    workload(scene);
-    let topology = &scene.scenario.topology;
-    let route = scene.at("topology");
-    let bound = Bound { of: "partitions", least: 1, most: 64, why: MACHINE };
-    keep(scene, &route.key("partitions"), topology.partitions.into(), &bound);
-    // As the schema has it.
-    let nodes = Bound { of: "nodes", most: 5, ..bound };
-    keep(scene, &route.key("nodes"), topology.nodes.into(), &nodes);
+pub(super) fn validate(validator: &mut Validator) {
+    validate_workload(validator);
+    validate_topology(validator);
+    validate_limits(validator);
+    validate_repeat(validator);
+}
+
+fn validate_workload(validator: &mut Validator) {
+    let workload = &validator.scenario.workload;
+    let route = validator.route_to("workload");
+    let help = "use fewer events: an event id has at most seven digits";
+    let events = Bounds { label: "events", min: 1, max: MOST_EVENTS.into(), help };
+    events.enforce(validator, &route.key("events"), workload.events.into());
+    let max = u64::from(workload.events).clamp(1, MAX_COUNT);
+    let help = "use fewer keys or more events: each key needs at least one event";
+    let keys = Bounds { label: "keys", min: 1, max, help };
+    keys.enforce(validator, &route.key("keys"), workload.keys.into());
+    PAYLOAD_BYTES.enforce(validator, &route.key("payload_bytes"), workload.payload_bytes.into());
+    let amounts = Bounds { label: "amounts", min: 0, max: MAX_LIST_LENGTH, help: NOT_LOAD_HELP };
+    amounts.enforce(validator, &route.key("amounts"), workload.amounts.len() as u64);
+    validate_ordinals(validator, &route.key("poison"), &workload.poison);
+    validate_ordinals(validator, &route.key("marked"), &workload.marked);
+    validate_raw_payloads(validator, &route.key("bytes"));
+    validate_repeat_publishes(validator, &route.key("again"));
+}
+
+fn validate_ordinals(validator: &mut Validator, route: &Route, ordinals: &[u32]) {
+    let mut seen = BTreeSet::new();
+    for (index, ordinal) in ordinals.iter().enumerate() {
+        require_unique_event(validator, &route.item(index), *ordinal, &mut seen);
+    }
+}
+
+fn require_unique_event(
+    validator: &mut Validator,
+    route: &Route,
+    ordinal: u32,
+    seen: &mut BTreeSet<u32>,
+) {
+    if validator.require_event(route, ordinal) && !seen.insert(ordinal) {
+        validator.report(Rule::DuplicateItem, route, format!("duplicate event {ordinal}"));
+    }
+}
+
+fn validate_raw_payloads(validator: &mut Validator, route: &Route) {
+    let raw_payloads = &validator.scenario.workload.bytes;
+    let mut seen = BTreeSet::new();
+    for (index, raw) in raw_payloads.iter().enumerate() {
+        require_unique_event(validator, &route.item(index).key("event"), raw.event, &mut seen);
+        let route = route.item(index).key("base64");
+        match STANDARD.decode(&raw.base64) {
+            Ok(payload) => PAYLOAD_BYTES.enforce(validator, &route, payload.len() as u64),
+            Err(error) => {
+                validator.report(Rule::BadBase64, &route, format!("invalid Base64: {error}"));
+            }
+        }
+    }
+    let length = Bounds { label: "payloads", min: 0, max: MAX_COUNT, help: NOT_LOAD_HELP };
+    length.enforce(validator, route, raw_payloads.len() as u64);
+}
+
+fn validate_repeat_publishes(validator: &mut Validator, route: &Route) {
+    let workload = &validator.scenario.workload;
+    for (index, publish) in workload.again.iter().enumerate() {
+        validator.require_event(&route.item(index).key("event"), publish.event);
+    }
+    let max = u64::from(workload.keys).clamp(1, MAX_COUNT);
+    let keys = Bounds { label: "key ordinal", min: 1, max, help: "use at most `workload.keys`" };
+    for (index, publish) in workload.again.iter().enumerate() {
+        if let Some(key) = publish.key {
+            keys.enforce(validator, &route.item(index).key("key"), key.into());
+        }
+    }
+    let length = Bounds { label: "repeat publishes", min: 0, max: MAX_COUNT, help: NOT_LOAD_HELP };
+    length.enforce(validator, route, workload.again.len() as u64);
+}
+
+fn validate_topology(validator: &mut Validator) {
+    let topology = &validator.scenario.topology;
+    let route = validator.route_to("topology");
+    let partitions = Bounds { label: "partitions", min: 1, max: 64, help: ONE_MACHINE_HELP };
+    partitions.enforce(validator, &route.key("partitions"), topology.partitions.into());
+    // The same range as in the JSON Schema.
+    let nodes = Bounds { label: "nodes", min: 1, max: 5, help: ONE_MACHINE_HELP };
+    nodes.enforce(validator, &route.key("nodes"), topology.nodes.into());
     if topology.destinations.is_empty() {
         let message = "the topology has no consumer group or subscription";
-        scene.report(Rule::NoDestination, &route.key("destinations"), message);
+        validator.report(Rule::NoDestination, &route.key("destinations"), message);
     }
-    let bound = Bound { of: "partitions", ..bound };
-    if let Some(partitions) = topology.dead_letter.as_ref().and_then(|letters| letters.partitions) {
-        let route = route.key("dead_letter").key("partitions");
-        keep(scene, &route, partitions.into(), &bound);
+    if let Some(count) = topology.dead_letter.as_ref().and_then(|dlq| dlq.partitions) {
+        partitions.enforce(validator, &route.key("dead_letter").key("partitions"), count.into());
     }
-    settings(scene, &route.key("server"), &topology.server);
-    settings(scene, &route.key("settings"), &topology.settings);
-    limits(scene);
-    repeat(scene);
+    validate_broker_settings(validator, &route.key("server"), &topology.server);
+    validate_broker_settings(validator, &route.key("settings"), &topology.settings);
 }
 
-/// Settings are for brokers that the scenario is run on.
-pub(super) fn settings(
-    scene: &mut Scene,
+pub(super) fn validate_broker_settings(
+    validator: &mut Validator,
     route: &Route,
     settings: &BTreeMap<BrokerKind, BTreeMap<String, String>>,
 ) {
     for broker in settings.keys() {
-        if !scene.brokers().contains(broker) {
+        if !validator.runs_on(*broker) {
             let message =
                 format!("settings for {broker}, which is not in the scenario's `brokers`");
-            scene.report(Rule::OtherBroker, &route.name(&broker.to_string()), message);
+            validator.report(Rule::OtherBroker, &route.name(&broker.to_string()), message);
         }
     }
 }
 
-fn workload(scene: &mut Scene) {
-    let workload = &scene.scenario.workload;
-    let route = scene.at("workload");
-    let why = "use fewer events: an event id has at most seven digits";
-    let bound = Bound { of: "events", least: 1, most: MOST_EVENTS.into(), why };
-    keep(scene, &route.key("events"), workload.events.into(), &bound);
-    let most = u64::from(workload.events).clamp(1, EVENTS);
-    let why = "use fewer keys or more events: each key needs at least one event";
-    let bound = Bound { of: "keys", least: 1, most, why };
-    keep(scene, &route.key("keys"), workload.keys.into(), &bound);
-    let bound = Bound { of: "payload bytes", least: 0, most: PAYLOAD, why: LIMIT };
-    keep(scene, &route.key("payload_bytes"), workload.payload_bytes.into(), &bound);
-    let bound = Bound { of: "amounts", least: 0, most: LIST, why: STORY };
-    keep(scene, &route.key("amounts"), workload.amounts.len() as u64, &bound);
-    ordinals(scene, &route.key("poison"), &workload.poison);
-    ordinals(scene, &route.key("marked"), &workload.marked);
-    bytes(scene, &route);
-    again(scene, &route);
-}
-
-/// Each is one of the workload's, and stands once.
-fn ordinals(scene: &mut Scene, route: &Route, ordinals: &[u32]) {
-    let workload = &scene.scenario.workload;
-    let mut seen = BTreeSet::new();
-    for (index, ordinal) in ordinals.iter().enumerate() {
-        let route = route.item(index);
-        if *ordinal == 0 || *ordinal > workload.events {
-            let message = format!("unknown event {ordinal}: the workload has {}", workload.events);
-            scene.report_with_help(
-                Rule::UnknownEvent,
-                &route,
-                message,
-                "use an ordinal from 1 to `workload.events`".to_owned(),
-            );
-        } else if !seen.insert(ordinal) {
-            scene.report(Rule::DuplicateItem, &route, format!("duplicate event {ordinal}"));
-        }
-    }
-}
-
-/// Payloads byte by byte are of events that there are, once each, and Base64.
-fn bytes(scene: &mut Scene, route: &Route) {
-    let workload = &scene.scenario.workload;
-    let mut seen = BTreeSet::new();
-    for (index, raw) in workload.bytes.iter().enumerate() {
-        let route = route.key("bytes").item(index);
-        if raw.event == 0 || raw.event > workload.events {
-            let (event, events) = (raw.event, workload.events);
-            let message = format!("unknown event {event}: the workload has {events}");
-            let help = "use an ordinal from 1 to `workload.events`".to_owned();
-            scene.report_with_help(Rule::UnknownEvent, &route.key("event"), message, help);
-        } else if !seen.insert(raw.event) {
-            let message = format!("duplicate event {}", raw.event);
-            scene.report(Rule::DuplicateItem, &route.key("event"), message);
-        }
-        let route = route.key("base64");
-        match STANDARD.decode(&raw.base64) {
-            Ok(payload) => {
-                let bound = Bound { of: "payload bytes", least: 0, most: PAYLOAD, why: LIMIT };
-                keep(scene, &route, payload.len() as u64, &bound);
-            }
-            Err(error) => scene.report(Rule::BadBase64, &route, format!("invalid Base64: {error}")),
-        }
-    }
-    let bound = Bound { of: "payloads", least: 0, most: EVENTS, why: STORY };
-    keep(scene, &route.key("bytes"), workload.bytes.len() as u64, &bound);
-}
-
-/// Second publications are of events that there are.
-fn again(scene: &mut Scene, route: &Route) {
-    let workload = &scene.scenario.workload;
-    for (index, again) in workload.again.iter().enumerate() {
-        if again.event == 0 || again.event > workload.events {
-            let message =
-                format!("unknown event {}: the workload has {}", again.event, workload.events);
-            let route = route.key("again").item(index).key("event");
-            scene.report_with_help(
-                Rule::UnknownEvent,
-                &route,
-                message,
-                "use an ordinal from 1 to `workload.events`".to_owned(),
-            );
-        }
-    }
-    let most = u64::from(workload.keys).clamp(1, EVENTS);
-    let bound = Bound { of: "key ordinal", least: 1, most, why: "use at most `workload.keys`" };
-    for (index, key) in workload.again.iter().enumerate().filter_map(|(n, a)| Some((n, a.key?))) {
-        keep(scene, &route.key("again").item(index).key("key"), key.into(), &bound);
-    }
-    let most = EVENTS;
-    let bound = Bound { of: "repeat publishes", least: 0, most, why: STORY };
-    keep(scene, &route.key("again"), workload.again.len() as u64, &bound);
-}
-
-fn limits(scene: &mut Scene) {
-    let limits = &scene.scenario.limits;
-    let route = scene.at("limits");
-    let why = "use a shorter deadline, so that one scenario cannot block the others";
-    let bound = Bound { of: "seconds", least: 1, most: 86_400, why };
-    keep(scene, &route.key("deadline_s"), limits.deadline_s.into(), &bound);
-    let bound = Bound { of: "deliveries", least: 1, most: 1_000_000_000, why: STORY };
-    keep(scene, &route.key("deliveries"), limits.deliveries, &bound);
-    let destinations = scene.scenario.topology.destinations.len() as u64;
-    let workload = &scene.scenario.workload;
+fn validate_limits(validator: &mut Validator) {
+    let scenario = validator.scenario;
+    let limits = &scenario.limits;
+    let route = validator.route_to("limits");
+    let help = "use a shorter deadline, so that one scenario cannot block the others";
+    let deadline = Bounds { label: "seconds", min: 1, max: 86_400, help };
+    deadline.enforce(validator, &route.key("deadline_s"), limits.deadline_s.into());
+    let route = route.key("deliveries");
+    let bounds = Bounds { label: "deliveries", min: 1, max: 1_000_000_000, help: NOT_LOAD_HELP };
+    bounds.enforce(validator, &route, limits.deliveries);
+    let workload = &scenario.workload;
     let messages = u64::from(workload.events).saturating_add(workload.again.len() as u64);
-    let least = messages.saturating_mul(destinations);
-    if limits.deliveries > 0 && limits.deliveries < least {
-        let message = format!("delivery limit is too low: the scenario needs at least {least}");
-        scene.report(Rule::OutOfBounds, &route.key("deliveries"), message);
+    let needed = messages.saturating_mul(scenario.topology.destinations.len() as u64);
+    if limits.deliveries > 0 && limits.deliveries < needed {
+        let message = format!("delivery limit is too low: the scenario needs at least {needed}");
+        validator.report(Rule::OutOfBounds, &route, message);
     }
 }
 
-fn repeat(scene: &mut Scene) {
-    let Some(repeat) = scene.scenario.repeat else { return };
-    let route = scene.at("repeat");
-    let why = "use fewer runs: each one adds to the total run time";
-    let bound = Bound { of: "runs", least: 2, most: 1000, why };
-    keep(scene, &route.key("runs"), repeat.runs.into(), &bound);
-    let (runs, why) =
-        (u64::from(repeat.runs).max(1), "require at least half of `runs` and at most all");
-    let bound = Bound { of: "required passes", least: runs.div_ceil(2), most: runs, why };
-    keep(scene, &route.key("at_least"), repeat.at_least.into(), &bound);
-    let why = "use a smaller seed: JSON parsers may store it as a 64-bit float";
-    let bound = Bound { of: "seed", least: 0, most: (1 << 53) - 1, why };
-    keep(scene, &route.key("seed"), repeat.seed.unwrap_or_default(), &bound);
+fn validate_repeat(validator: &mut Validator) {
+    let Some(repeat) = validator.scenario.repeat else { return };
+    let route = validator.route_to("repeat");
+    let help = "use fewer runs: each one adds to the total run time";
+    let runs = Bounds { label: "runs", min: 2, max: 1000, help };
+    runs.enforce(validator, &route.key("runs"), repeat.runs.into());
+    let max = u64::from(repeat.runs).max(1);
+    let help = "require at least half of `runs` and at most all";
+    let passes = Bounds { label: "required passes", min: max.div_ceil(2), max, help };
+    passes.enforce(validator, &route.key("at_least"), repeat.at_least.into());
+    let help = "use a smaller seed: JSON parsers may store it as a 64-bit float";
+    let seed = Bounds { label: "seed", min: 0, max: (1 << 53) - 1, help };
+    seed.enforce(validator, &route.key("seed"), repeat.seed.unwrap_or_default());
 }

@@ -1,9 +1,7 @@
-//! Checks of a scenario: what each needs to have something to examine.
-//! A scene comes in; its problems go into it.
-//! It must never accept a check that the story leaves with nothing to look at.
+//! Validates a scenario's `checks`: each needs something to examine, and has to be able to fail.
 
-use super::bounds::{self, keep};
-use super::{exclusions, faults};
+use super::bounds::Bounds;
+use super::{exclusions, program};
 use crate::checks::dead_letters::DeadLettersSpec;
 use crate::checks::gaps::GapsSpec;
 use crate::checks::not_redelivered::Since;
@@ -13,315 +11,288 @@ use crate::checks::{Bound, CheckSpec};
 use crate::names::{EventSet, Role, TopicRole};
 use crate::spec::FaultSpec;
 use crate::suite::handler::Selection;
-use crate::suite::model::{Until, Workload};
+use crate::suite::model::Until;
 use crate::suite::outbox::applications;
-use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
 use crate::suite::source::Route;
 use crate::suite::vocabulary::{ack_timeout_option, check_events};
 
-pub(super) fn validate(scene: &mut Scene) {
-    let checks = scene.at("checks");
-    if scene.scenario.checks.is_empty() {
-        let message = "the scenario has no checks, so it cannot fail";
-        scene.report(Rule::NoCheck, &checks, message);
+pub(super) fn validate(validator: &mut Validator) {
+    let route = validator.route_to("checks");
+    let checks: Vec<&CheckSpec> = validator.checks().collect();
+    if checks.is_empty() {
+        validator.report(Rule::NoCheck, &route, "the scenario has no checks, so it cannot fail");
     }
-    for (index, check) in scene.scenario.checks.iter().enumerate() {
-        let route = checks.item(index).key(check.value.name());
-        one(scene, &route, &check.value);
-    }
-    let all: Vec<&CheckSpec> = scene.scenario.checks.iter().map(|check| &check.value).collect();
-    exclusions::validate(scene, &checks, &all);
-    let shows_loss = scene.scenario.checks.iter().any(|check| is_loss(&check.value));
-    if scene.scenario.hazard && !shows_loss {
+    validate_list(validator, &route, &checks);
+    if validator.checks().any(expects_loss) {
+        require_hazard(validator, &route);
+    } else if validator.scenario.hazard {
         let message = "`hazard: true` requires a check for the expected loss";
-        scene.report_with_help(
-            Rule::HazardMismatch,
-            &scene.at("hazard"),
-            message,
-            "add an `unretained` or `lost` check".to_owned(),
-        );
-    }
-    if shows_loss && !scene.scenario.hazard {
-        let message = "a check expects data loss, but `hazard` is not set";
-        scene.report_with_help(
-            Rule::HazardMismatch,
-            &checks,
-            message,
-            "add `hazard: true`".to_owned(),
-        );
+        let help = "add an `unretained` or `lost` check";
+        let route = validator.route_to("hazard");
+        validator.report_with_help(Rule::HazardMismatch, &route, message, help);
     }
 }
 
-/// Whether a check expects that something is gone.
-pub(super) fn is_loss(check: &CheckSpec) -> bool {
+pub(super) fn expects_loss(check: &CheckSpec) -> bool {
     matches!(check, CheckSpec::Unretained(_) | CheckSpec::Lost(_))
 }
 
-/// A check of the scenario, or one that a control puts in its place.
-pub(super) fn one(scene: &mut Scene, route: &Route, check: &CheckSpec) {
-    if let Some(set) = check_events(check) {
-        event_set(scene, &route.key("of"), set);
+pub(super) fn require_hazard(validator: &mut Validator, route: &Route) {
+    if !validator.scenario.hazard {
+        let message = "a check expects data loss, but `hazard` is not set";
+        validator.report_with_help(Rule::HazardMismatch, route, message, "add `hazard: true`");
     }
-    if let Some(why) = lacking(scene, check) {
-        scene.report(Rule::NothingToExamine, route, format!("nothing to examine: {why}"));
+}
+
+/// Validates the scenario's checks, or the ones that a negative control substitutes.
+pub(super) fn validate_list(validator: &mut Validator, route: &Route, checks: &[&CheckSpec]) {
+    for (index, check) in checks.iter().enumerate() {
+        validate_check(validator, &route.item(index).key(check.name()), check);
+    }
+    exclusions::validate(validator, route, checks);
+}
+
+pub(super) fn validate_check(validator: &mut Validator, route: &Route, check: &CheckSpec) {
+    if let Some(set) = check_events(check) {
+        validate_event_set(validator, &route.key("of"), set);
+    }
+    if let Some(reason) = why_nothing_to_examine(validator, check) {
+        validator.report(Rule::NothingToExamine, route, format!("nothing to examine: {reason}"));
     }
     match check {
-        CheckSpec::State(spec) => super::program::state(scene, route, spec),
-        CheckSpec::NotAdvanced(spec) => during(scene, &route.key("during"), &spec.during),
+        CheckSpec::State(spec) => program::validate_state_check(validator, route, spec),
+        CheckSpec::NotAdvanced(spec) => validate_during(validator, route, &spec.during),
+        CheckSpec::Survives(spec) => validate_during(validator, route, &spec.during),
         CheckSpec::Progress(spec) => {
-            during(scene, &route.key("during"), &spec.during);
+            validate_during(validator, route, &spec.during);
             if let Some(worker) = &spec.worker {
-                scene.known_worker(&route.key("worker"), worker);
+                validator.require_worker(&route.key("worker"), worker);
             }
         }
         CheckSpec::GivesUp(spec) => {
-            scene.known_worker(&route.key("worker"), &spec.worker);
+            validator.require_worker(&route.key("worker"), &spec.worker);
         }
-        CheckSpec::Survives(spec) => during(scene, &route.key("during"), &spec.during),
-        CheckSpec::WithinLimit(_) => within_limit(scene, route),
-        CheckSpec::Messages(spec) => bound(scene, &route.key("count"), spec.count),
-        CheckSpec::Charges(spec) => bound(scene, &route.key("count"), spec.count),
+        CheckSpec::WithinLimit(_) => validate_within_limit(validator, route),
+        CheckSpec::Messages(spec) => validate_bound(validator, &route.key("count"), spec.count),
+        CheckSpec::Charges(spec) => validate_bound(validator, &route.key("count"), spec.count),
+        CheckSpec::Acknowledged(spec) => validate_bound(validator, &route.key("count"), spec.count),
+        CheckSpec::Deliveries(spec) => validate_bound(validator, &route.key("count"), spec.count),
         CheckSpec::Confirmed(spec) => {
-            bound(scene, &route.key("count"), spec.count);
+            validate_bound(validator, &route.key("count"), spec.count);
             if let Some(unknown) = spec.unknown {
-                bound(scene, &route.key("unknown"), unknown);
+                validate_bound(validator, &route.key("unknown"), unknown);
             }
         }
         CheckSpec::OutboxStatus(OutboxStatusSpec { failures: Some(failures), .. }) => {
-            bound(scene, &route.key("failures"), *failures);
+            validate_bound(validator, &route.key("failures"), *failures);
         }
         CheckSpec::Effects(spec) => {
-            bound(scene, &route.key("count"), spec.count);
+            validate_bound(validator, &route.key("count"), spec.count);
             if let Some(phase) = &spec.after {
-                faults::phase(scene, &route.key("after"), phase);
+                validator.require_phase(&route.key("after"), phase);
             }
         }
-        CheckSpec::Acknowledged(spec) => bound(scene, &route.key("count"), spec.count),
-        CheckSpec::Deliveries(spec) => bound(scene, &route.key("count"), spec.count),
-        CheckSpec::RedeliveryCounts(spec) => redelivery_counts(scene, route, spec),
-        CheckSpec::Gaps(spec) => gaps(scene, route, spec),
-        CheckSpec::DeadLetters(spec) => {
-            bound(scene, &route.key("copies"), spec.copies);
-            carries(scene, &route.key("carries"), spec);
-        }
+        CheckSpec::RedeliveryCounts(spec) => validate_redelivery_counts(validator, route, spec),
+        CheckSpec::Gaps(spec) => validate_gaps(validator, route, spec),
+        CheckSpec::DeadLetters(spec) => validate_dead_letters(validator, route, spec),
         _ => {}
     }
 }
 
-/// The set has to have members in this story.
-pub(super) fn event_set(scene: &mut Scene, route: &Route, set: EventSet) {
-    let is_struck = scene.scenario.faults.iter().any(|fault| fault.value.names_events());
-    let workload = &scene.scenario.workload;
-    let is_there = |own: Selection| own.takes_any(workload);
-    let why = match set {
-        EventSet::Struck if !is_struck => "no fault targets an event",
-        _ if workload.events == 0 || Selection::of(set).is_none_or(is_there) => return,
+/// The set must not be empty in this scenario.
+pub(super) fn validate_event_set(validator: &mut Validator, route: &Route, set: EventSet) {
+    let workload = &validator.scenario.workload;
+    let has_affected_events = validator.faults().any(FaultSpec::names_events);
+    let has_members = |selection: Selection| selection.takes_any(workload);
+    let reason = match set {
+        EventSet::Struck if !has_affected_events => "no fault targets an event",
+        _ if workload.events == 0 || Selection::of(set).is_none_or(has_members) => return,
         EventSet::Healthy => "every event is in `workload.poison`",
         EventSet::Marked => "`workload.marked` lists no events",
         EventSet::Unmarked => "every event is in `workload.marked`",
         _ => "`workload.poison` lists no events",
     };
-    let message = format!("event set `{set}` is empty: {why}");
-    let others =
-        "select other events (`of` in a check, `strikes` in a control), or add such events";
-    scene.report_with_help(Rule::NothingToExamine, route, message, others.to_owned());
+    let message = format!("event set `{set}` is empty: {reason}");
+    let help = "select other events (`of` in a check, `strikes` in a control), or add such events";
+    validator.report_with_help(Rule::NothingToExamine, route, message, help);
 }
 
-/// How far a redrive had come is known where somebody looks: when it is interrupted.
-fn nobody_interrupted(scene: &Scene) -> Option<&'static str> {
-    let mut redrivers = scene.workers().filter(|(_, spec)| spec.role == Role::Redriver);
-    if !redrivers.any(|(name, _)| scene.is_started(name)) {
-        return Some("no redriver is started");
-    }
-    let role = |name: &str| scene.worker(name).map(|spec| spec.role);
-    let mut struck = scene.scenario.faults.iter().filter_map(|fault| fault.value.awaited());
-    (!struck.any(|name| role(name) == Some(Role::Redriver)))
-        .then_some("no fault, such as `kill`, interrupts the redriver")
-}
-
-fn lacking(scene: &Scene, check: &CheckSpec) -> Option<&'static str> {
+fn why_nothing_to_examine(validator: &Validator, check: &CheckSpec) -> Option<&'static str> {
+    let topology = &validator.scenario.topology;
+    let workload = &validator.scenario.workload;
     match check {
         CheckSpec::DeadLetters(_) | CheckSpec::Unretained(_) => {
-            if scene.scenario.topology.dead_letter.is_none() {
+            if topology.dead_letter.is_none() {
                 return Some("the topology has no DLQ topic");
             }
-            let writes = scene.consumers().any(|(_, spec)| spec.dead_letter.is_some());
-            (!writes).then_some("no consumer publishes to the DLQ")
+            let has_publisher = validator.consumers().any(|(_, spec)| spec.dead_letter.is_some());
+            (!has_publisher).then_some("no consumer publishes to the DLQ")
         }
         CheckSpec::Messages(spec) if spec.topic == TopicRole::DeadLetter => {
-            let absent = scene.scenario.topology.dead_letter.is_none();
-            absent.then_some("the topology has no DLQ topic")
+            topology.dead_letter.is_none().then_some("the topology has no DLQ topic")
         }
         CheckSpec::Messages(spec) if spec.topic == TopicRole::Retry => {
-            (!scene.puts_off()).then_some("no handler sends events to the retry topic")
+            (!validator.uses_retry_topic()).then_some("no handler sends events to the retry topic")
         }
         CheckSpec::NotRedelivered(spec) if spec.since == Since::Visible => {
-            let mut faults = scene.scenario.faults.iter().map(|fault| &fault.value);
-            let looks = |fault: &FaultSpec| !matches!(fault, FaultSpec::Admin(_));
-            (!faults.any(looks)).then_some("no fault triggers a broker snapshot during the run")
+            let is_admin_only = validator.faults().all(|f| matches!(f, FaultSpec::Admin(_)));
+            is_admin_only.then_some("no fault triggers a broker snapshot during the run")
         }
         CheckSpec::Numbers(spec) if spec.bounds().is_empty() => Some("no metric is specified"),
         CheckSpec::Balance(_) => {
-            let amounts = &scene.scenario.workload.amounts;
-            (!amounts.iter().any(|amount| *amount < 0))
-                .then_some("`workload.amounts` has no negative amount")
+            let has_negative = workload.amounts.iter().any(|amount| *amount < 0);
+            (!has_negative).then_some("`workload.amounts` has no negative amount")
         }
-        CheckSpec::Recovery(_) if scene.scenario.faults.is_empty() => Some("there is no fault"),
+        CheckSpec::Recovery(_) if validator.scenario.faults.is_empty() => Some("there is no fault"),
         CheckSpec::Order(_) => {
-            let workload = &scene.scenario.workload;
             (workload.keys >= workload.events).then_some("each key has only one event")
         }
         CheckSpec::Announced(_) | CheckSpec::OutboxStatus(_) => {
-            (applications(scene.workers()).next().is_none()).then_some("no application is defined")
+            let has_application = applications(validator.workers()).next().is_some();
+            (!has_application).then_some("no application is defined")
         }
         CheckSpec::Charges(_) => {
-            let absent = scene.scenario.topology.provider.is_none();
-            absent.then_some("the topology has no provider")
+            topology.provider.is_none().then_some("the topology has no provider")
         }
         CheckSpec::Issued(spec) => {
-            let Workload { events, keys, .. } = scene.scenario.workload;
-            let asked = u64::from(events.div_ceil(keys.max(1)));
-            (spec.stock >= asked).then_some("no key has more requests than its `stock`")
+            let requests_per_key = u64::from(workload.events.div_ceil(workload.keys.max(1)));
+            (spec.stock >= requests_per_key).then_some("no key has more requests than its `stock`")
         }
-        CheckSpec::RedriveKnown(_) => nobody_interrupted(scene),
+        CheckSpec::RedriveKnown(_) => why_no_redrive_is_interrupted(validator),
         CheckSpec::Overlap(_) => {
-            let destinations = scene.scenario.topology.destinations.keys();
-            let most = destinations.map(|name| scene.processes_of(Some(name))).max();
-            (most.unwrap_or_default() < 2)
-                .then_some("no consumer group or subscription has two or more consumers")
+            let mut groups = topology.destinations.keys();
+            let can_overlap = groups.any(|name| validator.consumer_processes(Some(name)) >= 2);
+            (!can_overlap).then_some("no consumer group or subscription has two or more consumers")
         }
         CheckSpec::TakesOver(_) => {
-            let mut faults = scene.scenario.faults.iter();
-            (!faults.any(|fault| matches!(fault.value, FaultSpec::Swap(_))))
-                .then_some("the scenario has no `swap` fault")
+            let has_swap = validator.faults().any(|fault| matches!(fault, FaultSpec::Swap(_)));
+            (!has_swap).then_some("the scenario has no `swap` fault")
         }
         CheckSpec::Drained(_) => {
-            let last = scene.scenario.phases.last().map(|phase| &phase.value.until);
-            (!matches!(last, Some(Until::Drained | Until::Redriven)))
-                .then_some("the last phase does not wait for `drained` or `redriven`")
+            let last_condition = validator.scenario.phases.last().map(|phase| &phase.value.until);
+            let drains = matches!(last_condition, Some(Until::Drained | Until::Redriven));
+            (!drains).then_some("the last phase does not wait for `drained` or `redriven`")
         }
         _ => None,
     }
 }
 
-fn during(scene: &mut Scene, route: &Route, id: &str) {
-    let faults = || scene.scenario.faults.iter().map(|fault| &fault.value);
-    match faults().find(|fault| fault.id() == id) {
-        None => {
-            let help = suggest(id, faults().map(FaultSpec::id));
-            scene.report_with_help(
-                Rule::UnknownFault,
-                route,
-                format!("unknown fault `{id}`"),
-                help,
-            );
-        }
-        Some(
-            FaultSpec::Kill(_)
-            | FaultSpec::Terminate(_)
-            | FaultSpec::Admin(_)
-            | FaultSpec::Frame(_),
-        ) => {
-            scene.report(
-                Rule::NothingToExamine,
-                route,
-                format!("fault `{id}` is instantaneous, so nothing can happen during it"),
-            );
-        }
-        Some(FaultSpec::Chaos(_)) => {
-            let message = format!("`{id}` is a schedule of faults: `during` requires a single one");
-            scene.report(Rule::NothingToExamine, route, message);
-        }
-        Some(_) => {}
+/// The runner observes a redrive's progress only when a fault interrupts it.
+fn why_no_redrive_is_interrupted(validator: &Validator) -> Option<&'static str> {
+    let mut redrivers = validator.workers().filter(|(_, spec)| spec.role == Role::Redriver);
+    if !redrivers.any(|(name, _)| validator.is_started(name)) {
+        return Some("no redriver is started");
     }
+    let mut targets = validator.faults().filter_map(FaultSpec::awaited);
+    let is_interrupted = targets.any(|name| validator.role_of(name) == Some(Role::Redriver));
+    (!is_interrupted).then_some("no fault, such as `kill`, interrupts the redriver")
 }
 
-fn within_limit(scene: &mut Scene, route: &Route) {
-    for broker in scene.brokers() {
-        let option = ack_timeout_option(*broker);
-        if !scene.consumers().any(|(_, spec)| scene.has_ack_timeout(spec, *broker)) {
+/// A check's `during` has to name a single fault that has a duration.
+fn validate_during(validator: &mut Validator, check_route: &Route, id: &str) {
+    let route = check_route.key("during");
+    let Some(fault) = validator.require_fault(&route, id) else { return };
+    let message = match fault {
+        FaultSpec::Kill(_)
+        | FaultSpec::Terminate(_)
+        | FaultSpec::Admin(_)
+        | FaultSpec::Frame(_) => {
+            format!("fault `{id}` is instantaneous, so nothing can happen during it")
+        }
+        FaultSpec::Chaos(_) => {
+            format!("`{id}` is a schedule of faults: `during` requires a single one")
+        }
+        _ => return,
+    };
+    validator.report(Rule::NothingToExamine, &route, message);
+}
+
+fn validate_within_limit(validator: &mut Validator, route: &Route) {
+    for broker in validator.brokers() {
+        if !validator.consumers().any(|(_, spec)| validator.has_ack_timeout(spec, *broker)) {
+            let option = ack_timeout_option(*broker);
             let message = format!("no consumer has an ack timeout on {broker}");
             let help = format!("set `{option}` in a consumer's {broker} options");
-            scene.report_with_help(Rule::NoAckTimeout, route, message, help);
+            validator.report_with_help(Rule::NoAckTimeout, route, message, help);
         }
     }
 }
 
-/// A number that nothing can be below, or above, decides nothing.
-fn bound(scene: &mut Scene, route: &Route, bound: Bound) {
-    let most = scene.scenario.limits.deliveries;
+/// Rejects a bound that no count can violate.
+fn validate_bound(validator: &mut Validator, route: &Route, bound: Bound) {
+    let limit = validator.scenario.limits.deliveries;
     match bound {
         Bound::AtLeast(0) => {
-            scene.report(Rule::VacuousCheck, route, "`at_least: 0` always passes");
+            validator.report(Rule::VacuousCheck, route, "`at_least: 0` always passes");
         }
-        Bound::AtMost(number) if number >= most => {
-            let message = format!("`at_most: {number}` always passes");
+        Bound::AtMost(count) if count >= limit => {
+            let message = format!("`at_most: {count}` always passes");
             let help =
-                format!("use a value below `limits.deliveries` ({most}), which ends the run");
-            scene.report_with_help(Rule::VacuousCheck, route, message, help);
+                format!("use a value below `limits.deliveries` ({limit}), which ends the run");
+            validator.report_with_help(Rule::VacuousCheck, route, message, help);
         }
         _ => {}
     }
 }
 
-fn redelivery_counts(scene: &mut Scene, route: &Route, spec: &RedeliveryCountsSpec) {
+fn validate_redelivery_counts(
+    validator: &mut Validator,
+    route: &Route,
+    spec: &RedeliveryCountsSpec,
+) {
     if spec.sequence.is_none() && spec.resets.is_none() {
-        let help = "add `sequence`, `resets` or both".to_owned();
-        scene.report_with_help(
-            Rule::VacuousCheck,
-            route,
-            "the check sets no expectation for redelivery counts",
-            help,
-        );
+        let message = "the check sets no expectation for redelivery counts";
+        let help = "add `sequence`, `resets` or both";
+        validator.report_with_help(Rule::VacuousCheck, route, message, help);
     }
     if spec.sequence.as_ref().is_some_and(Vec::is_empty) {
         let message = "`sequence` is empty, but every delivery has a redelivery count";
-        scene.report(Rule::VacuousCheck, &route.key("sequence"), message);
+        validator.report(Rule::VacuousCheck, &route.key("sequence"), message);
     }
     if let Some(resets) = spec.resets {
-        bound(scene, &route.key("resets"), resets);
+        validate_bound(validator, &route.key("resets"), resets);
     }
-    let needs = &scene.scenario.needs;
-    // A share group counts by itself.
-    let topology = &scene.scenario.topology;
-    if scene.consumers().all(|(_, spec)| topology.is_shared_out(spec)) {
-        return;
-    }
-    if !needs.iter().any(|capability| capability.value == "redelivery_count") {
+    // In a share group, the broker counts the deliveries.
+    let topology = &validator.scenario.topology;
+    let broker_counts = validator.consumers().all(|(_, worker)| topology.is_shared_out(worker));
+    if !broker_counts && !validator.declares_need("redelivery_count") {
         let message = "this check requires a client that exposes the redelivery count";
-        let help = "add `redelivery_count` to `needs`".to_owned();
-        scene.report_with_help(Rule::UndeclaredNeed, route, message, help);
+        let help = "add `redelivery_count` to `needs`";
+        validator.report_with_help(Rule::UndeclaredNeed, route, message, help);
     }
 }
 
-fn gaps(scene: &mut Scene, route: &Route, spec: &GapsSpec) {
+fn validate_gaps(validator: &mut Validator, route: &Route, spec: &GapsSpec) {
     if spec.at_least_ms.is_none() && spec.at_most_ms.is_none() {
-        let help = "add `at_least_ms`, `at_most_ms` or both".to_owned();
-        scene.report_with_help(Rule::VacuousCheck, route, "the check sets no bounds", help);
+        let help = "add `at_least_ms`, `at_most_ms` or both";
+        validator.report_with_help(Rule::VacuousCheck, route, "the check sets no bounds", help);
     }
-    let why = "use a smaller gap: a scenario is limited to one hour";
-    let allowed = bounds::Bound { of: "gap in ms", least: 1, most: 3_600_000, why };
+    let help = "use a smaller gap: a scenario is limited to one hour";
+    let bounds = Bounds { label: "gap in ms", min: 1, max: 3_600_000, help };
     for (key, ms) in [("at_least_ms", spec.at_least_ms), ("at_most_ms", spec.at_most_ms)] {
         if let Some(ms) = ms {
-            keep(scene, &route.key(key), ms, &allowed);
+            bounds.enforce(validator, &route.key(key), ms);
         }
     }
-    if let (Some(least), Some(most)) = (spec.at_least_ms, spec.at_most_ms)
-        && most < least
+    if let (Some(min), Some(max)) = (spec.at_least_ms, spec.at_most_ms)
+        && max < min
     {
-        let message = format!("`at_most_ms` ({most}) is less than `at_least_ms` ({least})");
-        scene.report(Rule::OutOfBounds, &route.key("at_most_ms"), message);
+        let message = format!("`at_most_ms` ({max}) is less than `at_least_ms` ({min})");
+        validator.report(Rule::OutOfBounds, &route.key("at_most_ms"), message);
     }
 }
 
-fn carries(scene: &mut Scene, route: &Route, spec: &DeadLettersSpec) {
-    let none = spec.copies.admits(0) && !spec.copies.admits(1);
-    if none && !spec.carries.is_empty() {
-        scene.report(Rule::VacuousCheck, route, "`carries` is set, but no DLQ message is expected");
+fn validate_dead_letters(validator: &mut Validator, route: &Route, spec: &DeadLettersSpec) {
+    validate_bound(validator, &route.key("copies"), spec.copies);
+    let route = route.key("carries");
+    let expects_none = spec.copies.admits(0) && !spec.copies.admits(1);
+    if expects_none && !spec.carries.is_empty() {
+        let message = "`carries` is set, but no DLQ message is expected";
+        validator.report(Rule::VacuousCheck, &route, message);
     }
     if spec.carries.keys().any(String::is_empty) {
-        scene.report(Rule::EmptyText, route, "empty property name");
+        validator.report(Rule::EmptyText, &route, "empty property name");
     }
 }

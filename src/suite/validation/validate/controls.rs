@@ -1,286 +1,275 @@
-//! Controls of a scenario: each has to change something, and a check has to be there to catch it.
-//! A scene comes in; its problems go into it.
-//! It must never let a scenario through that no deliberate defect puts to the test.
+//! Validates a scenario's negative controls. Every broker needs one, and each has to change
+//! something and name a check that catches the change.
 
 use std::collections::BTreeSet;
 
-use super::options::{self, Given};
-use super::{bounds, checks, exclusions, faults, handler, outbox, program, stalls, workers};
+use super::options::{self, WorkerOptions};
+use super::{bounds, checks, faults, handler, outbox, program, stalls, workers};
 use crate::checks::{CHECKS, CheckSpec};
-use crate::spec::FaultSpec;
 use crate::spec::frame::FrameSpec;
-use crate::suite::change::{Change, ControlSpec, Defect, FaultChange};
+use crate::spec::{EventRef, FaultSpec};
+use crate::suite::change::{Change, ControlSpec, Defect, FaultChange, WorkerChange};
 use crate::suite::control::Story;
 use crate::suite::model::WorkerSpec;
 use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
 use crate::suite::source::Route;
 
-pub(super) fn validate(scene: &mut Scene) {
-    let controls = scene.at("controls");
+pub(super) fn validate(validator: &mut Validator) {
+    let controls = &validator.scenario.controls;
+    let list_route = validator.route_to("controls");
     let mut ids = BTreeSet::new();
-    for (index, control) in scene.scenario.controls.iter().enumerate() {
-        let (control, route) = (&control.value, controls.item(index));
-        scene.is_named(&route.key("id"), &control.id);
+    for (index, control) in controls.iter().map(|control| &control.value).enumerate() {
+        let route = list_route.item(index);
+        validator.validate_name(&route.key("id"), &control.id);
         if !ids.insert(control.id.as_str()) {
-            scene.report(
-                Rule::DuplicateName,
-                &route.key("id"),
-                format!("duplicate negative control `{}`", control.id),
-            );
+            let message = format!("duplicate negative control `{}`", control.id);
+            validator.report(Rule::DuplicateName, &route.key("id"), message);
         }
-        one(scene, &route, control);
+        validate_control(validator, &route, control);
     }
-    for broker in scene.brokers() {
-        if !scene.scenario.controls.iter().any(|control| control.value.concerns(*broker)) {
+    for broker in validator.brokers() {
+        if !controls.iter().any(|control| control.value.concerns(*broker)) {
             let message = format!("no negative control for {broker}: a pass would prove nothing");
-            let help = "add a deliberate defect under `controls` that one of the checks must catch";
-            scene.report_with_help(Rule::NoControl, &controls, message, help.to_owned());
+            validator.report(Rule::NoControl, &list_route, message);
         }
     }
 }
 
-fn one(scene: &mut Scene, route: &Route, control: &ControlSpec) {
+fn validate_control(validator: &mut Validator, route: &Route, control: &ControlSpec) {
     for (index, broker) in control.brokers.iter().enumerate() {
-        if !scene.brokers().contains(broker) {
+        if !validator.runs_on(*broker) {
             let message = format!("the scenario does not run on {broker}");
-            scene.report(Rule::OtherBroker, &route.key("brokers").item(index), message);
+            validator.report(Rule::OtherBroker, &route.key("brokers").item(index), message);
         }
     }
-    // The events of a lie are struck in the control, if not in the scenario.
-    if let Some(event) = control.change.withhold_event {
-        let route = route.key("change").key("withhold_event");
-        faults::event(scene, &route, crate::spec::EventRef::Ordinal(event));
+    let change_route = route.key("change");
+    if let Some(ordinal) = control.change.withhold_event {
+        let route = change_route.key("withhold_event");
+        faults::validate_event(validator, &route, EventRef::Ordinal(ordinal));
         if control.caught_by != "state" {
-            scene.report(
-                Rule::ChangeDoesNotFit,
-                &route,
-                "`withhold_event` requires `caught_by: state`",
-            );
+            let message = "`withhold_event` requires `caught_by: state`";
+            validator.report(Rule::ChangeDoesNotFit, &route, message);
         }
     } else if control.change.lies.is_empty() {
-        checks::event_set(scene, &route.key("strikes"), control.strikes);
+        // With `lies`, the control has affected events even if the scenario has none.
+        checks::validate_event_set(validator, &route.key("strikes"), control.strikes);
     }
-    let change = route.key("change");
-    let before_references = scene.problems.len();
-    changed_workers(scene, &change.key("workers"), &control.change);
-    changed_faults(scene, &change.key("faults"), &control.change);
-    lies(scene, &change.key("lies"), control);
-    changed_topology(scene, &change, &control.change);
-    for (index, check) in control.change.checks.iter().enumerate() {
-        let route = change.key("checks").item(index).key(check.name());
-        checks::one(scene, &route, check);
-    }
-    let all: Vec<&CheckSpec> = control.change.checks.iter().collect();
-    exclusions::validate(scene, &change.key("checks"), &all);
-    let before = Story::of(scene.scenario);
-    let after = before.clone().with(&control.change);
-    // A change that names nothing that exists is reported as such already.
-    if before == after && scene.problems.len() == before_references {
+    let earlier_problems = validator.problems.len();
+    validate_change(validator, &change_route, control);
+    let is_valid_change = validator.problems.len() == earlier_problems;
+    let original = Story::of(validator.scenario);
+    let changed = original.clone().with(&control.change);
+    // A change with an unknown target also changes nothing, but has just been reported.
+    if is_valid_change && original == changed {
         let message = format!("negative control `{}` changes nothing", control.id);
-        scene.report_with_help(
-            Rule::ControlChangesNothing,
-            &change,
-            message,
-            "add a defect under `change` that the scenario does not already have".to_owned(),
-        );
+        validator.report(Rule::ControlChangesNothing, &change_route, message);
     }
-    let expects_only = before.workers == after.workers
-        && control.change.withhold_event.is_none()
-        && before.faults == after.faults
-        && before.topology == after.topology;
-    let is_expectation = control.defect == Defect::WrongExpectation;
-    if before != after && expects_only != is_expectation {
-        let message = match control.defect {
-            Defect::WrongExpectation => "`wrong_expectation` may change only checks",
-            _ => "a change to checks alone requires `defect: wrong_expectation`",
-        };
-        scene.report(Rule::ControlKind, &route.key("defect"), message);
-    } else if control.change.lies.is_empty() == (control.defect == Defect::WrongServer) {
-        let message = "`defect: wrong_server` and `lies` must be used together";
-        scene.report(Rule::ControlKind, &route.key("defect"), message);
+    if let Some(message) = defect_mismatch(control, &original, &changed) {
+        validator.report(Rule::ControlKind, &route.key("defect"), message);
     }
-    caught_by(scene, &route.key("caught_by"), control, &before, &after);
+    let route = route.key("caught_by");
+    validate_caught_by(validator, &route, &control.caught_by, [&original.checks, &changed.checks]);
 }
 
-fn caught_by(
-    scene: &mut Scene,
-    route: &Route,
+/// Why the control's `defect` does not describe its `change`.
+fn defect_mismatch(
     control: &ControlSpec,
-    before: &Story,
-    after: &Story,
+    original: &Story,
+    changed: &Story,
+) -> Option<&'static str> {
+    let changes_only_checks = original.workers == changed.workers
+        && control.change.withhold_event.is_none()
+        && original.faults == changed.faults
+        && original.topology == changed.topology;
+    let is_wrong_expectation = control.defect == Defect::WrongExpectation;
+    if original != changed {
+        if is_wrong_expectation && !changes_only_checks {
+            return Some("`wrong_expectation` may change only checks");
+        }
+        if changes_only_checks && !is_wrong_expectation {
+            return Some("a change to checks alone requires `defect: wrong_expectation`");
+        }
+    }
+    let has_lies = !control.change.lies.is_empty();
+    let is_wrong_server = control.defect == Defect::WrongServer;
+    (has_lies != is_wrong_server)
+        .then_some("`defect: wrong_server` and `lies` must be used together")
+}
+
+/// The check has to be in both `check_lists`, the scenario's and the control's: a check that only
+/// the control runs proves nothing about the scenario.
+fn validate_caught_by(
+    validator: &mut Validator,
+    route: &Route,
+    name: &str,
+    check_lists: [&[CheckSpec]; 2],
 ) {
-    let name = control.caught_by.as_str();
     if !CHECKS.contains(&name) {
+        let message = format!("unknown check `{name}`");
         let help = suggest(name, CHECKS.iter().copied());
-        return scene.report_with_help(
-            Rule::UnknownCheck,
-            route,
-            format!("unknown check `{name}`"),
-            help,
-        );
+        return validator.report_with_suggestion(Rule::UnknownCheck, route, message, help);
     }
-    let runs_it = |checks: &[CheckSpec]| checks.iter().any(|check| check.name() == name);
-    // A check that only the control has says nothing about those of the scenario.
-    let (own, changed) = (&before.checks, &after.checks);
-    let is_missing = !runs_it(own) || !runs_it(changed);
-    if !own.is_empty() && !changed.is_empty() && is_missing {
-        let missing_in = if runs_it(own) { changed } else { own };
-        let runs: Vec<&str> = missing_in.iter().map(CheckSpec::name).collect();
-        let message = format!("this scenario does not run the check `{name}`");
-        scene.report_with_help(
-            Rule::CheckNotRun,
-            route,
-            message,
-            format!("use one of its checks: {}", runs.join(", ")),
-        );
+    // A scenario without checks is reported separately.
+    if check_lists.iter().any(|list| list.is_empty()) {
+        return;
     }
-}
-
-fn changed_workers(scene: &mut Scene, route: &Route, change: &Change) {
-    for (name, changed) in &change.workers {
-        let Some(spec) = scene.known_worker(&route.name(name), name) else { continue };
-        if changed.pattern.is_some() {
-            let route = route.key(name).key("pattern");
-            workers::pattern(scene, &route, spec.role, changed.pattern.as_deref());
-        }
-        if let Some(own) = &changed.program {
-            let told = WorkerSpec { pattern: changed.pattern.clone(), ..spec.clone() };
-            program::validate(scene, &route.key(name), &told, own);
-        }
-        if let Some(named) = &changed.outbox {
-            outbox::of_application(scene, &route.key(name).key("outbox"), named);
-        }
-        if let Some(rules) = &changed.handler {
-            let route = route.key(name);
-            handler::rules(scene, &route, spec, rules);
-        }
-        let (by_broker, by_library) = (&changed.options, &changed.client_options);
-        let given = Given { role: spec.role, by_broker, by_library };
-        options::validate(scene, &route.key(name), &given);
-        if let Some(count) = changed.count {
-            workers::count(scene, &route.key(name).key("count"), count);
-        }
-        for (key, is_changed) in [
-            ("dead_letter_mode", changed.dead_letter_mode.is_some()),
-            ("max_deliveries", changed.max_deliveries.is_some()),
-            ("on_dead_letter_failure", changed.on_dead_letter_failure.is_some()),
-        ] {
-            if is_changed && spec.dead_letter.is_none() {
-                let message = format!("worker `{name}` has no `dead_letter` policy");
-                scene.report(Rule::ChangeDoesNotFit, &route.key(name).key(key), message);
-            }
+    for list in check_lists {
+        let names: Vec<&str> = list.iter().map(CheckSpec::name).collect();
+        if !names.contains(&name) {
+            let message = format!("this scenario does not run the check `{name}`");
+            let help = format!("use one of its checks: {}", names.join(", "));
+            return validator.report_with_help(Rule::CheckNotRun, route, message, help);
         }
     }
 }
 
-fn changed_topology(scene: &mut Scene, route: &Route, change: &Change) {
-    bounds::settings(scene, &route.key("settings"), &change.settings);
-    let route = route.key("subscriptions");
-    for name in change.subscriptions.keys() {
-        scene.is_destination(&route.name(name), name);
+fn validate_change(validator: &mut Validator, route: &Route, control: &ControlSpec) {
+    let change = &control.change;
+    for (name, worker_change) in &change.workers {
+        validate_worker_change(validator, &route.key("workers"), name, worker_change);
     }
+    for (id, fault_change) in &change.faults {
+        let route = route.key("faults");
+        let Some(fault) = validator.require_fault(&route.name(id), id) else { continue };
+        validate_trigger_change(validator, &route.key(id), fault, fault_change);
+        validate_proxy_fault_change(validator, &route.key(id), fault, fault_change);
+    }
+    validate_lies(validator, &route.key("lies"), control);
+    validate_topology_change(validator, route, change);
+    let new_checks: Vec<&CheckSpec> = change.checks.iter().collect();
+    checks::validate_list(validator, &route.key("checks"), &new_checks);
 }
 
-/// Frames that a control strikes are faults as any other, under ids of their own.
-fn lies(scene: &mut Scene, route: &Route, control: &ControlSpec) {
-    let lies = &control.change.lies;
-    let brokers = match control.brokers.is_empty() {
-        true => scene.brokers(),
-        false => &control.brokers,
+fn validate_worker_change(
+    validator: &mut Validator,
+    workers_route: &Route,
+    name: &str,
+    change: &WorkerChange,
+) {
+    let Some(spec) = validator.require_worker(&workers_route.name(name), name) else { return };
+    let route = workers_route.key(name);
+    if let Some(pattern) = change.pattern.as_deref() {
+        workers::validate_pattern(validator, &route.key("pattern"), spec.role, Some(pattern));
+    }
+    if let Some(new_program) = &change.program {
+        let changed = WorkerSpec { pattern: change.pattern.clone(), ..spec.clone() };
+        program::validate(validator, &route, &changed, new_program);
+    }
+    if let Some(application) = &change.outbox {
+        outbox::require_application(validator, &route.key("outbox"), application);
+    }
+    if let Some(rules) = &change.handler {
+        handler::validate(validator, &route.key("handler"), spec, rules);
+    }
+    let new_options = WorkerOptions {
+        role: spec.role,
+        by_broker: &change.options,
+        by_library: &change.client_options,
     };
-    for (index, lie) in lies.iter().enumerate() {
-        let route = route.item(index);
-        scene.is_named(&route.key("id"), &lie.id);
-        let own = scene.scenario.faults.iter().map(|fault| fault.value.id());
-        let earlier = lies[..index].iter().map(|lie| lie.id.as_str());
-        if own.chain(earlier).any(|id| id == lie.id) {
-            let message = format!("duplicate fault `{}`", lie.id);
-            scene.report(Rule::DuplicateName, &route.key("id"), message);
-        }
-        faults::frame(scene, &route, lie, brokers);
+    options::validate(validator, &route, &new_options);
+    if let Some(count) = change.count {
+        workers::PROCESS_COUNT.enforce(validator, &route.key("count"), count.into());
     }
-}
-
-fn changed_faults(scene: &mut Scene, route: &Route, change: &Change) {
-    for (id, changed) in &change.faults {
-        let faults = || scene.scenario.faults.iter().map(|fault| &fault.value);
-        let Some(fault) = faults().find(|fault| fault.id() == id) else {
-            let help = suggest(id, faults().map(|fault| fault.id()));
-            scene.report_with_help(
-                Rule::UnknownFault,
-                &route.name(id),
-                format!("unknown fault `{id}`"),
-                help,
-            );
-            continue;
-        };
-        let route = route.key(id);
-        let target = fault.trigger().and_then(|when| scene.worker(&when.worker));
-        match (changed.at, target) {
-            (Some(point), Some(spec)) => {
-                faults::passes(scene, &route.key("at"), spec.role, point);
-            }
-            (Some(_), None) if fault.trigger().is_none() => {
-                scene.report(
-                    Rule::ChangeDoesNotFit,
-                    &route.key("at"),
-                    format!("fault `{id}` has no failpoint trigger"),
-                );
-            }
-            _ => {}
-        }
-        match (changed.event, fault.trigger()) {
-            (Some(event), Some(_)) => faults::event(scene, &route.key("event"), event),
-            (Some(_), None) => {
-                scene.report(
-                    Rule::ChangeDoesNotFit,
-                    &route.key("event"),
-                    format!("fault `{id}` has no event trigger"),
-                );
-            }
-            (None, _) => {}
-        }
-        match (&changed.until, fault) {
-            (Some(end), FaultSpec::Stall(_)) => {
-                let own = fault.trigger().map(|when| when.event);
-                stalls::stall(scene, &route.key("until"), end, target, changed.event.or(own));
-            }
-            (Some(_), _) => {
-                scene.report(
-                    Rule::ChangeDoesNotFit,
-                    &route.key("until"),
-                    format!("fault `{id}` is not a stall"),
-                );
-            }
-            (None, _) => {}
-        }
-        on_links(scene, &route, fault, changed);
-    }
-}
-
-/// What only faults on links have: a cut its way and time, a frame its name and fate.
-fn on_links(scene: &mut Scene, route: &Route, fault: &FaultSpec, changed: &FaultChange) {
-    let (is_cut, is_frame) =
-        (matches!(fault, FaultSpec::Cut(_)), matches!(fault, FaultSpec::Frame(_)));
-    for (key, is_changed, fits) in [
-        ("how", changed.how.is_some(), is_cut),
-        ("lasts", changed.lasts.is_some(), is_cut),
-        ("frame", changed.frame.is_some(), is_frame),
-        ("action", changed.action.is_some(), is_frame),
+    for (key, is_changed) in [
+        ("dead_letter_mode", change.dead_letter_mode.is_some()),
+        ("max_deliveries", change.max_deliveries.is_some()),
+        ("on_dead_letter_failure", change.on_dead_letter_failure.is_some()),
     ] {
-        if is_changed && !fits {
+        if is_changed && spec.dead_letter.is_none() {
+            let message = format!("worker `{name}` has no `dead_letter` policy");
+            validator.report(Rule::ChangeDoesNotFit, &route.key(key), message);
+        }
+    }
+}
+
+/// Validates the overrides of a fault's failpoint, event and end condition.
+fn validate_trigger_change(
+    validator: &mut Validator,
+    route: &Route,
+    fault: &FaultSpec,
+    change: &FaultChange,
+) {
+    let id = fault.id();
+    let trigger = fault.trigger();
+    let target = trigger.and_then(|trigger| validator.worker(&trigger.worker));
+    if let Some(point) = change.at {
+        if let Some(target) = target {
+            faults::validate_failpoint(validator, &route.key("at"), target.role, point);
+        } else if trigger.is_none() {
+            let message = format!("fault `{id}` has no failpoint trigger");
+            validator.report(Rule::ChangeDoesNotFit, &route.key("at"), message);
+        }
+    }
+    if let Some(event) = change.event {
+        if trigger.is_some() {
+            faults::validate_event(validator, &route.key("event"), event);
+        } else {
+            let message = format!("fault `{id}` has no event trigger");
+            validator.report(Rule::ChangeDoesNotFit, &route.key("event"), message);
+        }
+    }
+    if let Some(end) = &change.until {
+        if let FaultSpec::Stall(stall) = fault {
+            let event = change.event.unwrap_or(stall.when.event);
+            stalls::validate_end(validator, &route.key("until"), end, target, event);
+        } else {
+            let message = format!("fault `{id}` is not a stall");
+            validator.report(Rule::ChangeDoesNotFit, &route.key("until"), message);
+        }
+    }
+}
+
+/// Validates the overrides that apply only to `cut` and `frame` faults.
+fn validate_proxy_fault_change(
+    validator: &mut Validator,
+    route: &Route,
+    fault: &FaultSpec,
+    change: &FaultChange,
+) {
+    let is_cut = matches!(fault, FaultSpec::Cut(_));
+    let is_frame = matches!(fault, FaultSpec::Frame(_));
+    for (key, is_changed, is_supported) in [
+        ("how", change.how.is_some(), is_cut),
+        ("lasts", change.lasts.is_some(), is_cut),
+        ("frame", change.frame.is_some(), is_frame),
+        ("action", change.action.is_some(), is_frame),
+    ] {
+        if is_changed && !is_supported {
             let message = format!("fault `{}` does not support `{key}`", fault.id());
-            scene.report(Rule::ChangeDoesNotFit, &route.key(key), message);
+            validator.report(Rule::ChangeDoesNotFit, &route.key(key), message);
         }
     }
     if let FaultSpec::Frame(spec) = fault {
-        let frame = changed.frame.clone().unwrap_or_else(|| spec.frame.clone());
-        let action = changed.action.unwrap_or(spec.action);
-        if (&frame, action) != (&spec.frame, spec.action) {
-            let spec = FrameSpec { frame, action, ..spec.clone() };
-            faults::frame(scene, route, &spec, scene.brokers());
+        let frame = change.frame.clone().unwrap_or_else(|| spec.frame.clone());
+        let action = change.action.unwrap_or(spec.action);
+        if frame != spec.frame || action != spec.action {
+            let changed = FrameSpec { frame, action, ..spec.clone() };
+            faults::validate_frame(validator, route, &changed, validator.brokers());
         }
+    }
+}
+
+/// `lies` are ordinary frame faults, so their ids must differ from those of the scenario's faults.
+fn validate_lies(validator: &mut Validator, route: &Route, control: &ControlSpec) {
+    let lies = &control.change.lies;
+    let brokers = if control.brokers.is_empty() { validator.brokers() } else { &control.brokers };
+    for (index, lie) in lies.iter().enumerate() {
+        let route = route.item(index);
+        validator.validate_name(&route.key("id"), &lie.id);
+        let repeats_lie = lies[..index].iter().any(|earlier| earlier.id == lie.id);
+        if repeats_lie || validator.fault(&lie.id).is_some() {
+            let message = format!("duplicate fault `{}`", lie.id);
+            validator.report(Rule::DuplicateName, &route.key("id"), message);
+        }
+        faults::validate_frame(validator, &route, lie, brokers);
+    }
+}
+
+fn validate_topology_change(validator: &mut Validator, route: &Route, change: &Change) {
+    bounds::validate_broker_settings(validator, &route.key("settings"), &change.settings);
+    for name in change.subscriptions.keys() {
+        validator.require_destination(&route.key("subscriptions").name(name), name);
     }
 }

@@ -1,107 +1,90 @@
-//! Expectations for some versions only: each replaces checks of its scenario, and none twice.
-//! A scene comes in; its problems go into it.
-//! It must never leave it to an order of entries which of two expectations is meant.
+//! Validates `expect_for`, which replaces a scenario's checks for some client or server versions.
 
-use super::deviations::{Spot, versions};
-use super::{checks, exclusions};
+use super::{checks, deviations, exclusions};
 use crate::checks::CheckSpec;
 use crate::suite::control::Story;
 use crate::suite::deviations::ExpectFor;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
+use crate::suite::source::Route;
 use crate::suite::versions::VersionRange;
 
-pub(super) fn validate(scene: &mut Scene) {
-    let entries = scene.at("expect_for");
-    for (index, expect) in scene.scenario.expect_for.iter().enumerate() {
-        let route = entries.item(index);
-        let spot = Spot { source: scene.source, route: route.clone() };
-        versions(&spot, expect.subject(), &expect.versions, &mut scene.problems);
-        if let Some(server) = expect.server
-            && !super::deviations::runs_on(scene.scenario, server)
+pub(super) fn validate(validator: &mut Validator) {
+    for (index, entry) in validator.scenario.expect_for.iter().enumerate() {
+        let route = validator.route_to("expect_for").item(index);
+        let location = validator.location(&route);
+        let problems = &mut validator.problems;
+        deviations::validate_versions(&location, entry.subject(), &entry.versions, problems);
+        if let Some(server) = entry.server
+            && !deviations::uses_server(validator.scenario, server)
         {
-            scene.report(
-                Rule::OtherBroker,
-                &route.key("server"),
-                format!("the scenario does not run on {server}"),
-            );
+            let message = format!("the scenario does not run on {server}");
+            validator.report(Rule::OtherBroker, &route.key("server"), message);
         }
-        for (n, check) in expect.checks.iter().enumerate() {
-            let route = route.key("checks").item(n).key(check.name());
-            checks::one(scene, &route, check);
-            if checks::is_loss(check) && !scene.scenario.hazard {
-                let message = "a check expects data loss, but `hazard` is not set";
-                scene.report_with_help(
-                    Rule::HazardMismatch,
-                    &route,
-                    message,
-                    "add `hazard: true`".to_owned(),
-                );
+        let checks_route = route.key("checks");
+        for (check_index, check) in entry.checks.iter().enumerate() {
+            let route = checks_route.item(check_index).key(check.name());
+            checks::validate_check(validator, &route, check);
+            if checks::expects_loss(check) {
+                checks::require_hazard(validator, &route);
             }
         }
-        let all: Vec<&CheckSpec> = expect.checks.iter().collect();
-        exclusions::validate(scene, &route.key("checks"), &all);
-        changes_something(scene, index, expect);
-        once(scene, index, expect);
+        let new_checks: Vec<&CheckSpec> = entry.checks.iter().collect();
+        exclusions::validate(validator, &checks_route, &new_checks);
+        validate_has_effect(validator, &checks_route, entry);
+        validate_no_overlap(validator, index, entry);
     }
 }
 
-/// The scenario is another one there, and so is each of its controls.
-fn changes_something(scene: &mut Scene, index: usize, expect: &ExpectFor) {
-    let route = scene.at("expect_for").item(index).key("checks");
-    if expect.checks.is_empty() {
-        return scene.report(Rule::ChangesNothing, &route, "`checks` is empty");
+/// The entry has to change the scenario, and each negative control still has to change the result.
+fn validate_has_effect(validator: &mut Validator, route: &Route, entry: &ExpectFor) {
+    if entry.checks.is_empty() {
+        return validator.report(Rule::ChangesNothing, route, "`checks` is empty");
     }
-    let before = Story::of(scene.scenario);
-    let after = before.clone().expecting(&expect.checks);
-    let same = |a: &Story, b: &Story| {
-        a.checks.len() == b.checks.len() && a.checks.iter().all(|check| b.checks.contains(check))
-    };
-    if same(&before, &after) {
-        return scene.report(
-            Rule::ChangesNothing,
-            &route,
-            "these checks already apply to all versions",
-        );
+    let original = Story::of(validator.scenario);
+    let replaced = original.clone().expecting(&entry.checks);
+    if have_same_checks(&original, &replaced) {
+        let message = "these checks already apply to all versions";
+        return validator.report(Rule::ChangesNothing, route, message);
     }
-    for control in &scene.scenario.controls {
-        let change = &control.value.change;
-        let here = after.clone().with(change);
-        let (rest, checks) = ((&here.workers, &here.faults, &here.topology), same(&after, &here));
-        if checks && rest == (&after.workers, &after.faults, &after.topology) {
-            let message = format!(
-                "negative control `{}` changes nothing for these versions",
-                control.value.id
-            );
+    for control in validator.scenario.controls.iter().map(|control| &control.value) {
+        let faulty = replaced.clone().with(&control.change);
+        let changes_nothing = have_same_checks(&replaced, &faulty)
+            && faulty.workers == replaced.workers
+            && faulty.faults == replaced.faults
+            && faulty.topology == replaced.topology;
+        if changes_nothing {
+            let message =
+                format!("negative control `{}` changes nothing for these versions", control.id);
             let help = "change its expectation to one that is also incorrect for these versions";
-            scene.report_with_help(Rule::ControlChangesNothing, &route, message, help.to_owned());
+            validator.report_with_help(Rule::ControlChangesNothing, route, message, help);
         }
     }
 }
 
-/// One expectation of a kind for a version.
-fn once(scene: &mut Scene, index: usize, expect: &ExpectFor) {
-    let entries = scene.at("expect_for");
-    let Ok(range) = expect.versions.parse::<VersionRange>() else { return };
-    for (earlier, other) in scene.scenario.expect_for[..index].iter().enumerate() {
-        let overlaps =
-            other.versions.parse::<VersionRange>().is_ok_and(|other| other.overlaps(&range));
-        if expect.subject().is_none() || other.subject() != expect.subject() || !overlaps {
+/// Ignores the order of the checks.
+fn have_same_checks(a: &Story, b: &Story) -> bool {
+    a.checks.len() == b.checks.len() && a.checks.iter().all(|check| b.checks.contains(check))
+}
+
+/// If two entries set the same check for one version, their order would decide which one applies.
+fn validate_no_overlap(validator: &mut Validator, index: usize, entry: &ExpectFor) {
+    let list_route = validator.route_to("expect_for");
+    let Ok(range) = entry.versions.parse::<VersionRange>() else { return };
+    for (earlier_index, earlier) in validator.scenario.expect_for[..index].iter().enumerate() {
+        let Ok(earlier_range) = earlier.versions.parse::<VersionRange>() else { continue };
+        let has_same_subject = entry.subject().is_some() && earlier.subject() == entry.subject();
+        if !has_same_subject || !earlier_range.overlaps(&range) {
             continue;
         }
-        let first = Spot { source: scene.source, route: entries.item(earlier).key("versions") };
-        for (n, check) in expect.checks.iter().enumerate() {
-            let name = check.name();
-            if other.checks.iter().any(|check| check.name() == name) {
-                let route = entries.item(index).key("checks").item(n).key(name);
+        let earlier_location = validator.location(&list_route.item(earlier_index).key("versions"));
+        for (check_index, name) in entry.checks.iter().map(CheckSpec::name).enumerate() {
+            if earlier.checks.iter().any(|check| check.name() == name) {
+                let route = list_route.item(index).key("checks").item(check_index).key(name);
                 let message = format!("`{name}` is set for overlapping version ranges");
-                let help = format!("the other range is at {}", first.place());
-                scene.report_with_help(
-                    Rule::DuplicateItem,
-                    &route,
-                    message,
-                    format!("{help}; remove the overlap"),
-                );
+                let position = earlier_location.file_and_line();
+                let help = format!("the other range is at {position}; remove the overlap");
+                validator.report_with_help(Rule::DuplicateItem, &route, message, help);
             }
         }
     }

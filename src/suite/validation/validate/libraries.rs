@@ -1,105 +1,101 @@
-//! Names of client libraries in suites, and in sets of clients.
-//! Loaded files come in; a problem for each library that no worker has comes out.
-//! It must never speak where no worker is known: a suite can be read far from any of them.
+//! Validates the client library names in suites, deviations and pins against the worker manifests.
+//! Settings under a misspelt name would otherwise be ignored silently.
 
-use super::deviations::Spot;
 use crate::suite::Loaded;
 use crate::suite::pins::ClientPath;
 use crate::suite::problem::{Problem, is_slip, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::source::Route;
+use crate::suite::validation::location::Location;
 
-/// What stands under the name of a library that there is not would be ignored in silence.
 pub(super) fn validate(loaded: &Loaded, problems: &mut Vec<Problem>) {
-    let known = &loaded.libraries;
-    if known.names().next().is_none() {
+    let libraries = &loaded.libraries;
+    // A suite can be validated on a machine that has no workers.
+    if libraries.names().next().is_none() {
         return;
     }
-    // A set is for all workers that there are, and not all of them may be here.
-    let misspelt = in_sets(loaded).into_iter().filter(|(_, own)| is_slip(own, known.names()));
-    for (spot, path) in client_paths(loaded) {
-        let Some(library) = known.get(&path.library) else { continue };
+    for (location, path) in client_paths(loaded) {
+        let Some(library) = libraries.get(&path.library) else { continue };
         for (key, version) in [("from", &path.from), ("to", &path.to)] {
             if !library.supports(version) {
                 let message = format!("no worker can be built with {} {version}", path.library);
                 let help = suggest(version, library.versions.iter().map(String::as_str));
-                let spot = Spot { source: spot.source, route: spot.route.key(key) };
-                problems.push(spot.with_help(Rule::UnknownLibrary, message, help));
+                let field = location.key(key);
+                problems.push(field.problem_with_suggestion(Rule::UnknownLibrary, message, help));
             }
         }
     }
-    for (spot, library) in named(loaded).into_iter().chain(misspelt) {
-        if known.get(library).is_none() {
-            let message = format!("no worker provides the client library `{library}`");
-            let help = suggest(library, known.names());
-            problems.push(spot.with_help(Rule::UnknownLibrary, message, help));
+    // A pins file can also cover workers that are not installed, so only likely typos count there.
+    let mut likely_typos = references_in_pins(loaded);
+    likely_typos.retain(|(_, name)| is_slip(name, libraries.names()));
+    for (location, name) in references_in_suites(loaded).into_iter().chain(likely_typos) {
+        if libraries.get(name).is_none() {
+            let message = format!("no worker provides the client library `{name}`");
+            let help = suggest(name, libraries.names());
+            problems.push(location.problem_with_suggestion(Rule::UnknownLibrary, message, help));
         }
     }
 }
 
-/// Those that a set of clients has, or a way between two versions.
-fn in_sets(loaded: &Loaded) -> Vec<(Spot<'_>, &str)> {
-    let sets = loaded.pins.iter().flat_map(|read| read.file.clients.iter().map(move |s| (read, s)));
-    let libraries = sets.flat_map(|(read, (set, versions))| {
-        versions.keys().map(move |library| {
-            let route = Route::default().key("clients").key(set).name(library);
-            (Spot { source: &read.source, route }, library.as_str())
-        })
-    });
-    let paths = client_paths(loaded);
-    let paths = paths.map(|(Spot { source, route }, path)| {
-        (Spot { source, route: route.key("library") }, path.library.as_str())
-    });
-    libraries.chain(paths).collect()
+/// The client upgrade paths of all pins files.
+fn client_paths(loaded: &Loaded) -> Vec<(Location<'_>, &ClientPath)> {
+    let mut paths = Vec::new();
+    for pins in &loaded.pins {
+        let list = Location::root(&pins.source).key("client_paths");
+        for (index, path) in pins.file.client_paths.iter().enumerate() {
+            paths.push((list.item(index), &path.value));
+        }
+    }
+    paths
 }
 
-/// The ways on which clients are exchanged.
-fn client_paths(loaded: &Loaded) -> impl Iterator<Item = (Spot<'_>, &ClientPath)> {
-    loaded.pins.iter().flat_map(|read| {
-        let paths = read.file.client_paths.iter().enumerate();
-        paths.map(|(index, path)| {
-            let route = Route::default().key("client_paths").item(index);
-            (Spot { source: &read.source, route }, &path.value)
-        })
-    })
+/// The library names in client version sets and upgrade paths.
+fn references_in_pins(loaded: &Loaded) -> Vec<(Location<'_>, &str)> {
+    let mut references = Vec::new();
+    for pins in &loaded.pins {
+        for (set_name, versions) in &pins.file.clients {
+            let set = Location::root(&pins.source).key("clients").key(set_name);
+            references.extend(versions.keys().map(|name| (set.name(name), name.as_str())));
+        }
+    }
+    for (location, path) in client_paths(loaded) {
+        references.push((location.key("library"), path.library.as_str()));
+    }
+    references
 }
 
-/// Every place that names a library.
-fn named(loaded: &Loaded) -> Vec<(Spot<'_>, &str)> {
-    let mut all = Vec::new();
-    for (read, index, scenario) in loaded.scenarios() {
-        let own = Route::default().key("scenarios").item(index);
-        let spot = |route: Route| Spot { source: &read.source, route };
-        let options_at = |route: &Route| route.key("client_options");
+/// The library names in scenarios and in deviations files.
+fn references_in_suites(loaded: &Loaded) -> Vec<(Location<'_>, &str)> {
+    let mut references = Vec::new();
+    for (suite, scenario_index, scenario) in loaded.scenarios() {
+        let root = Location::root(&suite.source).key("scenarios").item(scenario_index);
         for (worker, spec) in &scenario.workers {
-            let at = options_at(&own.key("workers").key(worker));
-            let libraries = spec.value.client_options.keys();
-            all.extend(libraries.map(|library| (spot(at.name(library)), library.as_str())));
+            let options = root.key("workers").key(worker).key("client_options");
+            let names = spec.value.client_options.keys();
+            references.extend(names.map(|name| (options.name(name), name.as_str())));
         }
-        for (n, control) in scenario.controls.iter().enumerate() {
-            let workers = own.key("controls").item(n).key("change").key("workers");
+        for (index, control) in scenario.controls.iter().enumerate() {
+            let workers = root.key("controls").item(index).key("change").key("workers");
             for (worker, change) in &control.value.change.workers {
-                let at = options_at(&workers.key(worker));
-                let libraries = change.client_options.keys();
-                all.extend(libraries.map(|library| (spot(at.name(library)), library.as_str())));
+                let options = workers.key(worker).key("client_options");
+                let names = change.client_options.keys();
+                references.extend(names.map(|name| (options.name(name), name.as_str())));
             }
         }
-        for (n, known) in scenario.known.iter().enumerate() {
-            let at = own.key("known").item(n).key("for").key("client");
-            all.extend(known.versions_of.client.as_deref().map(|library| (spot(at), library)));
+        for (index, known) in scenario.known.iter().enumerate() {
+            let location = root.key("known").item(index).key("for").key("client");
+            references.extend(known.versions_of.client.as_deref().map(|name| (location, name)));
         }
-        for (n, expect) in scenario.expect_for.iter().enumerate() {
-            let at = own.key("expect_for").item(n).key("client");
-            all.extend(expect.client.as_deref().map(|library| (spot(at), library)));
-        }
-    }
-    for read in &loaded.deviations {
-        for (n, deviation) in read.file.deviations.iter().enumerate() {
-            let route = Route::default().key("deviations").item(n).key("for").key("client");
-            let spot = Spot { source: &read.source, route };
-            let library = deviation.versions_of.client.as_deref();
-            all.extend(library.map(|library| (spot, library)));
+        for (index, entry) in scenario.expect_for.iter().enumerate() {
+            let location = root.key("expect_for").item(index).key("client");
+            references.extend(entry.client.as_deref().map(|name| (location, name)));
         }
     }
-    all
+    for deviations in &loaded.deviations {
+        let list = Location::root(&deviations.source).key("deviations");
+        for (index, deviation) in deviations.file.deviations.iter().enumerate() {
+            let location = list.item(index).key("for").key("client");
+            references.extend(deviation.versions_of.client.as_deref().map(|name| (location, name)));
+        }
+    }
+    references
 }

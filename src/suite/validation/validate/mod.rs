@@ -1,6 +1,5 @@
-//! What must be right in suite files before anything is planned: references and the contract lint.
-//! Files that could be read come in; every problem of all of them comes out, in order of place.
-//! It must never choose versions or scenarios for a run: that is for `plan`.
+//! Validates loaded files before anything is planned: names, references, ranges and combinations of
+//! settings. Each part of a scenario has its own submodule, and the contract lint runs last.
 
 mod attributes;
 mod bounds;
@@ -12,7 +11,7 @@ mod controls;
 mod deviations;
 mod exclusions;
 mod expectations;
-pub(in crate::suite) mod faults;
+mod faults;
 mod handler;
 mod libraries;
 mod options;
@@ -24,222 +23,193 @@ mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::location::Location;
 use crate::names::ServerKind;
 use crate::suite::library::Libraries;
-use crate::suite::manifest;
 use crate::suite::model::SuiteFile;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::scene::{Scene, named};
-use crate::suite::source::{Route, Source};
+use crate::suite::scene::Validator;
 use crate::suite::vocabulary::{CAPABILITIES, CLAUSES};
-use crate::suite::{Loaded, Read, lint, pins, scenario_id};
+use crate::suite::{Loaded, Read, lint, manifest, pins, scenario_id};
 
 pub use deviations::endless;
 
-/// All problems of all files, those of reading included.
+/// Returns the problems of all files, including those found while loading, sorted by position.
 pub fn validate(loaded: &Loaded) -> Vec<Problem> {
     let mut problems = loaded.problems.clone();
-    for read in &loaded.suites {
-        suite(read, &loaded.libraries, &mut problems);
+    for suite in &loaded.suites {
+        validate_suite(suite, &loaded.libraries, &mut problems);
     }
-    let own = loaded.scenarios().filter(|(read, ..)| !read.source.is_built_in);
-    let brokers = own.flat_map(|(.., scenario)| scenario.brokers.iter().copied());
+    let user_scenarios = loaded.scenarios().filter(|(suite, ..)| !suite.source.is_built_in);
+    let brokers = user_scenarios.flat_map(|(.., scenario)| scenario.brokers.iter().copied());
     let brokers: BTreeSet<ServerKind> = brokers.map(ServerKind::from).collect();
-    for read in &loaded.pins {
-        pins::validate_pins(&read.source, &read.file, &brokers, &mut problems);
+    for pins_file in &loaded.pins {
+        pins::validate_pins(&pins_file.source, &pins_file.file, &brokers, &mut problems);
     }
-    for read in &loaded.profiles {
-        pins::validate_profile(&read.source, &read.file, &mut problems);
+    for profile in &loaded.profiles {
+        pins::validate_profile(&profile.source, &profile.file, &mut problems);
     }
-    for read in &loaded.manifests {
-        manifest::validate(read, &mut problems);
+    for worker in &loaded.manifests {
+        manifest::validate(worker, &mut problems);
     }
-    deviations::of_files(loaded, &mut problems);
-    deviations::pinned(loaded, &mut problems);
-    names_of_files(loaded, &mut problems);
+    deviations::validate_files(loaded, &mut problems);
+    deviations::validate_ranges_are_pinned(loaded, &mut problems);
     libraries::validate(loaded, &mut problems);
     for source in loaded.sources() {
         problems.extend(source.unprintable());
     }
-    duplicates(loaded, &mut problems);
-    deviations::duplicates(loaded, &mut problems);
+    validate_global_names(loaded, &mut problems);
+    deviations::validate_no_duplicates(loaded, &mut problems);
     problems.sort();
     problems.dedup();
     problems
 }
 
-/// Sets of pins and profiles stand in ids as scenarios do.
-fn names_of_files(loaded: &Loaded, problems: &mut Vec<Problem>) {
-    for read in &loaded.pins {
-        for name in read.file.sets.keys() {
-            named(&read.source, &Route::default().key("sets").name(name), name, problems);
-        }
-        for name in read.file.clients.keys() {
-            named(&read.source, &Route::default().key("clients").name(name), name, problems);
-        }
+fn validate_suite(suite: &Read<SuiteFile>, libraries: &Libraries, problems: &mut Vec<Problem>) {
+    let root = Location::root(&suite.source);
+    root.key("property").validate_name(&suite.file.property.value, problems);
+    let scenarios = root.key("scenarios");
+    if suite.file.scenarios.is_empty() {
+        problems.push(scenarios.problem(Rule::NoScenario, "the suite has no scenarios"));
     }
-    for read in &loaded.profiles {
-        named(&read.source, &Route::default().key("name"), &read.file.name.value, problems);
-    }
-}
-
-fn suite(read: &Read<SuiteFile>, libraries: &Libraries, problems: &mut Vec<Problem>) {
-    let root = Route::default();
-    named(&read.source, &root.key("property"), &read.file.property.value, problems);
-    if read.file.scenarios.is_empty() {
-        problems.push(read.source.problem(
-            Rule::NoScenario,
-            &root.key("scenarios"),
-            "the suite has no scenarios",
-        ));
-    }
-    let mut found = Vec::new();
-    for (index, scenario) in read.file.scenarios.iter().enumerate() {
-        let mut scene = Scene {
-            source: &read.source,
+    let mut problems_by_scenario = Vec::new();
+    for (index, scenario) in suite.file.scenarios.iter().enumerate() {
+        let mut validator = Validator {
+            source: &suite.source,
             scenario: &scenario.value,
             libraries,
-            route: root.key("scenarios").item(index),
+            route: scenarios.route.item(index),
             problems: Vec::new(),
         };
-        if !bounds::is_a_story(&mut scene) {
-            found.push((scenario.value.combination.as_ref(), scene.problems));
-            continue;
-        }
-        header(&mut scene);
-        bounds::validate(&mut scene);
-        attributes::validate(&mut scene);
-        workers::validate(&mut scene);
-        phases::validate(&mut scene);
-        faults::validate(&mut scene);
-        checks::validate(&mut scene);
-        controls::validate(&mut scene);
-        expectations::validate(&mut scene);
-        deviations::of_scenario(&mut scene);
-        combinations::merged(&mut scene);
-        let is_whole = consequences::left_out(&mut scene);
-        // A misspelt name would only make the lint speak of things that are not so.
-        if is_whole && !scene.problems.iter().any(|problem| problem.rule.is_of_a_name()) {
-            lint::lint(&mut scene);
-        }
-        found.push((scenario.value.combination.as_ref(), scene.problems));
+        validate_scenario(&mut validator);
+        problems_by_scenario.push((scenario.value.combination.as_ref(), validator.problems));
     }
-    problems.extend(combinations::together(found));
+    problems.extend(combinations::merge_problems(problems_by_scenario));
 }
 
-fn header(scene: &mut Scene) {
-    let scenario = scene.scenario;
-    scene.is_named(&scene.at("id"), &scenario.id.value);
+fn validate_scenario(validator: &mut Validator) {
+    bounds::validate_list_lengths(validator);
+    // The remaining rules compare list items pairwise, which is too slow for very long lists.
+    if !validator.problems.is_empty() {
+        return;
+    }
+    validate_metadata(validator);
+    bounds::validate(validator);
+    attributes::validate(validator);
+    workers::validate(validator);
+    phases::validate(validator);
+    faults::validate(validator);
+    checks::validate(validator);
+    controls::validate(validator);
+    expectations::validate(validator);
+    deviations::validate_known(validator);
+    combinations::validate_variables(validator);
+    let follow_on_rules = consequences::follow_on_rules(validator.scenario);
+    validator.problems.retain(|problem| !follow_on_rules.contains(&problem.rule));
+    // After an empty section or a misspelt name, the lint would report problems that do not exist.
+    let has_unknown_name = validator.problems.iter().any(|problem| problem.rule.is_of_a_name());
+    if follow_on_rules.is_empty() && !has_unknown_name {
+        lint::lint(validator);
+    }
+}
+
+fn validate_metadata(validator: &mut Validator) {
+    let scenario = validator.scenario;
+    validator.validate_name(&validator.route_to("id"), &scenario.id.value);
     for (key, text) in [("title", &scenario.title), ("about", &scenario.about)] {
+        let route = validator.route_to(key);
         if text.trim().is_empty() {
-            scene.report(
-                Rule::EmptyText,
-                &scene.at(key),
-                "a scenario's `title` and `about` cannot be empty",
-            );
+            let message = "a scenario's `title` and `about` cannot be empty";
+            validator.report(Rule::EmptyText, &route, message);
         }
         if key == "title" && text.contains('\n') {
-            scene.report(Rule::TitleLines, &scene.at(key), "`title` must be a single line");
+            validator.report(Rule::TitleLines, &route, "`title` must be a single line");
         }
     }
+    let brokers = validator.route_to("brokers");
     if scenario.brokers.is_empty() {
-        scene.report(Rule::NoBroker, &scene.at("brokers"), "the scenario has no brokers");
+        validator.report(Rule::NoBroker, &brokers, "the scenario has no brokers");
     }
     for (index, broker) in scenario.brokers.iter().enumerate() {
         if scenario.brokers[..index].contains(broker) {
-            scene.report(
-                Rule::DuplicateItem,
-                &scene.at("brokers").item(index),
-                format!("duplicate broker `{broker}`"),
-            );
+            let message = format!("duplicate broker `{broker}`");
+            validator.report(Rule::DuplicateItem, &brokers.item(index), message);
         }
     }
+    let clauses = validator.route_to("clauses");
     if scenario.clauses.is_empty() {
-        let help = "add at least one clause from `ackproof list --contract`";
-        scene.report_with_help(
-            Rule::NoClause,
-            &scene.at("clauses"),
-            "`clauses` is empty",
-            help.to_owned(),
-        );
+        validator.report(Rule::NoClause, &clauses, "`clauses` is empty");
     }
     for (index, clause) in scenario.clauses.iter().enumerate() {
         if !CLAUSES.contains(&clause.value.as_str()) {
             let message = format!("unknown contract clause `{}`", clause.value);
             let help = suggest(&clause.value, CLAUSES.iter().copied());
-            scene.report_with_help(
-                Rule::UnknownClause,
-                &scene.at("clauses").item(index),
-                message,
-                help,
-            );
+            let route = clauses.item(index);
+            validator.report_with_suggestion(Rule::UnknownClause, &route, message, help);
         }
     }
     for (index, need) in scenario.needs.iter().enumerate() {
         if !CAPABILITIES.iter().any(|(name, _)| *name == need.value) {
             let message = format!("unknown capability `{}`", need.value);
             let help = suggest(&need.value, CAPABILITIES.iter().map(|(name, _)| *name));
-            scene.report_with_help(
-                Rule::UnknownCapability,
-                &scene.at("needs").item(index),
-                message,
-                help,
-            );
+            let route = validator.route_to("needs").item(index);
+            validator.report_with_suggestion(Rule::UnknownCapability, &route, message, help);
         }
     }
 }
 
-/// Ids that stand twice, across files.
-fn duplicates(loaded: &Loaded, problems: &mut Vec<Problem>) {
-    let mut seen: BTreeMap<String, String> = BTreeMap::new();
+/// These names are unique across all files. Those of pin sets and profiles become part of ids, so
+/// they follow the same syntax as scenario names.
+fn validate_global_names(loaded: &Loaded, problems: &mut Vec<Problem>) {
+    let mut names = DefinedNames::default();
     for (suite, index, scenario) in loaded.scenarios() {
-        let id = scenario_id(&suite.file, scenario);
-        let route = Route::default().key("scenarios").item(index).key("id");
-        once(&mut seen, &suite.source, &route, "scenario", &id, problems);
+        let location = Location::root(&suite.source).key("scenarios").item(index).key("id");
+        names.define("scenario", &scenario_id(&suite.file, scenario), &location, problems);
     }
-    let mut seen = BTreeMap::new();
-    for read in &loaded.pins {
-        for name in read.file.sets.keys() {
-            let route = Route::default().key("sets").name(name);
-            once(&mut seen, &read.source, &route, "pin set", name, problems);
+    for pins_file in &loaded.pins {
+        let root = Location::root(&pins_file.source);
+        for name in pins_file.file.sets.keys() {
+            let location = root.key("sets").name(name);
+            location.validate_name(name, problems);
+            names.define("pin set", name, &location, problems);
+        }
+        for name in pins_file.file.clients.keys() {
+            let location = root.key("clients").name(name);
+            location.validate_name(name, problems);
+            names.define("client version set", name, &location, problems);
         }
     }
-    let mut seen = BTreeMap::new();
-    for read in &loaded.pins {
-        for name in read.file.clients.keys() {
-            let route = Route::default().key("clients").name(name);
-            once(&mut seen, &read.source, &route, "client version set", name, problems);
-        }
+    for profile in &loaded.profiles {
+        let location = Location::root(&profile.source).key("name");
+        location.validate_name(&profile.file.name.value, problems);
+        names.define("profile", &profile.file.name.value, &location, problems);
     }
-    let mut seen = BTreeMap::new();
-    for read in &loaded.profiles {
-        let route = Route::default().key("name");
-        once(&mut seen, &read.source, &route, "profile", &read.file.name.value, problems);
-    }
-    let mut seen = BTreeMap::new();
-    for read in &loaded.manifests {
-        let route = Route::default().key("name");
-        once(&mut seen, &read.source, &route, "worker", &read.file.name, problems);
+    for worker in &loaded.manifests {
+        let location = Location::root(&worker.source).key("name");
+        names.define("worker", &worker.file.name, &location, problems);
     }
 }
 
-fn once(
-    seen: &mut BTreeMap<String, String>,
-    source: &Source,
-    route: &Route,
-    what: &str,
-    id: &str,
-    problems: &mut Vec<Problem>,
-) {
-    match seen.get(id) {
-        Some(first) => {
-            let help = Some(format!("first defined at {first}; rename one of them"));
-            let message = format!("duplicate {what} `{id}`");
-            problems.push(source.problem_with_help(Rule::DuplicateName, route, message, help));
-        }
-        None => {
-            seen.insert(id.to_owned(), source.place(route));
+/// The `file:line` of each name's first definition, by kind and name.
+#[derive(Default)]
+struct DefinedNames(BTreeMap<(&'static str, String), String>);
+
+impl DefinedNames {
+    fn define(
+        &mut self,
+        kind: &'static str,
+        name: &str,
+        location: &Location,
+        problems: &mut Vec<Problem>,
+    ) {
+        let key = (kind, name.to_owned());
+        if let Some(first) = self.0.get(&key) {
+            let message = format!("duplicate {kind} `{name}`");
+            let help = format!("first defined at {first}; rename one of them");
+            problems.push(location.problem_with_help(Rule::DuplicateName, message, help));
+        } else {
+            self.0.insert(key, location.file_and_line());
         }
     }
 }

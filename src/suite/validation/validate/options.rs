@@ -1,6 +1,5 @@
-//! Options of workers: each has to be one that its client, or the worker itself, can be told.
-//! A scene and the options of one worker come in; its problems go into the scene.
-//! It must never speak of an option that a client whose manifest is silent may have.
+//! Validates a worker's `options` and `client_options` against the worker manifests. If a manifest
+//! does not list its client's options, any client option is accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,116 +9,133 @@ use crate::suite::library::Library;
 use crate::suite::options::{self, ClientOptions, OWN, Values};
 use crate::suite::problem::{Words, near};
 use crate::suite::rule::Rule;
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
 use crate::suite::source::Route;
 
-/// What the runner decides for each unit: with another value units would meet in one group, or a
-/// worker would go past its link.
-const OWNED: [&str; 3] = ["bootstrap.servers", "group.id", "metadata.broker.list"];
+/// The runner sets these for each unit. With other values, units would share a consumer group or a
+/// worker would bypass the proxy.
+const RESERVED_OPTIONS: [&str; 3] = ["bootstrap.servers", "group.id", "metadata.broker.list"];
 
-/// Options of a worker, or of a control's change of it.
-pub(super) struct Given<'a> {
+/// The options of a worker, or a negative control's overrides of them.
+pub(super) struct WorkerOptions<'a> {
     pub role: Role,
     pub by_broker: &'a BTreeMap<BrokerKind, BTreeMap<String, String>>,
     pub by_library: &'a BTreeMap<String, BTreeMap<String, Option<String>>>,
 }
 
-pub(super) fn validate(scene: &mut Scene, worker: &Route, given: &Given) {
-    let libraries = scene.libraries;
-    for (broker, own) in given.by_broker {
-        let route = worker.key("options");
-        if !scene.brokers().contains(broker) {
+pub(super) fn validate(validator: &mut Validator, worker_route: &Route, worker: &WorkerOptions) {
+    validate_by_broker(validator, &worker_route.key("options"), worker);
+    validate_by_library(validator, &worker_route.key("client_options"), worker);
+}
+
+fn validate_by_broker(validator: &mut Validator, route: &Route, worker: &WorkerOptions) {
+    let libraries = validator.libraries;
+    for (&broker, broker_options) in worker.by_broker {
+        if !validator.runs_on(broker) {
             let message = format!("options for {broker}, which is not in the scenario's `brokers`");
-            scene.report(Rule::OtherBroker, &route.name(&broker.to_string()), message);
+            validator.report(Rule::OtherBroker, &route.name(&broker.to_string()), message);
         }
-        let clients = scene.libraries.options(*broker);
-        let told = Told {
-            broker: *broker,
-            role: given.role,
-            clients,
-            libraries: libraries.of_broker(*broker),
-            who: format!("{broker} clients"),
+        let clients = TargetClients {
+            broker,
+            role: worker.role,
+            option_lists: libraries.options(broker),
+            libraries: libraries.of_broker(broker),
+            description: format!("{broker} clients"),
         };
         let route = route.key(&broker.to_string());
-        for (name, value) in own {
-            told.one(scene, &route, name, Some(value));
-            let mut recipients = libraries.selected(*broker);
+        for (name, value) in broker_options {
+            clients.validate_option(validator, &route, name, Some(value));
+            // A library that overrides the option does not receive this value.
+            let mut recipients = libraries.selected(broker);
             recipients.retain(|library| {
-                given.by_library.get(*library).is_none_or(|options| !options.contains_key(name))
+                let overrides = worker.by_library.get(*library);
+                overrides.is_none_or(|overrides| !overrides.contains_key(name))
             });
-            told.warn_if_ignored(scene, &route, &recipients, name, value);
+            clients.warn_if_ignored(validator, &route, &recipients, name, value);
         }
     }
-    for (library, own) in given.by_library {
-        let route = worker.key("client_options").key(library);
-        let known = scene.libraries.get(library);
-        let broker = known.map_or(BrokerKind::Kafka, |known| known.broker);
-        let clients = known.and_then(Library::told);
-        let own_client = Told {
+}
+
+fn validate_by_library(validator: &mut Validator, route: &Route, worker: &WorkerOptions) {
+    let libraries = validator.libraries;
+    for (library_name, library_options) in worker.by_library {
+        let route = route.key(library_name);
+        let library = libraries.get(library_name);
+        let broker = library.map_or(BrokerKind::Kafka, |library| library.broker);
+        let this_client = TargetClients {
             broker,
-            role: given.role,
-            clients,
-            libraries: vec![library.as_str()],
-            who: format!("client `{library}`"),
+            role: worker.role,
+            option_lists: library.and_then(Library::told),
+            libraries: vec![library_name.as_str()],
+            description: format!("client `{library_name}`"),
         };
-        // Whoever takes an option away has none of that name.
-        let clients = known.and_then(|_| scene.libraries.options(broker));
-        let any = Told { clients, libraries: libraries.of_broker(broker), ..own_client.clone() };
-        for (name, value) in own {
-            let told = if value.is_some() { &own_client } else { &any };
-            told.one(scene, &route, name, value.as_ref());
+        let any_client = TargetClients {
+            option_lists: library.and_then(|_| libraries.options(broker)),
+            libraries: libraries.of_broker(broker),
+            ..this_client.clone()
+        };
+        for (name, value) in library_options {
             if let Some(value) = value {
-                told.warn_if_ignored(scene, &route, &told.libraries, name, value);
+                this_client.validate_option(validator, &route, name, Some(value));
+                this_client.warn_if_ignored(validator, &route, &this_client.libraries, name, value);
+            } else {
+                // `null` removes an option that this library lacks, so only another one knows it.
+                any_client.validate_option(validator, &route, name, None);
             }
         }
     }
 }
 
-/// Who is told the options of one mapping.
+/// The clients that one mapping of options is for. At least one of them has to know each option.
 #[derive(Clone)]
-struct Told<'a> {
+struct TargetClients<'a> {
     broker: BrokerKind,
     role: Role,
-    /// One of them has to know each option; none where that cannot be said.
-    clients: Option<Vec<&'a ClientOptions>>,
-    /// The names of their libraries.
+    /// The options that their manifests list, or `None` if that is not known for all of them.
+    option_lists: Option<Vec<&'a ClientOptions>>,
     libraries: Vec<&'a str>,
-    /// In words.
-    who: String,
+    /// How messages refer to these clients.
+    description: String,
 }
 
-impl Told<'_> {
-    fn one(&self, scene: &mut Scene, route: &Route, name: &str, value: Option<&String>) {
-        if OWNED.contains(&name.trim_start_matches("producer.")) {
+impl TargetClients<'_> {
+    fn validate_option(
+        &self,
+        validator: &mut Validator,
+        route: &Route,
+        name: &str,
+        value: Option<&String>,
+    ) {
+        if RESERVED_OPTIONS.contains(&name.trim_start_matches("producer.")) {
             let message = format!("option `{name}` is set by the runner");
-            return scene.report(Rule::OwnedOption, &route.name(name), message);
+            return validator.report(Rule::OwnedOption, &route.name(name), message);
         }
-        let own = options::own(name);
+        // Some options configure the worker itself, whichever client it uses.
+        let worker_option = options::own(name);
         let ignored = self.ignored_values(&self.libraries, name);
-        let known: Vec<&Values> = match (&own, &self.clients) {
+        let allowed: Vec<&Values> = match (&worker_option, &self.option_lists) {
             (Some((values, roles)), _) if roles.contains(&self.role) => vec![values],
             (None, None) => return,
-            (None, Some(clients)) if self.role != Role::Reconciler => {
-                let listed = clients.iter().filter_map(|all| all.of(self.broker, self.role, name));
+            (None, Some(lists)) if self.role != Role::Reconciler => {
+                let listed = lists.iter().filter_map(|list| list.of(self.broker, self.role, name));
                 listed.chain(&ignored).collect()
             }
             _ => Vec::new(),
         };
-        let Some(value) = value.filter(|_| !known.is_empty()) else {
-            if known.is_empty() {
-                self.unknown(scene, &route.name(name), name);
-            }
-            return;
-        };
-        if !known.iter().any(|values| values.admit(value)) {
-            let known: BTreeSet<String> = known.iter().map(|values| values.in_words()).collect();
-            let known: Vec<String> = known.into_iter().collect();
+        if allowed.is_empty() {
+            return self.report_unknown(validator, &route.name(name), name);
+        }
+        let Some(value) = value else { return };
+        if !allowed.iter().any(|values| values.admit(value)) {
+            let distinct: BTreeSet<String> = allowed.iter().map(|set| set.in_words()).collect();
+            let descriptions: Vec<String> = distinct.into_iter().collect();
             let message = format!("invalid value `{value}` for option `{name}`");
-            let help = format!("allowed values: {}", known.join("; with another client: "));
-            scene.report_with_help(Rule::OptionValue, &route.key(name), message, help);
+            let help = format!("allowed values: {}", descriptions.join("; with another client: "));
+            validator.report_with_help(Rule::OptionValue, &route.key(name), message, help);
         }
     }
 
+    /// The values of the option that these libraries accept but ignore.
     fn ignored_values(&self, libraries: &[&str], name: &str) -> Vec<Values> {
         libraries
             .iter()
@@ -130,47 +146,47 @@ impl Told<'_> {
     /// Warns only if none of these libraries uses the option. Planning reports the other cases.
     fn warn_if_ignored(
         &self,
-        scene: &mut Scene,
+        validator: &mut Validator,
         route: &Route,
         libraries: &[&str],
         name: &str,
         value: &str,
     ) {
-        let lists_it = |options: &ClientOptions| {
-            options.of(self.broker, self.role, name).is_some_and(|values| values.admit(value))
+        let accepts_value = |list: &ClientOptions| {
+            list.of(self.broker, self.role, name).is_some_and(|values| values.admit(value))
         };
         let is_used = libraries.iter().any(|library| {
-            let manifests = scene.libraries.get(library).and_then(Library::told);
-            manifests.is_none_or(|all| all.into_iter().any(lists_it))
+            let lists = validator.libraries.get(library).and_then(Library::told);
+            lists.is_none_or(|lists| lists.into_iter().any(accepts_value))
         });
         let ignored = self.ignored_values(libraries, name);
         if !is_used && ignored.iter().any(|values| values.admit(value)) {
-            let words = Words::new(format!("option `{name}: {value}` has no effect"))
-                .help(format!("remove it: it is not passed to {}", libraries.join(", ")));
-            scene.say(Rule::UnknownOption, &route.name(name), words.warning());
+            let message = format!("option `{name}: {value}` has no effect");
+            let help = format!("remove it: it is not passed to {}", libraries.join(", "));
+            let warning = Words::new(message).help(help).warning();
+            validator.report_diagnostic(Rule::UnknownOption, &route.name(name), warning);
         }
     }
 
-    fn unknown(&self, scene: &mut Scene, route: &Route, name: &str) {
-        let Self { broker, role, who, .. } = self;
-        let clients = || self.clients.iter().flatten();
-        let roles = [Role::Consumer, Role::Producer, Role::Redriver, Role::Relay];
-        let has = |role: &&Role| {
-            let is_own = options::own(name).is_some_and(|(_, roles)| roles.contains(role));
-            is_own || clients().any(|all| all.of(*broker, **role, name).is_some())
-        };
-        if let Some(other) = roles.iter().find(has) {
-            let message = format!("option `{name}` does not apply to role `{role}`");
-            let help = format!("move it to a {other}, or remove it");
-            return scene.report_with_help(Rule::WrongForRole, route, message, help);
+    fn report_unknown(&self, validator: &mut Validator, route: &Route, name: &str) {
+        let Self { broker, role, description, .. } = self;
+        let lists = || self.option_lists.iter().flatten();
+        for other_role in [Role::Consumer, Role::Producer, Role::Redriver, Role::Relay] {
+            let is_worker_option =
+                options::own(name).is_some_and(|(_, roles)| roles.contains(&other_role));
+            let is_client_option = lists().any(|list| list.of(*broker, other_role, name).is_some());
+            if is_worker_option || is_client_option {
+                let message = format!("option `{name}` does not apply to role `{role}`");
+                let help = format!("move it to a {other_role}, or remove it");
+                return validator.report_with_help(Rule::WrongForRole, route, message, help);
+            }
         }
-        let own = OWN.iter().filter(|(.., roles)| roles.contains(role));
-        let own = own.map(|(name, ..)| (*name).to_owned());
-        let all: Vec<String> =
-            own.chain(clients().flat_map(|all| all.names(*broker, *role))).collect();
-        let near = near(name, all.iter().map(String::as_str));
-        let help = near.map(|near| format!("did you mean `{near}`?"));
-        let message = format!("unknown option `{name}` for {who}");
-        scene.report_with_help(Rule::UnknownOption, route, message, help);
+        let worker_options = OWN.iter().filter(|(.., roles)| roles.contains(role));
+        let mut names: Vec<String> = worker_options.map(|(name, ..)| (*name).to_owned()).collect();
+        names.extend(lists().flat_map(|list| list.names(*broker, *role)));
+        let similar_name = near(name, names.iter().map(String::as_str));
+        let message = format!("unknown option `{name}` for {description}");
+        let help = similar_name.map(|similar| format!("did you mean `{similar}`?"));
+        validator.report_with_suggestion(Rule::UnknownOption, route, message, help);
     }
 }

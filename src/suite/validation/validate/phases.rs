@@ -1,89 +1,67 @@
-//! Phases of a scenario: who is started and stopped, and what each phase waits for.
-//! A scene comes in; its problems go into it.
-//! It must never let a worker be started twice, or be named while it does not run.
+//! Validates a scenario's `phases`: their names, the order in which they start and stop workers,
+//! and what their `until` refers to. Whether a phase can ever end is left to the lint.
 
 use std::collections::BTreeSet;
 
-use crate::suite::model::{Phase, Until};
-use crate::suite::problem::suggest;
+use crate::suite::model::Until;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
 use crate::suite::source::Route;
 
-pub(super) fn validate(scene: &mut Scene) {
-    let phases = scene.at("phases");
-    if scene.scenario.phases.is_empty() {
-        scene.report(Rule::NoPhase, &phases, "the scenario has no phases");
+pub(super) fn validate(validator: &mut Validator) {
+    let list_route = validator.route_to("phases");
+    if validator.scenario.phases.is_empty() {
+        validator.report(Rule::NoPhase, &list_route, "the scenario has no phases");
     }
-    let mut names = BTreeSet::new();
+    let mut phase_names = BTreeSet::new();
     let mut running: BTreeSet<&str> = BTreeSet::new();
-    let mut started: BTreeSet<&str> = BTreeSet::new();
-    for (index, phase) in scene.scenario.phases.iter().enumerate() {
-        let (phase, route) = (&phase.value, phases.item(index));
-        scene.is_named(&route.key("name"), &phase.name);
-        if !names.insert(phase.name.as_str()) {
-            scene.report(
-                Rule::DuplicateName,
-                &route.key("name"),
-                format!("duplicate phase `{}`", phase.name),
-            );
+    for (phase_index, phase) in validator.phases().enumerate() {
+        let route = list_route.item(phase_index);
+        validator.validate_name(&route.key("name"), &phase.name);
+        if !phase_names.insert(phase.name.as_str()) {
+            let message = format!("duplicate phase `{}`", phase.name);
+            validator.report(Rule::DuplicateName, &route.key("name"), message);
         }
-        for (n, name) in phase.start.iter().enumerate() {
-            let route = route.key("start").item(n);
-            if scene.known_worker(&route, name).is_some() && !running.insert(name) {
-                scene.report(
-                    Rule::StartOrder,
-                    &route,
-                    format!("worker `{name}` is already running"),
-                );
+        for (index, name) in phase.start.iter().enumerate() {
+            let route = route.key("start").item(index);
+            if validator.require_worker(&route, name).is_some() && !running.insert(name) {
+                let message = format!("worker `{name}` is already running");
+                validator.report(Rule::StartOrder, &route, message);
             }
-            started.insert(name);
         }
-        until(scene, &route.key("until"), phase, &started);
-        for (n, name) in phase.stop.iter().enumerate() {
-            let route = route.key("stop").item(n);
-            if scene.known_worker(&route, name).is_some() && !running.remove(name.as_str()) {
-                scene.report(
-                    Rule::StartOrder,
-                    &route,
-                    format!("worker `{name}` is not running in this phase"),
-                );
+        validate_until(validator, &route.key("until"), &phase.until, phase_index);
+        for (index, name) in phase.stop.iter().enumerate() {
+            let route = route.key("stop").item(index);
+            if validator.require_worker(&route, name).is_some() && !running.remove(name.as_str()) {
+                let message = format!("worker `{name}` is not running in this phase");
+                validator.report(Rule::StartOrder, &route, message);
             }
         }
     }
 }
 
-/// A phase that waits for a worker has to have it; whether the wait ever ends is for the lint.
-fn until(scene: &mut Scene, route: &Route, phase: &Phase, started: &BTreeSet<&str>) {
-    let (name, route) = match &phase.until {
-        Until::Exited(name) => (name, route.key("exited")),
-        Until::Assigned(name) => (name, route.key("assigned")),
-        Until::Relayed(name) => (name, route.key("relayed")),
-        Until::Forgotten(destination) => {
-            return scene.is_destination(&route.key("forgotten"), destination);
+fn validate_until(validator: &mut Validator, route: &Route, until: &Until, phase_index: usize) {
+    let deadline_ms = u64::from(validator.scenario.limits.deadline_s) * 1000;
+    let mut require_started = |key: &str, name: &str| {
+        let route = route.key(key);
+        let exists = validator.require_worker(&route, name).is_some();
+        if exists && !validator.workers_started_by(phase_index).contains(name) {
+            let message = format!("worker `{name}` has not started yet");
+            validator.report(Rule::StartOrder, &route, message);
         }
-        Until::Triggered(fault) => return of_fault(scene, &route.key("triggered"), fault),
-        Until::AfterMs(ms) => {
-            let limit = u64::from(scene.scenario.limits.deadline_s) * 1000;
-            if !(1..limit).contains(&u64::from(*ms)) {
-                let message = format!("`after_ms` is {ms}: use a positive time below the deadline");
-                scene.report(Rule::OutOfBounds, &route.key("after_ms"), message);
-            }
-            return;
-        }
-        _ => return,
     };
-    let known = scene.known_worker(&route, name).is_some();
-    if known && !started.contains(name.as_str()) {
-        scene.report(Rule::StartOrder, &route, format!("worker `{name}` has not started yet"));
-    }
-}
-
-fn of_fault(scene: &mut Scene, route: &Route, id: &str) {
-    let ids = || scene.scenario.faults.iter().map(|fault| fault.value.id());
-    if !ids().any(|known| known == id) {
-        let help = suggest(id, ids());
-        let message = format!("unknown fault `{id}`");
-        scene.report_with_help(Rule::UnknownFault, route, message, help);
+    match until {
+        Until::Exited(worker) => require_started("exited", worker),
+        Until::Assigned(worker) => require_started("assigned", worker),
+        Until::Relayed(worker) => require_started("relayed", worker),
+        Until::Forgotten(group) => validator.require_destination(&route.key("forgotten"), group),
+        Until::Triggered(fault) => {
+            validator.require_fault(&route.key("triggered"), fault);
+        }
+        Until::AfterMs(ms) if !(1..deadline_ms).contains(&u64::from(*ms)) => {
+            let message = format!("`after_ms` is {ms}: use a positive time below the deadline");
+            validator.report(Rule::OutOfBounds, &route.key("after_ms"), message);
+        }
+        _ => {}
     }
 }

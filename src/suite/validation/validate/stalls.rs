@@ -1,100 +1,122 @@
-//! Ends of stalls and freezes: what lets a held worker go on has to come.
-//! The end of a fault and the worker that it holds come in; problems go into the scene.
-//! It must never judge whether the story needs the stall: the contract lint does.
+//! Validates the `until` of a `stall` or `freeze` fault: the condition that resumes the paused
+//! worker has to be reachable.
 
-use super::faults::phase;
 use crate::spec::EventRef;
 use crate::spec::stall::StallEnd;
 use crate::suite::handler::{Behaviour, rules_of};
-use crate::suite::lint::{comes_in_time, contract};
 use crate::suite::model::WorkerSpec;
-use crate::suite::problem::Words;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Scene;
+use crate::suite::scene::Validator;
 use crate::suite::source::Route;
 use crate::suite::vocabulary::ack_timeout_option;
 
-/// A stall longer than this share of the limit is no story but a mistake.
-const MOST_PERCENT: u32 = 1000;
-/// Nor is one of more than two minutes.
-const MOST_MS: u32 = 120_000;
+// A stall beyond either of these limits is taken to be a mistake.
+const MAX_PERCENT: u32 = 1000;
+const MAX_MS: u32 = 120_000;
 
-/// The end has to come, and a limit has to be there.
-pub(super) fn stall(
-    scene: &mut Scene,
+/// `target` is the paused worker, or `None` if it is unknown. `event` triggers the stall.
+pub(super) fn validate_end(
+    validator: &mut Validator,
     route: &Route,
     end: &StallEnd,
     target: Option<&WorkerSpec>,
-    event: Option<EventRef>,
+    event: EventRef,
 ) {
     let Some(target) = target else { return };
     match end {
-        StallEnd::ReceivedElsewhere | StallEnd::AnotherAtWork => {
-            if !comes_in_time(scene, target) {
-                let message = "no other consumer starts in time to receive the event";
-                let words = Words::new(message).note(contract("LIFE-2"));
-                scene.say(Rule::StallNeverEnds, route, words);
-            }
-            if *end == StallEnd::AnotherAtWork {
-                return;
+        StallEnd::ReceivedElsewhere => {
+            require_second_consumer(validator, route, target);
+            if !is_redelivered_without_timeout(validator, target, event) {
+                require_ack_timeout(validator, route, target);
             }
         }
+        StallEnd::AnotherAtWork => require_second_consumer(validator, route, target),
         StallEnd::PercentOfAckTimeout(percent) => {
-            if *percent == 0 || *percent > MOST_PERCENT {
-                let message = format!("invalid percentage {percent}: expected 1 to {MOST_PERCENT}");
-                scene.report(Rule::OutOfBounds, &route.key("percent_of_ack_timeout"), message);
+            if !(1..=MAX_PERCENT).contains(percent) {
+                let message = format!("invalid percentage {percent}: expected 1 to {MAX_PERCENT}");
+                validator.report(Rule::OutOfBounds, &route.key("percent_of_ack_timeout"), message);
             }
+            require_ack_timeout(validator, route, target);
         }
         StallEnd::AfterMs(ms) => {
-            if *ms == 0 || *ms > MOST_MS {
-                let message = format!("invalid duration {ms} ms: expected 1 to {MOST_MS} ms");
-                scene.report(Rule::OutOfBounds, &route.key("after_ms"), message);
+            if !(1..=MAX_MS).contains(ms) {
+                let message = format!("invalid duration {ms} ms: expected 1 to {MAX_MS} ms");
+                validator.report(Rule::OutOfBounds, &route.key("after_ms"), message);
             }
-            return;
         }
-        StallEnd::Phase(name) => return later(scene, &route.key("phase"), name, target),
+        StallEnd::Phase(name) => validate_end_phase(validator, &route.key("phase"), name, target),
     }
-    if *end == StallEnd::ReceivedElsewhere && comes_unasked(scene, target, event) {
-        return;
+}
+
+fn require_second_consumer(validator: &mut Validator, route: &Route, target: &WorkerSpec) {
+    if consumers_during_stall(validator, target) < 2 {
+        let message = "no other consumer starts in time to receive the event";
+        validator.report_with_clause(Rule::StallNeverEnds, route, message, "LIFE-2");
     }
-    for broker in scene.brokers() {
-        let option = ack_timeout_option(*broker);
-        if !scene.has_ack_timeout(target, *broker) {
+}
+
+/// The number of processes in the target's group or subscription that have started by the phase
+/// that waits for the stall to end.
+fn consumers_during_stall(validator: &Validator, target: &WorkerSpec) -> u32 {
+    let Some(start_index) = start_phase_index(validator, target) else {
+        return validator.consumer_processes(target.destination.as_deref());
+    };
+    let phases = &validator.scenario.phases;
+    let waiting_index = (start_index..phases.len())
+        .find(|index| phases[*index].value.until.awaits_faults())
+        .unwrap_or(phases.len() - 1);
+    let started = validator.workers_started_by(waiting_index);
+    let group = validator.consumers().filter(|(name, spec)| {
+        started.contains(name.as_str()) && spec.destination == target.destination
+    });
+    group.map(|(_, spec)| spec.count).fold(0, u32::saturating_add)
+}
+
+/// The index of the first phase that starts the worker.
+fn start_phase_index(validator: &Validator, worker: &WorkerSpec) -> Option<usize> {
+    let is_worker =
+        |name: &String| validator.worker(name).is_some_and(|spec| std::ptr::eq(spec, worker));
+    validator.phases().position(|phase| phase.start.iter().any(is_worker))
+}
+
+/// Whether another process receives the event anyway: it is published again with a key of its own,
+/// or the stalled handler has nacked it.
+fn is_redelivered_without_timeout(
+    validator: &Validator,
+    target: &WorkerSpec,
+    event: EventRef,
+) -> bool {
+    let EventRef::Ordinal(ordinal) = event else { return false };
+    let workload = &validator.scenario.workload;
+    let has_copy = workload.again.iter().any(|copy| copy.key.is_some() && copy.event == ordinal);
+    let mut rules = rules_of(&target.handler, ordinal, workload);
+    has_copy || rules.any(|rule| rule.does == Behaviour::NackFirst)
+}
+
+fn require_ack_timeout(validator: &mut Validator, route: &Route, target: &WorkerSpec) {
+    for broker in validator.brokers() {
+        if !validator.has_ack_timeout(target, *broker) {
+            let option = ack_timeout_option(*broker);
             let message = format!("the stalled worker has no ack timeout on {broker}");
             let help = format!("set `{option}` in its {broker} options");
-            scene.report_with_help(Rule::NoAckTimeout, route, message, help);
+            validator.report_with_help(Rule::NoAckTimeout, route, message, help);
         }
     }
 }
 
-/// Whether another worker gets the event without any limit: it is published a second time, or the
-/// stalled handler gave it back before.
-fn comes_unasked(scene: &Scene, target: &WorkerSpec, event: Option<EventRef>) -> bool {
-    let Some(EventRef::Ordinal(ordinal)) = event else { return false };
-    let workload = &scene.scenario.workload;
-    let mut copies = workload.again.iter();
-    copies.any(|again| again.key.is_some() && again.event == ordinal)
-        || rules_of(&target.handler, ordinal, workload)
-            .any(|rule| rule.does == Behaviour::NackFirst)
-}
-
-/// A phase that begins while the worker can be held.
-fn later(scene: &mut Scene, route: &Route, name: &str, target: &WorkerSpec) {
-    phase(scene, route, name);
-    let phases = || scene.scenario.phases.iter().map(|phase| &phase.value);
-    let is_target = |name: &String| scene.worker(name).is_some_and(|w| std::ptr::eq(w, target));
-    let started = phases().position(|phase| phase.start.iter().any(is_target));
-    let ends = phases().position(|phase| phase.name == name);
-    if ends.is_some() && ends <= started {
+/// The phase that ends the stall has to be able to begin while the worker is paused.
+fn validate_end_phase(validator: &mut Validator, route: &Route, name: &str, target: &WorkerSpec) {
+    validator.require_phase(route, name);
+    let Some(end_index) = validator.phase_index(name) else { return };
+    let start_index = start_phase_index(validator, target);
+    if start_index.is_some_and(|index| end_index <= index) {
         let message = format!("phase `{name}` starts before the stall, so it cannot end the stall");
-        scene.report(Rule::StallNeverEnds, route, message);
-        return;
+        return validator.report(Rule::StallNeverEnds, route, message);
     }
-    let (from, to) = (started.unwrap_or_default(), ends.unwrap_or_default());
-    if let Some(before) = phases().take(to).skip(from).find(|phase| phase.until.awaits_faults()) {
-        let name = &before.name;
-        let message = format!("the earlier phase `{name}` waits for all faults to end");
+    let mut stalled_phases = validator.phases().take(end_index).skip(start_index.unwrap_or(0));
+    if let Some(blocked) = stalled_phases.find(|phase| phase.until.awaits_faults()) {
+        let message = format!("the earlier phase `{}` waits for all faults to end", blocked.name);
         let help = "change that phase's `until`, for example to `triggered` of another fault";
-        scene.report_with_help(Rule::StallNeverEnds, route, message, help.to_owned());
+        validator.report_with_help(Rule::StallNeverEnds, route, message, help);
     }
 }

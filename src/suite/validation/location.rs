@@ -1,0 +1,67 @@
+//! A key or value in a YAML file, at which a problem can be reported.
+
+use crate::suite::problem::Problem;
+use crate::suite::rule::Rule;
+use crate::suite::source::{Route, Source};
+use crate::suite::vocabulary::{ID_HELP, is_id};
+
+#[derive(Clone)]
+pub(super) struct Location<'a> {
+    pub(super) source: &'a Source,
+    pub(super) route: Route,
+}
+
+impl<'a> Location<'a> {
+    pub(super) fn root(source: &'a Source) -> Self {
+        Self { source, route: Route::default() }
+    }
+
+    /// The value under `key`.
+    pub(super) fn key(&self, key: &str) -> Self {
+        Self { source: self.source, route: self.route.key(key) }
+    }
+
+    /// The key itself, rather than its value.
+    pub(super) fn name(&self, key: &str) -> Self {
+        Self { source: self.source, route: self.route.name(key) }
+    }
+
+    pub(super) fn item(&self, index: usize) -> Self {
+        Self { source: self.source, route: self.route.item(index) }
+    }
+
+    pub(super) fn file_and_line(&self) -> String {
+        self.source.place(&self.route)
+    }
+
+    pub(super) fn problem(&self, rule: Rule, message: impl Into<String>) -> Problem {
+        self.source.problem(rule, &self.route, message)
+    }
+
+    pub(super) fn problem_with_help(
+        &self,
+        rule: Rule,
+        message: impl Into<String>,
+        help: impl Into<String>,
+    ) -> Problem {
+        self.problem_with_suggestion(rule, message, Some(help.into()))
+    }
+
+    /// Without a suggestion, the rule's default help is shown.
+    pub(super) fn problem_with_suggestion(
+        &self,
+        rule: Rule,
+        message: impl Into<String>,
+        suggestion: Option<String>,
+    ) -> Problem {
+        self.source.problem_with_help(rule, &self.route, message, suggestion)
+    }
+
+    /// Names become part of file, topic and group names, so one rule applies to all of them.
+    pub(super) fn validate_name(&self, name: &str, problems: &mut Vec<Problem>) {
+        if !is_id(name) {
+            let message = format!("invalid name `{name}`");
+            problems.push(self.problem_with_help(Rule::BadName, message, ID_HELP));
+        }
+    }
+}
