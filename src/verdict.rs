@@ -16,9 +16,6 @@ use crate::suite::change::Defect;
 use crate::suite::deviations::Occurs;
 use crate::suite::manifest::Lack;
 
-mod barrier;
-mod black_box;
-mod bracket;
 mod cell;
 mod chaos;
 mod claims;
@@ -34,19 +31,16 @@ mod hang;
 mod judged;
 mod judgement;
 mod known;
-mod landing;
 mod liveness;
 mod numbers;
-mod outage;
 mod rate;
+mod receipts;
 pub(crate) mod series;
 pub mod shown;
 mod slowness;
 pub(crate) mod state;
-mod terminate;
 mod timers;
 mod validity;
-mod wire;
 
 #[cfg(feature = "servers")]
 pub(crate) use judgement::fails_from;

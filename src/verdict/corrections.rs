@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::facts::can_slice;
 use super::judged::is_lost_during_cut;
-use super::landing::receipts;
 use super::numbers::Sums;
-use super::{black_box, claims, coverage, liveness};
+use super::receipts::{fault_reports, is_unconfirmed_service_kill};
+use super::{claims, coverage, liveness};
 use crate::checks::aborted::aborted_reads;
 use crate::checks::observed::{Publication, publications};
 use crate::checks::state::has_times;
@@ -80,7 +80,7 @@ fn in_revision_2(plan: &Plan, cell: &Cell, source: Source<'_>) -> BTreeSet<&'sta
 
 fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str> {
     let is_unconfirmed = |fault: &FaultSpec| match fault {
-        FaultSpec::Frame(spec) => matches!(black_box::confirmed(spec, history), Some(Err(_))),
+        FaultSpec::Frame(spec) => is_unconfirmed_service_kill(spec, history),
         _ => false,
     };
     let is_late = |check: &CheckSpec| {
@@ -93,7 +93,7 @@ fn of_unit(unit: &Unit, history: &History) -> impl Iterator<Item = &'static str>
         _ => false,
     };
     let marks = Sums::of(history, &unit.scope).marks;
-    let is_lost = is_lost_during_cut(unit, &receipts(history, &unit.scope), &marks);
+    let is_lost = is_lost_during_cut(unit, &fault_reports(history, &unit.scope), &marks);
     let is_refused = publications(history).values().any(|own| *own == Publication::Refused);
     let planned = history.planned_count();
     let has_phantom = unit.programs().next().is_some()

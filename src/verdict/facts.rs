@@ -7,9 +7,9 @@ use super::FaultReport;
 use super::claims::Places;
 use super::course::Totals;
 use super::crash_map::is_redelivered;
-use super::landing::receipts;
 use super::liveness::{Backlog, Pace};
 use super::numbers::Sums;
+use super::receipts::fault_reports;
 use super::validity::{Problem, problems};
 use crate::checks::hot_loop::{Deliveries, HotLoop};
 use crate::checks::unavailable::{Unavailable, around_outages};
@@ -72,7 +72,7 @@ impl Facts {
     ) -> Result<Self, String> {
         let global = loaded.global();
         let excerpt = loaded.excerpt(&named_by_faults(unit, global))?;
-        let faults = receipts(&excerpt, &unit.scope);
+        let faults = fault_reports(&excerpt, &unit.scope);
         let pace = Pace::of(unit, loaded)?;
         let slices = loaded.map(|history| Self {
             problems: problems(unit, run_id, history, &faults),

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use super::landing::steps;
 use super::liveness::is_timeout;
 use super::numbers::Sums;
 use super::validity::Problem;
@@ -134,7 +133,8 @@ impl Evidence<'_> {
     /// The faults that were at least triggered. The steps of a chaos schedule count as one.
     fn injected(&self) -> impl Iterator<Item = &FaultSpec> {
         self.unit.scope.faults.iter().filter(|fault| {
-            matches!(fault, FaultSpec::Chaos(_)) || steps(self.history, fault.id()).next().is_some()
+            matches!(fault, FaultSpec::Chaos(_))
+                || self.history.fault_steps(fault.id()).next().is_some()
         })
     }
 

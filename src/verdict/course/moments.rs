@@ -12,8 +12,8 @@ use crate::evidence::event::{
     At, CallResult, Event, Exit, FaultStage, Probe, ProbeWhen, Process, SettleStep,
 };
 use crate::names::{CallOutcome, Operation, Point, Role};
-use crate::verdict::bracket::KILL;
 use crate::verdict::numbers::Accounts;
+use crate::verdict::receipts::SIGKILL;
 
 pub(super) const BROKER: &str = "broker";
 const DATABASE: &str = "database";
@@ -119,8 +119,8 @@ impl<'a> Teller<'a> {
             }
             Event::WorkerStarted { process, .. } => self.process(process, "starts".to_owned()),
             // Only a fault sends it, and its own stage tells of it.
-            Event::WorkerExited { exit: Exit::Signal(KILL), signalled_by_us, .. }
-                if *signalled_by_us == Some(KILL) => {}
+            Event::WorkerExited { exit: Exit::Signal(SIGKILL), signalled_by_us, .. }
+                if *signalled_by_us == Some(SIGKILL) => {}
             Event::WorkerExited { process, exit, .. } => self.process(process, ended(*exit)),
             Event::WorkerMisbehaved { process, what, .. } => self.process(process, what.clone()),
             Event::ClaimAt(at) if self.told.contains(at.event.as_str()) => self.at(at),

@@ -1,0 +1,73 @@
+//! Confirms that a network fault affected at least one connection.
+
+use super::{Receipt, Stages, trigger};
+use crate::checks::counted;
+use crate::evidence::History;
+use crate::evidence::event::FaultStage;
+use crate::names::wire_name;
+use crate::spec::cut::{Begin, CutSpec, HowCut, Pace, Server};
+
+pub(super) fn target(server: Server) -> String {
+    format!("proxy to the {}", wire_name(&server))
+}
+
+pub(super) fn confirm(spec: &CutSpec, stages: &Stages<'_>, history: &History) -> Receipt {
+    let occasion = match &spec.begins {
+        Begin::At(when) => {
+            let fired = trigger::at_failpoint(when, stages, history)?;
+            format!("{} was handling {}", fired.process, fired.event)
+        }
+        Begin::InPhase(phase) => {
+            let occasion = trigger::in_phase(phase, stages)?;
+            let start_seq = stages.first().map_or(0, |(seq, _)| *seq);
+            if !trigger::had_work_left(start_seq, stages, history) {
+                return Err(String::from("the running workers had finished before the fault"));
+            }
+            occasion
+        }
+    };
+    let Disruption { connections, lasted_ms, description } =
+        confirm_disruption(spec.link, spec.how, &occasion, stages)?;
+    let connections = counted(connections, "connection");
+    let server = wire_name(&spec.link);
+    Ok(format!("{connections} to the {server} {description} for {lasted_ms} ms, while {occasion}"))
+}
+
+/// What the proxy recorded about a network fault.
+struct Disruption {
+    connections: u64,
+    lasted_ms: u64,
+    description: String,
+}
+
+/// `occasion` describes what was happening during the fault, for the error message.
+fn confirm_disruption(
+    server: Server,
+    how: HowCut,
+    occasion: &str,
+    stages: &Stages<'_>,
+) -> Result<Disruption, String> {
+    let server = wire_name(&server);
+    let disruption = stages.iter().find_map(|&(_, stage)| match (stage, how) {
+        (&FaultStage::Slowed { connections, bytes, lasted_ms }, HowCut::Slow(pace)) => {
+            let Pace { bytes_per_s, piece_bytes } = pace;
+            let description = format!(
+                "throttled ({bytes} bytes forwarded, at most {piece_bytes} per write and \
+                 {bytes_per_s} per second)"
+            );
+            Some(Disruption { connections, lasted_ms, description })
+        }
+        (_, HowCut::Slow(_)) => None,
+        (&FaultStage::Cut { connections, lasted_ms }, _) => {
+            Some(Disruption { connections, lasted_ms, description: wire_name(&how) })
+        }
+        _ => None,
+    });
+    let Some(disruption) = disruption else {
+        return Err(format!("no network fault was injected on the proxy to the {server}"));
+    };
+    if disruption.connections == 0 {
+        return Err(format!("no connection to the {server} was affected while {occasion}"));
+    }
+    Ok(disruption)
+}

@@ -1,0 +1,118 @@
+//! Confirms that the proxy applied a `frame` fault's action to the frame that the scenario names.
+
+use super::kill::Kill;
+use super::{Receipt, Stages, service_kill, stall, terminate};
+use crate::checks::{counted, named};
+use crate::evidence::History;
+use crate::evidence::event::FaultStage;
+use crate::names::goes_by;
+use crate::spec::frame::{FrameAction, FrameSpec, Since, Which};
+
+/// Describes the frame that a fault waits for.
+pub(super) fn describe_trigger(spec: &FrameSpec) -> String {
+    let names: Vec<&str> = spec.frame.values().map(String::as_str).collect();
+    let names = names.join(" or ");
+    match spec.which {
+        Which::Event(event) => format!("{names} of event {event}"),
+        Which::Nth(nth) => format!("{names}, number {nth}"),
+        Which::Since(Since { event, nth }) => {
+            format!("{names}, number {nth} after event {event} was delivered")
+        }
+        Which::During(Since { event, nth }) => format!("{names}, number {nth} of event {event}"),
+        Which::Every => format!("every {names}"),
+    }
+}
+
+/// Also confirms what follows the action: a SIGTERM, a handover or a kill.
+pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) -> Receipt {
+    let AffectedFrames { count, first } = affected_frames(spec, stages, history)?;
+    let unconfirmed = |reason: &str| Err(format!("{first}, but {reason}"));
+    if spec.action == FrameAction::Terminate {
+        return match terminate::confirm_at_frame(stages) {
+            Ok(shutdown) => Ok(format!("{first} (terminate); {shutdown}")),
+            Err(reason) => unconfirmed(&reason),
+        };
+    }
+    if spec.action == FrameAction::HandOver {
+        return match stall::holds(stages).first() {
+            Some(hold) if hold.is_complete => {
+                Ok(format!("{first} after a forced handover: {}", hold.until))
+            }
+            Some(hold) => unconfirmed(hold.until),
+            None => unconfirmed("no second instance was started"),
+        };
+    }
+    let action = spec.action.label();
+    if count > 1 {
+        return Ok(format!("{count} frames ({action}); the first: {first}"));
+    }
+    if spec.then.is_some() && Kill::find(stages).is_none() {
+        return unconfirmed("the worker was not killed");
+    }
+    match service_kill::confirm(spec, stages, history) {
+        None => Ok(format!("{first} ({action})")),
+        Some(Ok(state)) => Ok(format!("{first} ({action}); {state}")),
+        Some(Err(reason)) => unconfirmed(&reason),
+    }
+}
+
+pub(super) struct AffectedFrames {
+    count: u32,
+    /// A description of the first one.
+    pub first: String,
+}
+
+/// Confirms that the fault affected at least one frame. Each must have the right worker, name and
+/// event, and have been forwarded as often as the action allows.
+pub(super) fn affected_frames(
+    spec: &FrameSpec,
+    stages: &Stages<'_>,
+    history: &History,
+) -> Result<AffectedFrames, String> {
+    let expected_event = match spec.which {
+        Which::Event(ordinal) => history.id_at(ordinal),
+        Which::Nth(_) | Which::Since(_) | Which::During(_) | Which::Every => None,
+    };
+    let allowed_copies = spec.action.forwarded_copies();
+    let kill_seq = Kill::find(stages).map(|kill| kill.seq);
+    let mut count = 0;
+    let mut first = String::new();
+    for &(seq, stage) in stages {
+        let FaultStage::FrameStruck { process, frame, id, bytes, events, passed } = stage else {
+            continue;
+        };
+        if !process.is_of(&spec.worker) {
+            let expected = &spec.worker;
+            return Err(format!("the fault affected a frame of {process}, expected {expected}"));
+        }
+        if !spec.frame.values().any(|name| goes_by(frame, name)) {
+            return Err(format!("the fault affected {frame}, expected {}", describe_trigger(spec)));
+        }
+        if let Some(expected) = expected_event
+            && !events.iter().any(|event| event == expected)
+        {
+            return Err(format!("the affected {frame} is not for {expected}"));
+        }
+        if !allowed_copies.contains(passed) {
+            let times = counted(u64::from(*passed), "time");
+            let expected = allowed_copies.end();
+            return Err(format!("{frame} of {process} was forwarded {times}, expected {expected}"));
+        }
+        let was_killed_first = kill_seq.is_some_and(|kill_seq| kill_seq < seq);
+        if spec.action.holds() && !was_killed_first {
+            return Err(format!("{frame} of {process} was not held until the worker was killed"));
+        }
+        count += 1;
+        if count == 1 {
+            let id = id.map(|id| format!(" {id}")).unwrap_or_default();
+            let for_events =
+                if events.is_empty() { String::new() } else { format!(" for {}", named(events)) };
+            let copies = ["not forwarded", "forwarded once", "forwarded twice"][*passed as usize];
+            first = format!("{frame}{id} of {process}{for_events}, {bytes} bytes, {copies}");
+        }
+    }
+    if count == 0 {
+        return Err(format!("never triggered: no frame matched {}", describe_trigger(spec)));
+    }
+    Ok(AffectedFrames { count, first })
+}

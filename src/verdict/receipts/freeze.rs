@@ -1,0 +1,39 @@
+//! Confirms that the kernel showed a process as stopped, and that the freeze lasted long enough.
+
+use super::{Receipt, Stages, stall, trigger};
+use crate::checks::Scope;
+use crate::evidence::History;
+use crate::evidence::event::{FaultStage, Process};
+use crate::spec::freeze::FreezeSpec;
+
+pub(super) fn confirm(
+    spec: &FreezeSpec,
+    stages: &Stages<'_>,
+    history: &History,
+    scope: &Scope,
+) -> Receipt {
+    let fired = trigger::at_failpoint(&spec.when, stages, history)?;
+    let (freeze_seq, proof) = confirm_stopped(fired.process, stages)?;
+    if freeze_seq < fired.seq {
+        return Err(format!("{} was frozen before it received the event", fired.process));
+    }
+    let hold = stall::confirm_hold(&spec.until, fired, stages, history, scope)?;
+    Ok(format!("{hold}; {proof}"))
+}
+
+/// Returns the sequence number of the freeze, and the process state that proves it.
+fn confirm_stopped<'a>(target: &Process, stages: &Stages<'a>) -> Result<(u64, &'a str), String> {
+    let frozen = stages.iter().find_map(|&(seq, stage)| match stage {
+        FaultStage::Frozen { process, proof, stopped } if process == target => {
+            Some((seq, proof.as_str(), *stopped))
+        }
+        _ => None,
+    });
+    let Some((seq, proof, has_stopped)) = frozen else {
+        return Err(format!("{target} was not frozen"));
+    };
+    if !has_stopped {
+        return Err(format!("{target} did not stop: {proof}"));
+    }
+    Ok((seq, proof))
+}

@@ -1,0 +1,151 @@
+//! Confirms that a server went down in the requested way, responded to nothing while it was down,
+//! and came back.
+
+use super::{Receipt, Stages, frame, trigger};
+use crate::checks::{Scope, counted};
+use crate::evidence::History;
+use crate::evidence::event::{ContainerState, FaultStage};
+use crate::names::{ServerKind, wire_name};
+use crate::spec::restart::{HowDown, RestartSpec};
+
+/// The exit code that the container engine reports for a process that SIGKILL ended.
+const KILLED_EXIT_CODE: i64 = 137;
+
+pub(super) fn confirm(
+    spec: &RestartSpec,
+    stages: &Stages<'_>,
+    history: &History,
+    scope: &Scope,
+) -> Receipt {
+    let occasion = match (&spec.at, spec.alone_for) {
+        (Some(at), _) => frame::affected_frames(&at.severed(&spec.id), stages, history)?.first,
+        (None, None) => trigger::in_phase(&spec.in_phase, stages)?,
+        (None, Some(_)) => confirm_followers_frozen(&spec.in_phase, stages)?,
+    };
+    let server = format!("the {}", wire_name(&spec.target));
+    let outage = Outage::find(&server, spec.how, stages)?;
+    let down_ms = outage.down_ms;
+    if spec.down_for.ms(scope.ack_timeout_ms).is_none_or(|required_ms| down_ms < required_ms) {
+        return Err(format!("{server} was down for {down_ms} ms, less than {}", spec.down_for));
+    }
+    // A faulty worker may not wait for the database to come back, so it only has to have work when
+    // the database goes down. No worker has to wait for a broker whose followers take over.
+    let is_database = outage.after.server == ServerKind::Postgres;
+    let since_seq = if is_database { outage.down_seq } else { outage.back_seq };
+    if spec.alone_for.is_none() && !trigger::had_work_left(since_seq, stages, history) {
+        return Err(format!("the running workers had finished before {server} outage"));
+    }
+    let receipt = outage.confirm_return()?;
+    Ok(format!("{receipt}, while {occasion}; probe result: {}", outage.probe_result))
+}
+
+/// The records of a server that went down and came back.
+struct Outage<'a> {
+    /// The server's name in sentences.
+    server: &'a str,
+    how: HowDown,
+    /// How it went down, such as `was killed`.
+    shutdown: String,
+    before: &'a ContainerState,
+    after: &'a ContainerState,
+    down_seq: u64,
+    back_seq: u64,
+    down_ms: u64,
+    /// What the runner got when it sent a request during the outage.
+    probe_result: &'a str,
+}
+
+impl<'a> Outage<'a> {
+    /// Fails unless the server went down as `how` asks, and did not respond until it was back.
+    fn find(server: &'a str, how: HowDown, stages: &Stages<'a>) -> Result<Self, String> {
+        let down = stages.iter().find(|(_, stage)| matches!(stage, FaultStage::ServerDown { .. }));
+        let Some((down_seq, FaultStage::ServerDown { before, then })) = down.copied() else {
+            return Err(format!("{server} was not taken down"));
+        };
+        check_frame_held(stages)?;
+        let shutdown = confirm_down(how, then).map_err(|reason| format!("{server} {reason}"))?;
+        let back = stages.iter().find(|(_, stage)| matches!(stage, FaultStage::ServerBack { .. }));
+        let Some((back_seq, FaultStage::ServerBack { now, down_ms, told, answered })) =
+            back.copied()
+        else {
+            return Err(format!("{server} was not brought back up"));
+        };
+        if *answered {
+            return Err(format!("{server} responded during the planned outage: {told}"));
+        }
+        Ok(Self {
+            server,
+            how,
+            shutdown,
+            before,
+            after: now,
+            down_seq,
+            back_seq,
+            down_ms: *down_ms,
+            probe_result: told,
+        })
+    }
+
+    /// The container must have been started again, unless it was only paused.
+    fn confirm_return(&self) -> Receipt {
+        let Self { server, shutdown, down_ms, .. } = self;
+        let was_restarted = self.after.started_at != self.before.started_at;
+        match self.how {
+            HowDown::Stopped | HowDown::Killed if !was_restarted => {
+                Err(format!("{server} did not restart: its start time is unchanged"))
+            }
+            HowDown::Paused if was_restarted => {
+                Err(format!("{server} was restarted instead of frozen"))
+            }
+            _ => Ok(format!("{server} {shutdown} and was down for {down_ms} ms")),
+        }
+    }
+}
+
+/// The proxy must not release the frame that triggered an outage before the server is down.
+pub(super) fn check_frame_held(stages: &Stages<'_>) -> Result<(), String> {
+    let down_index =
+        stages.iter().position(|(_, stage)| matches!(stage, FaultStage::ServerDown { .. }));
+    let before_outage = &stages[..down_index.unwrap_or(0)];
+    if before_outage.iter().any(|(_, stage)| matches!(stage, FaultStage::FrameStruck { .. })) {
+        return Err(String::from("the frame was not held until the server was down"));
+    }
+    Ok(())
+}
+
+/// Confirms from the container's state that the server went down as `how` asks. The result
+/// continues a sentence that starts with the server's name.
+pub(super) fn confirm_down(how: HowDown, state: &ContainerState) -> Receipt {
+    match (how, state.running, state.exit_code) {
+        (HowDown::Paused, true, _) if state.paused => Ok(String::from("was frozen")),
+        (HowDown::Killed, false, Some(KILLED_EXIT_CODE)) => Ok(String::from("was killed")),
+        (HowDown::Stopped, false, Some(KILLED_EXIT_CODE)) => {
+            Err(String::from("had to be killed to stop"))
+        }
+        (HowDown::Stopped, false, Some(code)) => Ok(format!("exited with code {code}")),
+        (_, true, _) => Err(format!("kept running instead of being {}", wire_name(&how))),
+        (_, false, code) => {
+            Err(format!("exited with code {code:?} instead of being {}", wire_name(&how)))
+        }
+    }
+}
+
+/// The other brokers must have been frozen when the phase began, and when the leader was down.
+fn confirm_followers_frozen(phase: &str, stages: &Stages<'_>) -> Receipt {
+    let inspections: Vec<&Vec<ContainerState>> = stages
+        .iter()
+        .filter_map(|&(_, stage)| match stage {
+            FaultStage::FollowersFrozen { followers } => Some(followers),
+            _ => None,
+        })
+        .collect();
+    let [first, last] = inspections[..] else {
+        let count = inspections.len();
+        return Err(format!("expected 2 inspections of the other brokers, found {count}"));
+    };
+    if first.is_empty() || first.iter().chain(last).any(|follower| !follower.paused) {
+        return Err(String::from("the other brokers did not stay frozen"));
+    }
+    let followers = counted(first.len() as u64, "other broker");
+    Ok(format!("{followers} had been frozen since phase {phase} began"))
+}

@@ -1,0 +1,72 @@
+//! Confirms against the database and the broker where a `frame` fault killed a service.
+//! The frame alone is not proof: the service may have written or acknowledged the event in a
+//! frame that the proxy could not attribute to it.
+
+use super::{Receipt, Stages};
+use crate::evidence::History;
+use crate::evidence::event::{Event, FaultStage, ProbeWhen, Process, ReadWhy};
+use crate::names::event_id::event_id;
+use crate::names::{ACK, STATEMENT, goes_by};
+use crate::spec::frame::{FrameAction, FrameSpec, Which};
+
+/// Returns `None` if the fault is no such kill, or its frame implies no particular state.
+pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) -> Option<Receipt> {
+    let Which::Event(ordinal) = spec.which else { return None };
+    if spec.then.is_none() || spec.action == FrameAction::Terminate {
+        return None;
+    }
+    let (process, frame) = stages.iter().find_map(|&(_, stage)| match stage {
+        FaultStage::FrameStruck { process, frame, passed: 0, .. } => Some((process, frame)),
+        _ => None,
+    })?;
+    let is_service = history
+        .events()
+        .any(|event| matches!(event, Event::Subscribed { process: service } if service == process));
+    let implies_state = is_write(frame) || goes_by(frame, ACK) || goes_by(frame, "CommitComplete");
+    (is_service && implies_state)
+        .then(|| confirm_state(&spec.id, process, frame, &event_id(ordinal), history))
+}
+
+fn is_write(frame: &str) -> bool {
+    [STATEMENT, "Execute", "Commit"].into_iter().any(|name| goes_by(frame, name))
+}
+
+/// Checks that the state of `event` is the one that blocking `frame` must leave.
+fn confirm_state(
+    fault_id: &str,
+    process: &Process,
+    frame: &str,
+    event: &str,
+    history: &History,
+) -> Receipt {
+    let probe = history.events().find_map(|recorded| match recorded {
+        Event::Probe(probe) if probe.fault == fault_id && probe.event == event => {
+            (probe.when == ProbeWhen::After).then_some(probe)
+        }
+        _ => None,
+    });
+    let Some(probe) = probe else {
+        return Err(format!("the state of {event} was not read after the kill"));
+    };
+    let mut final_effects = history
+        .audit(ReadWhy::Final)
+        .filter(|row| row.event == event && row.destination == probe.destination);
+    if is_write(frame) {
+        if final_effects.any(|row| row.application == process.to_string()) {
+            return Err(format!(
+                "{process} had already committed the effect of {event}, in a statement in which \
+                 the event id was not found"
+            ));
+        }
+        return Ok(format!("the database has no effect of {event} from that process"));
+    }
+    if probe.effects == 0 && final_effects.next().is_some() {
+        return Err(format!("the effect of {event} had not been committed when {frame} was sent"));
+    }
+    let is_ack = goes_by(frame, ACK);
+    if is_ack && probe.acked != Some(false) {
+        return Err(format!("the broker did not show {event} as unacknowledged after the kill"));
+    }
+    let ack_state = if is_ack { ", unacknowledged at the broker" } else { "" };
+    Ok(format!("effect count of {event} after the kill: {}{ack_state}", probe.effects))
+}

@@ -1,0 +1,58 @@
+//! Confirms that SIGTERM reached the intended process, which then exited.
+
+use super::{Receipt, Stages, trigger};
+use crate::evidence::History;
+use crate::evidence::event::{Exit, FaultStage, Process};
+use crate::spec::terminate::{GRACE, SIGTERM, TerminateSpec};
+
+pub(super) fn confirm(spec: &TerminateSpec, stages: &Stages<'_>, history: &History) -> Receipt {
+    let fired = trigger::at_failpoint(&spec.when, stages, history)?;
+    let shutdown = confirm_shutdown(fired.process, stages)?.describe();
+    Ok(format!("{} held at {} with {}: {shutdown}", fired.process, spec.when.point, fired.event))
+}
+
+/// Confirms that SIGTERM was sent before the affected frame was released.
+pub(super) fn confirm_at_frame(stages: &Stages<'_>) -> Receipt {
+    let frame = stages.iter().find_map(|&(seq, stage)| match stage {
+        FaultStage::FrameStruck { process, .. } => Some((seq, process)),
+        _ => None,
+    });
+    let (release_seq, process) = frame.ok_or("no frame was held")?;
+    let shutdown = confirm_shutdown(process, stages)?;
+    if release_seq < shutdown.sigterm_seq {
+        return Err(String::from("the frame was released before SIGTERM was sent"));
+    }
+    Ok(shutdown.describe())
+}
+
+struct Shutdown {
+    sigterm_seq: u64,
+    /// SIGKILL if the process outlasted its grace period.
+    last_signal: i32,
+    exit: Exit,
+}
+
+impl Shutdown {
+    fn describe(&self) -> String {
+        if self.last_signal == SIGTERM {
+            format!("exited with {} after SIGTERM", self.exit)
+        } else {
+            format!("killed {} s after SIGTERM", GRACE.as_secs())
+        }
+    }
+}
+
+fn confirm_shutdown(target: &Process, stages: &Stages<'_>) -> Result<Shutdown, String> {
+    let mut remaining = stages.iter().copied();
+    let sigterm = FaultStage::Signalled { process: target.clone(), signal: SIGTERM };
+    let Some((sigterm_seq, _)) = remaining.find(|(_, stage)| **stage == sigterm) else {
+        return Err(format!("{target} was not sent SIGTERM"));
+    };
+    let shutdown = remaining.find_map(|(_, stage)| match stage {
+        FaultStage::Killed { process, signal, exit } if process == target => {
+            Some(Shutdown { sigterm_seq, last_signal: *signal, exit: *exit })
+        }
+        _ => None,
+    });
+    shutdown.ok_or_else(|| format!("{target} was not seen to exit after SIGTERM"))
+}
