@@ -14,6 +14,17 @@ pub(super) fn confirm(spec: &AdminSpec, stages: &Stages<'_>) -> Receipt {
     }
 }
 
+/// The name and the response of a chaos step's action, if it recorded one. A step has at most one.
+pub(super) fn confirm_step_action<'a>(
+    stages: &Stages<'a>,
+) -> Result<Option<(&'a str, &'a str)>, String> {
+    match find_action(stages) {
+        None => Ok(None),
+        Some((action, Err(response))) => Err(format!("{action}: {response}")),
+        Some((action, Ok(response))) => Ok(Some((action, response))),
+    }
+}
+
 /// The name of the recorded action, and its response: `Ok` if the action took effect.
 fn find_action<'a>(stages: &Stages<'a>) -> Option<(&'a str, Result<&'a str, &'a str>)> {
     stages.iter().find_map(|&(_, stage)| {

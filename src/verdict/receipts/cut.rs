@@ -5,6 +5,7 @@ use crate::checks::counted;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::wire_name;
+use crate::spec::chaos::Step;
 use crate::spec::cut::{Begin, CutSpec, HowCut, Pace, Server};
 
 pub(super) fn target(server: Server) -> String {
@@ -31,6 +32,13 @@ pub(super) fn confirm(spec: &CutSpec, stages: &Stages<'_>, history: &History) ->
     let connections = counted(connections, "connection");
     let server = wire_name(&spec.link);
     Ok(format!("{connections} to the {server} {description} for {lasted_ms} ms, while {occasion}"))
+}
+
+pub(super) fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
+    let how = step.cut.unwrap_or(HowCut::Refused);
+    let Disruption { connections, lasted_ms, .. } =
+        confirm_disruption(step.link(), how, "the fault was active", stages)?;
+    Ok(format!("{} disrupted for {lasted_ms} ms", counted(connections, "connection")))
 }
 
 /// What the proxy recorded about a network fault.

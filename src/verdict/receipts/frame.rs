@@ -1,11 +1,12 @@
 //! Confirms that the proxy applied a `frame` fault's action to the frame that the scenario names.
 
 use super::kill::Kill;
-use super::{Receipt, Stages, service_kill, stall, terminate};
+use super::{NO_EFFECT, Receipt, Stages, service_kill, stall, terminate};
 use crate::checks::{counted, named};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::goes_by;
+use crate::spec::chaos::Step;
 use crate::spec::frame::{FrameAction, FrameSpec, Since, Which};
 
 /// Describes the frame that a fault waits for.
@@ -54,6 +55,16 @@ pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) 
         Some(Ok(state)) => Ok(format!("{first} ({action}); {state}")),
         Some(Err(reason)) => unconfirmed(&reason),
     }
+}
+
+/// Confirms a chaos step that fails a request.
+pub(super) fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
+    let Some((_, FaultStage::FrameStruck { process, frame, .. })) = stages.first() else {
+        return Err(String::from(NO_EFFECT));
+    };
+    let error = step.frame_action().and_then(FrameAction::error_name);
+    let error = error.ok_or("the step names no error")?;
+    Ok(format!("{frame} of {process} was answered with {error}"))
 }
 
 pub(super) struct AffectedFrames {

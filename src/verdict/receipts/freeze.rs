@@ -1,6 +1,6 @@
 //! Confirms that the kernel showed a process as stopped, and that the freeze lasted long enough.
 
-use super::{Receipt, Stages, stall, trigger};
+use super::{NO_EFFECT, Receipt, Stages, stall, trigger};
 use crate::checks::Scope;
 use crate::evidence::History;
 use crate::evidence::event::{FaultStage, Process};
@@ -19,6 +19,12 @@ pub(super) fn confirm(
     }
     let hold = stall::confirm_hold(&spec.until, fired, stages, history, scope)?;
     Ok(format!("{hold}; {proof}"))
+}
+
+pub(super) fn confirm_step(stages: &Stages<'_>) -> Receipt {
+    let hold = stall::holds(stages).into_iter().next().ok_or(NO_EFFECT)?;
+    let (_, proof) = confirm_stopped(hold.process, stages)?;
+    Ok(format!("{} was frozen for {} ms; {proof}", hold.process, hold.held_us / 1000))
 }
 
 /// Returns the sequence number of the freeze, and the process state that proves it.

@@ -1,7 +1,7 @@
 //! Confirms that SIGKILL ended a worker at the failpoint that the scenario names. The failpoint is
 //! self-reported, so probes of the database and the broker around the kill have to agree with it.
 
-use super::{Receipt, SIGKILL, Stages, trigger};
+use super::{NO_EFFECT, Receipt, SIGKILL, Stages, trigger};
 use crate::checks::counted;
 use crate::checks::observed::role_of;
 use crate::evidence::History;
@@ -82,6 +82,13 @@ pub(super) fn confirm(spec: &KillSpec, stages: &Stages<'_>, history: &History) -
         }
     }
     Err(mismatch)
+}
+
+pub(super) fn confirm_step(stages: &Stages<'_>) -> Receipt {
+    let kill = Kill::find(stages).ok_or(NO_EFFECT)?;
+    // A launcher, such as a shell, exits with 137 when SIGKILL ends its child.
+    kill.check_sigkill(&[Exit::Signal(SIGKILL), Exit::Code(137)])?;
+    Ok(format!("{} was killed by signal {SIGKILL}", kill.process))
 }
 
 /// Whether a later incarnation of the killed worker became ready or, if it is a service,

@@ -1,5 +1,8 @@
 //! Decides from the runner's own records whether each fault was injected as its scenario asks.
 //! A worker's report is never enough: the database, the broker or the kernel has to agree.
+//!
+//! In the file of each kind, `confirm` handles a suite fault and `confirm_step` a chaos step. They
+//! apply the same rule to the recorded stages, and differ in their trigger and their sentence.
 
 mod admin;
 mod barrier;
@@ -25,6 +28,9 @@ use crate::spec::frame::FrameSpec;
 use crate::spec::{FaultSpec, unbuilt};
 
 pub(super) const SIGKILL: i32 = 9;
+
+/// The receipt of a chaos step that lacks the record of its fault.
+const NO_EFFECT: &str = "the records do not show that the fault took effect";
 
 /// The evidence that a fault was injected, or the reason why it is not confirmed.
 type Receipt = Result<String, String>;

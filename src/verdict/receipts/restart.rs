@@ -1,11 +1,12 @@
 //! Confirms that a server went down in the requested way, responded to nothing while it was down,
 //! and came back.
 
-use super::{Receipt, Stages, frame, trigger};
+use super::{NO_EFFECT, Receipt, Stages, frame, trigger};
 use crate::checks::{Scope, counted};
 use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::names::{ServerKind, wire_name};
+use crate::spec::chaos::Step;
 use crate::spec::restart::{HowDown, RestartSpec};
 
 /// The exit code that the container engine reports for a process that SIGKILL ended.
@@ -37,6 +38,15 @@ pub(super) fn confirm(
     }
     let receipt = outage.confirm_return()?;
     Ok(format!("{receipt}, while {occasion}; probe result: {}", outage.probe_result))
+}
+
+pub(super) fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
+    let Some((_, FaultStage::ServerDown { then: container, .. })) = stages.first() else {
+        return Err(String::from(NO_EFFECT));
+    };
+    let node = container.node.map(|node| format!(" node {node}")).unwrap_or_default();
+    let server = format!("{}{node}", container.server);
+    Outage::find(&server, step.down(), stages)?.confirm_return()
 }
 
 /// The records of a server that went down and came back.

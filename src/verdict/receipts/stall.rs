@@ -1,7 +1,7 @@
 //! Confirms that a handler was held with its event until the scenario's `until` condition was met.
 
 use super::trigger::{self, FiredTrigger};
-use super::{Receipt, Stages};
+use super::{NO_EFFECT, Receipt, Stages};
 use crate::checks::Scope;
 use crate::evidence::History;
 use crate::evidence::event::{At, Event, FaultStage, Process};
@@ -10,7 +10,7 @@ use crate::spec::stall::{StallEnd, StallSpec};
 /// The record that ends a hold of a handler, a process or a frame.
 pub(super) struct Hold<'a> {
     release_seq: u64,
-    process: &'a Process,
+    pub process: &'a Process,
     pub held_us: u64,
     /// What ended the hold.
     pub until: &'a str,
@@ -44,6 +44,13 @@ pub(super) fn confirm(
         )),
         None => Ok(receipt),
     }
+}
+
+/// A chaos step holds a frame instead of a handler.
+pub(super) fn confirm_step(stages: &Stages<'_>) -> Receipt {
+    let hold = holds(stages).into_iter().next().ok_or(NO_EFFECT)?;
+    let held = format!("the frame was held for {} ms, until {}", hold.held_us / 1000, hold.until);
+    if hold.is_complete { Ok(held) } else { Err(held) }
 }
 
 /// The first failpoint that the held handler reported between the trigger and its release.

@@ -1,6 +1,6 @@
 //! Confirms that SIGTERM reached the intended process, which then exited.
 
-use super::{Receipt, Stages, trigger};
+use super::{NO_EFFECT, Receipt, Stages, trigger};
 use crate::evidence::History;
 use crate::evidence::event::{Exit, FaultStage, Process};
 use crate::spec::terminate::{GRACE, SIGTERM, TerminateSpec};
@@ -23,6 +23,16 @@ pub(super) fn confirm_at_frame(stages: &Stages<'_>) -> Receipt {
         return Err(String::from("the frame was released before SIGTERM was sent"));
     }
     Ok(shutdown.describe())
+}
+
+pub(super) fn confirm_step(stages: &Stages<'_>) -> Receipt {
+    let target = stages.iter().find_map(|&(_, stage)| match stage {
+        FaultStage::Signalled { process, .. } => Some(process),
+        _ => None,
+    });
+    let process = target.ok_or(NO_EFFECT)?;
+    let shutdown = confirm_shutdown(process, stages)?;
+    Ok(format!("{process} received SIGTERM and exited with {}", shutdown.exit))
 }
 
 struct Shutdown {
