@@ -1,6 +1,5 @@
-//! Verdicts: findings of subject, controls and baseline become one outcome a cell.
-//! A plan, the run's own record and the histories come in; a `RunReport` comes out, pure.
-//! It must never pass what was not examined, landed and controlled, and never read a clock.
+//! Judges a run's histories and gives each cell an outcome. A pass needs checks that examined
+//! something, confirmed faults and caught negative controls. This file defines the report types.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +53,7 @@ pub const REPORT_VERSION: u32 = 2;
 /// when any of them changes after a release, so that `verify` still accepts earlier runs.
 pub(crate) const REVISION: u32 = 3;
 
-/// What the runner recorded about the run itself (`run.json`): part of the evidence.
+/// The record of the run itself (`run.json`), which is part of the evidence.
 /// The file also has a `revision`. The loader reads it and rejects any other extra key.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
@@ -68,16 +67,16 @@ pub struct RunRecord {
     pub duration_ms: u64,
     /// Set when a signal ended the run early.
     pub cancelled: bool,
-    /// `--fail-fast`: the cell that failed and after which no unit was started.
+    /// With `--fail-fast`, the failed cell after which no unit was started.
     pub stopped_after: Option<String>,
-    /// `--strict`: a known deviation that shows counts as a failure.
+    /// With `--strict`, a known issue that occurs counts as a failure.
     pub strict: bool,
     pub servers: Vec<ServerRun>,
     #[serde(default)]
     pub workers: Vec<WorkerRun>,
     /// SHA-256 of `plan.json`.
     pub plan_sha256: String,
-    /// By unit id; a unit that is missing never started.
+    /// By unit id. A unit without an entry never started.
     pub units: BTreeMap<String, UnitRun>,
 }
 
@@ -105,22 +104,22 @@ pub struct ServerRun {
     pub boot_ms: u64,
 }
 
-/// What the workers of one kind took of this machine.
+/// The time and memory that the workers of one manifest used.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WorkerRun {
-    /// Name of its manifest.
+    /// The manifest's name.
     pub name: String,
-    /// Until it could be started; next to nothing where it was built before.
+    /// Close to zero if the build was cached.
     pub build_ms: u64,
-    /// The time that its units took, added up: they run side by side.
+    /// The sum of the durations of its units, which run in parallel.
     pub units_ms: u64,
-    /// Resident memory at most, in KiB: of the largest of its processes, until it was told to end.
-    /// Null where none was.
+    /// The peak resident memory of its largest process in KiB, measured when the process was
+    /// stopped. `None` if none was.
     pub peak_kib: Option<u64>,
 }
 
-/// How one unit went, as far as the runner can say.
+/// The history file and the timing of one unit.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UnitRun {
@@ -129,7 +128,7 @@ pub struct UnitRun {
     pub sha256: String,
     pub started_ms: u64,
     pub duration_ms: u64,
-    /// What it waited for, longest first, in milliseconds.
+    /// What the unit waited for and for how many milliseconds, longest first.
     pub waits: Vec<(String, u64)>,
 }
 
@@ -141,7 +140,7 @@ pub struct RunReport {
     pub run: RunInfo,
     pub cells: Vec<CellReport>,
     pub summary: Summary,
-    /// Where a crash hurts, if the cells are moments of one exchange.
+    /// Set if the cells are the crash points of a sweep.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_map: Option<CrashMap>,
 }
@@ -158,11 +157,11 @@ pub struct RunInfo {
     pub host: Host,
     pub duration_ms: u64,
     pub cancelled: bool,
-    /// The cell that failed and after which no unit was started.
+    /// The failed cell after which no unit was started.
     pub stopped_after: Option<String>,
-    /// Known deviations count as failures.
+    /// Known issues count as failures.
     pub strict: bool,
-    /// Cells that were left out; with any, the profile is only partly shown.
+    /// Cells that were left out. If there are any, the run covers only a part of the profile.
     pub left_out: Vec<LeftOut>,
     pub suite_hash: String,
     /// SHA-256 over the paths and hashes of `plan.json`, `run.json` and all histories.
@@ -172,7 +171,7 @@ pub struct RunInfo {
     pub workers: Vec<WorkerRun>,
 }
 
-/// One cell with its outcome and all that it rests on.
+/// One cell's outcome and the evidence for it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CellReport {
@@ -181,14 +180,14 @@ pub struct CellReport {
     pub title: String,
     pub about: String,
     pub property: String,
-    /// Variables and axes of the scenario with their values here; empty for most.
+    /// This cell's values of the scenario's variables and matrix axes. Usually empty.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub values: BTreeMap<String, String>,
     pub clauses: Vec<String>,
     pub level: Level,
     pub broker: BrokerKind,
     pub server_pin: String,
-    /// What the broker answered.
+    /// The version that the broker reported.
     pub server_attested: Option<String>,
     pub database_pin: String,
     pub database_attested: Option<String>,
@@ -197,16 +196,17 @@ pub struct CellReport {
     pub worker: String,
     pub pattern: String,
     pub dead_letter_mode: Option<String>,
-    /// Its worker or setting is a deliberate defect (`--only-controls`): it has to fail.
+    /// The subject is a deliberate defect (`--only-controls`), so it has to fail.
     pub only_control: bool,
     pub outcome: Outcome,
     /// Set exactly when the outcome is inconclusive.
     pub cause: Option<Cause>,
-    /// One sentence: why this outcome, with the numbers.
+    /// The reason for the outcome, in one sentence.
     pub reason: String,
-    /// `hazard shown: 3 events` for a hazard scenario that passed.
+    /// For a hazard scenario that passed, a note such as `expected loss observed: 3 events`.
     pub hazard_shown: Option<String>,
     pub unsupported: Option<Lack>,
+    /// The lost, duplicated and reordered events.
     pub marks: Marks,
     pub duration_ms: u64,
     pub counts: Counts,
@@ -214,17 +214,17 @@ pub struct CellReport {
     pub faults: Vec<FaultReport>,
     pub findings: Vec<Finding>,
     pub controls: Vec<ControlReport>,
-    /// Known issues in whose range this cell was.
+    /// The known issues that apply to this cell's versions.
     pub known: Vec<KnownReport>,
-    /// Checks that were declared for these versions, in the place of the scenario's own.
+    /// Checks that were declared for these versions and replace the scenario's.
     pub expectations: Vec<ExpectationReport>,
-    /// How often the story held, where it was told several times.
+    /// Set if the scenario was repeated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<RateReport>,
-    /// What the configured timers forced, in milliseconds.
+    /// The waits that the configured timers force, in milliseconds.
     pub waits: Vec<(String, u64)>,
     pub histories: Vec<HistoryRef>,
-    /// What befell its events, for people.
+    /// The timeline of the subject's events.
     #[serde(default)]
     pub course: Course,
     /// The command that runs this cell again.
@@ -248,72 +248,74 @@ pub struct RateReport {
     pub shown: String,
 }
 
-/// The three closing questions: may it be lost, doubled, reordered? Events that were.
+/// The events that were lost, duplicated or reordered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Marks {
     pub lost: BTreeSet<String>,
+    /// Events with more than one effect.
     pub doubled: BTreeSet<String>,
     pub reordered: BTreeSet<String>,
 }
 
-/// A number and what supports it.
+/// A count with its evidence source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Graded {
     pub value: u64,
+    /// The evidence source.
     pub grade: Grade,
 }
 
-/// Separate numbers that must never be taken for one another; absent where nothing observed them.
+/// The counts of a cell. Each measures something different, and is `None` if it was not observed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Counts {
-    /// Events that were confirmed, or that the broker or the ledger shows.
+    /// Events that were confirmed, or that the broker or the database shows.
     pub published: Option<Graded>,
-    /// Events whose publication the broker confirmed.
+    /// Events whose publish the broker acknowledged.
     pub confirmed: Option<Graded>,
-    /// Events of which neither is known: they may exist.
+    /// Events that may or may not have been published.
     pub unknown: Option<Graded>,
-    /// Handings-over to handlers of consumers.
+    /// Deliveries to consumers' handlers.
     pub deliveries: Option<Graded>,
-    /// Changes of the domain, by event and destination.
+    /// Committed database changes, over all events and destinations.
     pub effects: Option<Graded>,
-    /// Of these, beyond the first for an event and destination.
+    /// Effects beyond the first for an event and destination.
     pub duplicates: Option<Graded>,
-    /// Copies that were set apart because their fingerprint is another one.
+    /// Copies that were quarantined because their fingerprint differs.
     pub conflicts: Option<Graded>,
     /// Distinct events that ever had a dead letter.
     pub dead_letters_ever: Option<Graded>,
-    /// Distinct events whose dead letter still waits.
+    /// Distinct events whose dead letter is still unresolved.
     pub dead_letters_unresolved: Option<Graded>,
-    /// Events by destination that would be handed out again.
+    /// Events that would be redelivered, once for each destination.
     pub backlog: Option<Graded>,
-    /// Events by destination that nothing would bring back.
+    /// Events that were lost, once for each destination.
     pub lost: Option<Graded>,
-    /// Published events by destination that users still miss: neither an effect, nor a rejection,
-    /// nor a newer one in their place.
+    /// Published events without an effect, a rejection or a newer event that supersedes them, once
+    /// for each destination.
     pub unresolved: Option<Graded>,
 }
 
-/// Ages in milliseconds by the runner's clock; absent where nothing of the kind happened.
+/// Durations in milliseconds on the runner's clock. Each is `None` if it did not occur.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Ages {
-    /// Longest time from the first to the last handing-over of one event.
+    /// Longest time from the first to the last delivery of one event.
     pub retry_ms: Option<u64>,
-    /// Longest time from a dead letter's publication to its redrive, or to the final reads where
-    /// nobody redrove it.
+    /// Longest time from a dead letter's publish to its redrive or, without one, to the final
+    /// reads.
     pub dlq_ms: Option<u64>,
-    /// Longest time from an effect's commit to its acknowledgement's return.
+    /// Longest time from an effect's commit to the return of its ACK.
     pub ack_latency_ms: Option<u64>,
-    /// Longest time between two confirmed publications while a server was down.
+    /// Longest time between two confirmed publishes while a server was down.
     #[serde(default)]
     pub unconfirmed_ms: Option<u64>,
-    /// Longest time between two handings-over while a server was down.
+    /// Longest time between two deliveries while a server was down.
     #[serde(default)]
     pub undelivered_ms: Option<u64>,
-    /// Longest time from a server that is ready again to the next success.
+    /// Longest time from a server's return to the next successful call.
     #[serde(default)]
     pub recovery_ms: Option<u64>,
 }
@@ -326,14 +328,15 @@ pub struct FaultReport {
     pub kind: String,
     pub trigger: String,
     pub target: String,
+    /// Whether the injection was confirmed.
     pub landed: bool,
-    /// The proof in one sentence.
+    /// The evidence for the injection, or the reason why it is not confirmed.
     pub receipt: String,
     /// Absent for faults that do not heal.
     pub healed: Option<bool>,
 }
 
-/// One control: was the defect caught by the check that it names, on the events that it strikes?
+/// Whether a negative control was caught by the check that it names, on the affected events.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ControlReport {
@@ -385,7 +388,7 @@ pub enum KnownStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ExpectationReport {
-    /// Wire name of the check.
+    /// The check's YAML name.
     pub check: String,
     /// `client pulsar`, `server kafka`.
     pub of: String,
@@ -401,7 +404,7 @@ pub struct HistoryRef {
     pub sha256: String,
 }
 
-/// Numbers of cells by outcome, and of controls.
+/// The number of cells with each outcome, and of negative controls.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Summary {

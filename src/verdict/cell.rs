@@ -1,83 +1,81 @@
-//! One cell: subject, baseline and controls become one outcome, with a cause and a reason.
-//! A cell of the plan and its judged units come in; a `CellReport` comes out.
-//! It must never pass what is not examined, landed and controlled, nor fail on invalid evidence.
+//! Combines the subject, baseline and negative controls of a cell into its outcome and report.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::command::{quoted, unchosen};
-use super::control::control;
-use super::judged::{Judged, Shown, Standing};
-use super::known::{Known, expectations};
-use super::rate::Runs;
+use super::control::judge_control;
+use super::judged::{Judged, JudgedUnits, UnitStatus};
+use super::known::Known;
+use super::rate::Repetitions;
 use super::validity::Problem;
-use super::{CellReport, ControlReport, HistoryRef, Marks, RateReport, RunRecord};
-use crate::checks::{Finding, counted};
+use super::{
+    CellReport, ControlReport, ExpectationReport, HistoryRef, Marks, RateReport, RunRecord, chaos,
+    coverage, state,
+};
+use crate::checks::counted;
 use crate::evidence::History;
 use crate::evidence::event::{AttestedSubject, Event};
 use crate::names::{Cause, Grade, Outcome, ServerKind};
 use crate::plan::{Cell, ClientPin, Expectation};
 
-/// Units by id, each judged once however many cells refer to it.
-pub(super) type JudgedUnits<'a> = BTreeMap<&'a str, Judged<'a>>;
+/// The longest event list in the report of a cell with a large workload.
+const MAX_LISTED_EVENTS: usize = 1000;
 
-/// An outcome with its cause and its reason in one sentence.
-struct Decision {
+struct Verdict {
     outcome: Outcome,
     cause: Option<Cause>,
     reason: String,
-    hazard_shown: Option<String>,
+    expected_loss: Option<String>,
 }
 
-impl Decision {
-    fn plain(outcome: Outcome, reason: String) -> Self {
-        Self { outcome, cause: None, reason, hazard_shown: None }
+impl Verdict {
+    fn new(outcome: Outcome, reason: String) -> Self {
+        Self { outcome, cause: None, reason, expected_loss: None }
     }
 
     fn inconclusive(problem: Problem) -> Self {
-        let Problem { cause, why, .. } = problem;
-        Self { cause: Some(cause), ..Self::plain(Outcome::Inconclusive, why) }
+        Self { cause: Some(problem.cause), ..Self::new(Outcome::Inconclusive, problem.why) }
     }
-}
 
-impl Decision {
-    /// The same with what the runs prove, where there are several.
-    fn among(mut self, runs: &Runs<'_>, known: &Known) -> Self {
-        if let Some(rate) = runs.report(&known.excused()) {
-            let RateReport { runs, held, at_least, proven_per_mille, .. } = rate;
-            let (percent, tenths) = (proven_per_mille / 10, proven_per_mille % 10);
-            self.reason = format!(
-                "passed {held} of {runs} runs ({at_least} required), a pass rate of at least \
-                 {percent}.{tenths}% with 95% confidence; {}",
-                self.reason
-            );
+    fn prepend_pass_rate(&mut self, rate: &RateReport) {
+        let percent = rate.proven_per_mille / 10;
+        let tenths = rate.proven_per_mille % 10;
+        self.reason = format!(
+            "passed {} of {} runs ({} required), a pass rate of at least {percent}.{tenths}% with \
+             95% confidence; {}",
+            rate.held, rate.runs, rate.at_least, self.reason
+        );
+    }
+
+    /// Appends what a reader should know about the conditions of the run.
+    fn append_notes(&mut self, cell: &Cell, subject: &Judged<'_>) {
+        if self.outcome == Outcome::Fail && subject.state.is_some() {
+            self.reason.push_str(&format!("; scenario: {}", cell.title));
         }
-        self
+        let Some(history) = &subject.history else { return };
+        self.reason.push_str(&chaos::verdict_notes(subject.unit, &subject.faults, history));
+        self.reason.push_str(&subject.shown.unpublished);
+        self.reason.push_str(state::forced_rebalance_note(history));
     }
 }
 
-/// The report of one cell.
-pub(super) fn report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> CellReport {
-    let runs = Runs::of(cell, units);
-    let subject = runs.shown();
+pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> CellReport {
+    let repetitions = Repetitions::new(cell, units);
+    let subject = repetitions.representative();
     let history = subject.and_then(|subject| subject.history.as_ref());
-    let Shown { marks, counts, ages, course, unpublished, .. } =
-        subject.map(|own| own.shown.clone()).unwrap_or_default();
-    let (controls, missing) = controls(cell, units, run);
-    let known = Known::of(cell, subject, run);
-    let missing = uncovered(cell, units).or(missing);
-    let mut decision = decide(cell, units, missing, &known, &marks);
-    if decision.outcome != Outcome::Inconclusive {
-        if decision.outcome == Outcome::Fail && subject.is_some_and(|own| own.state.is_some()) {
-            decision.reason.push_str(&format!("; scenario: {}", cell.title));
-        }
-        if let Some((own, history)) = subject.zip(history) {
-            decision.reason.push_str(&super::chaos::remarks(own.unit, &own.faults, history));
-        }
-        decision.reason.push_str(&unpublished);
-        decision.reason.extend(history.map(super::state::forced));
+    let details = subject.map(|subject| subject.shown.clone()).unwrap_or_default();
+    let (controls, control_problem) = judge_controls(cell, units, run);
+    let known = Known::for_cell(cell, subject, run);
+    let obstacle = incomplete_sweep(cell, units).or(control_problem);
+    let mut verdict = decide(cell, units, obstacle, &known, &details.marks);
+    if let Some(subject) = subject
+        && verdict.outcome != Outcome::Inconclusive
+    {
+        verdict.append_notes(cell, subject);
     }
-    let rate = known.as_ref().ok().and_then(|known| runs.report(&known.excused()));
-    let server = ServerKind::from(cell.broker);
+    let rate = known.as_ref().ok().and_then(|known| repetitions.report(&known.excused_checks()));
+    let subject_runs = cell.subjects().filter_map(|id| run.units.get(id));
+    let waits = subject.iter().flat_map(|subject| &subject.unit.waits);
     CellReport {
         id: cell.id.clone(),
         scenario: cell.scenario.clone(),
@@ -89,230 +87,226 @@ pub(super) fn report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> C
         level: cell.level,
         broker: cell.broker,
         server_pin: cell.server_pin.clone(),
-        server_attested: history.and_then(|history| server_version(history, server)),
+        server_attested: server_version(history, ServerKind::from(cell.broker)),
         database_pin: cell.database_pin.clone(),
-        database_attested: history
-            .and_then(|history| server_version(history, ServerKind::Postgres)),
+        database_attested: server_version(history, ServerKind::Postgres),
         client: cell.client.clone(),
-        client_attested: history.and_then(|history| client_version(history, &cell.client)),
+        client_attested: client_version(history, &cell.client),
         worker: cell.worker.clone(),
         pattern: cell.pattern.clone(),
         dead_letter_mode: cell.dead_letter_mode.clone(),
         only_control: cell.only_control,
-        outcome: decision.outcome,
-        cause: decision.cause,
-        reason: decision.reason,
-        hazard_shown: decision.hazard_shown,
+        outcome: verdict.outcome,
+        cause: verdict.cause,
+        reason: verdict.reason,
+        hazard_shown: verdict.expected_loss,
         unsupported: cell.unsupported.clone(),
-        marks,
-        duration_ms: cell
-            .subjects()
-            .filter_map(|id| run.units.get(id))
-            .map(|u| u.duration_ms)
-            .fold(0, u64::saturating_add),
-        counts,
-        ages,
+        marks: details.marks,
+        duration_ms: subject_runs.map(|unit| unit.duration_ms).fold(0, u64::saturating_add),
+        counts: details.counts,
+        ages: details.ages,
         faults: subject.map(|subject| subject.faults.clone()).unwrap_or_default(),
         findings: subject.map(|subject| subject.findings.clone()).unwrap_or_default(),
         controls,
         known: known.map(|known| known.issues).unwrap_or_default(),
-        expectations: expectations(cell),
+        expectations: cell.expectations.iter().map(expectation_report).collect(),
         rate,
-        waits: waits(subject),
-        histories: histories(cell, run),
-        course,
-        reproduce: reproduce(cell, run),
+        waits: waits.map(|wait| (wait.what.clone(), wait.ms)).collect(),
+        histories: history_refs(cell, run),
+        course: details.course,
+        reproduce: rerun_command(cell, run),
     }
 }
 
-fn uncovered(cell: &Cell, units: &JudgedUnits<'_>) -> Option<Problem> {
-    cell.crash_point.as_ref()?;
-    let recording = units.get(cell.baseline.as_str())?.history.as_ref()?;
-    super::coverage::missed(units.get(cell.subject.as_str())?.unit, recording)
+/// Whether a cell fails by its subject and its baseline alone. No control can change that.
+pub(super) fn fails_without_controls(
+    cell: &Cell,
+    units: &JudgedUnits<'_>,
+    run: &RunRecord,
+) -> bool {
+    let subject = Repetitions::new(cell, units).representative();
+    let known = Known::for_cell(cell, subject, run);
+    // The obstacle rules out every outcome that depends on the controls.
+    let obstacle = Problem::new(Cause::ControlNotCaught, "no negative control was judged yet");
+    decide(cell, units, Some(obstacle), &known, &Marks::default()).outcome == Outcome::Fail
 }
 
-/// Shortens the event lists of a cell with a large workload. Its counts stay exact.
-pub(super) fn shorten(cell: &mut CellReport) {
-    const LISTED: usize = 1000;
-    let Marks { lost, doubled, reordered } = &mut cell.marks;
-    let marks = [("lost", lost), ("duplicated", doubled), ("reordered", reordered)];
-    let controls = cell.controls.iter_mut().filter_map(|control| control.finding.as_mut());
-    let cut = |events: &mut BTreeSet<String>, what: &str, text: &mut String| {
-        if events.len() > LISTED {
-            text.push_str(&format!("; listing {LISTED} of {} {what} events", events.len()));
-            *events = events.iter().take(LISTED).cloned().collect();
-        }
-    };
-    for (what, events) in marks {
-        cut(events, what, &mut cell.reason);
-    }
-    for finding in cell.findings.iter_mut().chain(controls) {
-        cut(&mut finding.events, "affected", &mut finding.observed);
-    }
-}
-
-/// The command that was given, with a filter for this cell in the place of its own selection.
-fn reproduce(cell: &Cell, run: &RunRecord) -> String {
-    let given = unchosen(&run.command);
-    let mut words = vec![String::from("ackproof")];
-    words.extend(given.iter().map(|word| quoted(word)));
-    words.push(format!("--filter 'id({})'", cell.id));
-    words.join(" ")
-}
-
-/// Whether a cell fails by its subject and its baseline alone: no control can change that.
-pub(super) fn fails(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> bool {
-    let known = Known::of(cell, Runs::of(cell, units).shown(), run);
-    // What only a cell with its controls can come to stays open.
-    let open = Problem::new(Cause::ControlNotCaught, "no negative control was judged yet");
-    decide(cell, units, Some(open), &known, &Marks::default()).outcome == Outcome::Fail
-}
-
-/// Precedence as the design has it: invalid evidence, a broken guarantee, what is not shown, what
-/// is known.
+/// In order of precedence: invalid evidence, a failed check, missing evidence, a known issue.
+/// `obstacle` prevents a pass, but not a failure.
 fn decide(
     cell: &Cell,
     units: &JudgedUnits<'_>,
-    missing: Option<Problem>,
+    obstacle: Option<Problem>,
     known: &Result<Known, Problem>,
     marks: &Marks,
-) -> Decision {
+) -> Verdict {
     if let Some(lack) = &cell.unsupported {
         let reason = format!("requires {}: {}", lack.capability, lack.reason);
-        return Decision::plain(Outcome::Unsupported, reason);
+        return Verdict::new(Outcome::Unsupported, reason);
     }
-    let runs = Runs::of(cell, units);
-    let Some(subject) = runs.shown() else {
-        return Decision::inconclusive(runs.unplanned());
+    let repetitions = Repetitions::new(cell, units);
+    let Some(subject) = repetitions.representative() else {
+        return Verdict::inconclusive(repetitions.missing_unit());
     };
-    if let Some(problem) = subject.invalid() {
-        return Decision::inconclusive(problem.clone());
+    if let Some(problem) = subject.invalidating_problem() {
+        return Verdict::inconclusive(problem.clone());
     }
-    // A client that hangs in every unit has no baseline, and fails all the more.
+    // A client that hangs even without faults has no passing baseline, but must still fail.
     let hangs = |unit: &Judged<'_>| unit.hang.is_some();
     let always_hangs = hangs(subject) && units.get(cell.baseline.as_str()).is_some_and(hangs);
-    let failed_baseline = cell.baselines().find_map(|id| baseline(&id, units));
-    if let Some(problem) = failed_baseline.filter(|_| !always_hangs) {
-        return Decision::inconclusive(problem);
+    if !always_hangs
+        && let Some(problem) = cell.baselines().find_map(|id| baseline_problem(&id, units))
+    {
+        return Verdict::inconclusive(problem);
     }
     let known = match known {
         Ok(known) => known,
-        Err(problem) => return Decision::inconclusive(problem.clone()),
+        Err(problem) => return Verdict::inconclusive(problem.clone()),
     };
-    match runs.standing(&known.excused()) {
-        Standing::Broken(why) => {
-            Decision::plain(Outcome::Fail, format!("{why}{}", known.expired()))
+    match repetitions.status(&known.excused_checks()) {
+        UnitStatus::Failed(reason) => {
+            return Verdict::new(Outcome::Fail, format!("{reason}{}", known.expiry_notes()));
         }
-        Standing::Invalid(problem) | Standing::Open(problem) => Decision::inconclusive(problem),
-        // The subject of such a cell is the defect itself, so holding is what went wrong.
-        Standing::Good if cell.only_control => Decision::inconclusive(Problem::new(
-            Cause::ControlNotCaught,
-            "every check passed, so the deliberate defect was not caught",
-        )),
-        Standing::Good => match missing {
-            Some(problem) => Decision::inconclusive(problem),
-            None => held(cell, subject, known, marks).among(&runs, known),
-        },
+        UnitStatus::Invalid(problem) | UnitStatus::Inconclusive(problem) => {
+            return Verdict::inconclusive(problem);
+        }
+        UnitStatus::Passed => {}
     }
-}
-
-/// Nothing is broken but what is known, and everything is shown: so is what is missing of it.
-fn held(cell: &Cell, subject: &Judged<'_>, known: &Known, marks: &Marks) -> Decision {
-    if let Some(missed) = known.missed() {
-        return Decision::plain(Outcome::Fail, missed);
+    // The subject of such a cell is the deliberate defect, so it had to fail.
+    if cell.only_control {
+        let reason = "every check passed, so the deliberate defect was not caught";
+        return Verdict::inconclusive(Problem::new(Cause::ControlNotCaught, reason));
     }
-    match known.shown() {
-        Some(shown) => Decision::plain(Outcome::Known, shown),
-        None => passed(cell, subject, marks),
+    if let Some(problem) = obstacle {
+        return Verdict::inconclusive(problem);
     }
-}
-
-fn baseline(id: &str, units: &JudgedUnits<'_>) -> Option<Problem> {
-    let failed = |why: String| {
-        Some(Problem::new(Cause::BaselineFailed, format!("fault-free baseline: {why}")))
+    let mut verdict = if let Some(reason) = known.describe_absent() {
+        Verdict::new(Outcome::Fail, reason)
+    } else if let Some(reason) = known.describe_observed() {
+        Verdict::new(Outcome::Known, reason)
+    } else {
+        pass_verdict(cell, subject, marks)
     };
-    match units.get(id).map(Judged::standing) {
-        Some(Standing::Good) => None,
-        Some(Standing::Invalid(problem)) if problem.cause == Cause::Cancelled => Some(problem),
-        // Nothing is wrong with the story where its evidence cannot be used.
-        Some(Standing::Invalid(problem)) if problem.cause == Cause::DamagedEvidence => {
-            Some(Problem::new(problem.cause, format!("fault-free baseline: {}", problem.why)))
-        }
-        Some(Standing::Invalid(problem) | Standing::Open(problem)) => failed(problem.why),
-        Some(Standing::Broken(why)) => failed(why),
-        None => failed(format!("the plan has no unit {id}")),
+    if let Some(rate) = repetitions.report(&known.excused_checks()) {
+        verdict.prepend_pass_rate(&rate);
     }
+    verdict
 }
 
-fn controls(
+fn baseline_problem(id: &str, units: &JudgedUnits<'_>) -> Option<Problem> {
+    let status = units.get(id).map(|baseline| baseline.status(&BTreeSet::new()));
+    let (cause, reason) = match status {
+        Some(UnitStatus::Passed) => return None,
+        Some(UnitStatus::Invalid(problem)) if problem.cause == Cause::Cancelled => {
+            return Some(problem);
+        }
+        // A damaged history does not show that the baseline failed.
+        Some(UnitStatus::Invalid(problem)) if problem.cause == Cause::DamagedEvidence => {
+            (problem.cause, problem.why)
+        }
+        Some(UnitStatus::Invalid(problem) | UnitStatus::Inconclusive(problem)) => {
+            (Cause::BaselineFailed, problem.why)
+        }
+        Some(UnitStatus::Failed(reason)) => (Cause::BaselineFailed, reason),
+        None => (Cause::BaselineFailed, format!("the plan has no unit {id}")),
+    };
+    Some(Problem::new(cause, format!("fault-free baseline: {reason}")))
+}
+
+fn incomplete_sweep(cell: &Cell, units: &JudgedUnits<'_>) -> Option<Problem> {
+    cell.crash_point.as_ref()?;
+    let recording = units.get(cell.baseline.as_str())?.history.as_ref()?;
+    coverage::missed_crash_points(units.get(cell.subject.as_str())?.unit, recording)
+}
+
+/// The reports of the negative controls, and the first reason why they allow no pass.
+fn judge_controls(
     cell: &Cell,
     units: &JudgedUnits<'_>,
     run: &RunRecord,
 ) -> (Vec<ControlReport>, Option<Problem>) {
-    let none = || Problem::new(Cause::ControlNotCaught, "the cell has no negative control");
-    // A sweep that ended before its first moment: the story was recorded, and nobody struck.
-    let unstruck =
-        || Problem::new(Cause::NothingExamined, "traffic was recorded, but no fault was injected");
-    let mut missing = (cell.subject == cell.baseline).then(unstruck);
-    missing = missing.or_else(|| cell.controls.is_empty().then(none));
+    let mut problems = Vec::new();
+    // This is a sweep that ended before its first crash point.
+    if cell.subject == cell.baseline {
+        let reason = "traffic was recorded, but no fault was injected";
+        problems.push(Problem::new(Cause::NothingExamined, reason));
+    }
+    if cell.controls.is_empty() {
+        problems.push(Problem::new(Cause::ControlNotCaught, "the cell has no negative control"));
+    }
     let mut reports = Vec::new();
-    for reference in &cell.controls {
-        let Some(judged) = units.get(reference.unit.as_str()) else {
-            let why = format!("the plan has no unit {}", reference.unit);
-            missing = missing.or(Some(Problem::new(Cause::RunnerError, why)));
+    for control in &cell.controls {
+        let Some(judged) = units.get(control.unit.as_str()) else {
+            let reason = format!("the plan has no unit {}", control.unit);
+            problems.push(Problem::new(Cause::RunnerError, reason));
             continue;
         };
-        let path = run.units.get(&reference.unit).map(|unit| unit.history.clone());
-        let (report, problem) = control(reference, judged, path.unwrap_or_default());
+        let history_path = run.units.get(&control.unit).map(|unit| unit.history.clone());
+        let (report, problem) = judge_control(control, judged, history_path.unwrap_or_default());
         reports.push(report);
-        missing = missing.or(problem);
+        problems.extend(problem);
     }
-    (reports, missing)
+    (reports, problems.into_iter().next())
 }
 
-fn passed(cell: &Cell, subject: &Judged<'_>, marks: &Marks) -> Decision {
+/// A pass, unless a hazard scenario did not observe the loss that it expects.
+fn pass_verdict(cell: &Cell, subject: &Judged<'_>, marks: &Marks) -> Verdict {
     let examined: u64 = subject.findings.iter().map(|finding| finding.examined).sum();
-    let (checks, faults) =
-        (subject.findings.len(), subject.faults.iter().filter(|own| own.landed).count());
+    let confirmed = subject.faults.iter().filter(|fault| fault.landed).count();
     let caught = cell.controls.len();
     let mut reason = format!(
         "{} passed ({} checked), {} confirmed, {caught}/{caught} negative controls caught",
-        counted(checks as u64, "check"),
+        counted(subject.findings.len() as u64, "check"),
         counted(examined, "item"),
-        counted(faults as u64, "fault")
+        counted(confirmed as u64, "fault")
     );
-    for expected in &cell.expectations {
-        let Expectation { check, of, versions } = expected;
+    for Expectation { check, of, versions } in &cell.expectations {
         reason.push_str(&format!("; {check} as expected for {of} {versions}"));
     }
-    let decision = Decision::plain(Outcome::Pass, reason);
-    if !cell.hazard {
-        return decision;
-    }
-    let gone = hazard(&subject.findings, marks);
-    match gone.len() {
-        0 => {
-            let why = "the expected loss was not observed: no event was lost or deleted";
-            Decision::inconclusive(Problem::new(Cause::NothingExamined, why))
+    let mut verdict = Verdict::new(Outcome::Pass, reason);
+    if cell.hazard {
+        // All checks passed, so the events that they name are the expected losses.
+        let named_by_checks = subject.findings.iter().flat_map(|finding| &finding.events);
+        let lost: BTreeSet<&String> = named_by_checks.chain(&marks.lost).collect();
+        if lost.is_empty() {
+            let reason = "the expected loss was not observed: no event was lost or deleted";
+            return Verdict::inconclusive(Problem::new(Cause::NothingExamined, reason));
         }
-        1 => Decision {
-            hazard_shown: Some(String::from("expected loss observed: 1 event")),
-            ..decision
-        },
-        n => Decision {
-            hazard_shown: Some(format!("expected loss observed: {n} events")),
-            ..decision
-        },
+        let events = counted(lost.len() as u64, "event");
+        verdict.expected_loss = Some(format!("expected loss observed: {events}"));
+    }
+    verdict
+}
+
+/// Shortens the event lists of a cell with a large workload. Its counts stay exact.
+pub(super) fn truncate_event_lists(cell: &mut CellReport) {
+    let truncate = |events: &mut BTreeSet<String>, adjective: &str, text: &mut String| {
+        let total = events.len();
+        if total > MAX_LISTED_EVENTS {
+            text.push_str(&format!("; listing {MAX_LISTED_EVENTS} of {total} {adjective} events"));
+            *events = events.iter().take(MAX_LISTED_EVENTS).cloned().collect();
+        }
+    };
+    truncate(&mut cell.marks.lost, "lost", &mut cell.reason);
+    truncate(&mut cell.marks.doubled, "duplicated", &mut cell.reason);
+    truncate(&mut cell.marks.reordered, "reordered", &mut cell.reason);
+    let control_findings = cell.controls.iter_mut().filter_map(|control| control.finding.as_mut());
+    for finding in cell.findings.iter_mut().chain(control_findings) {
+        truncate(&mut finding.events, "affected", &mut finding.observed);
     }
 }
 
-/// Events that a hazard scenario shows as lost: all of its checks hold.
-fn hazard<'a>(findings: &'a [Finding], marks: &'a Marks) -> BTreeSet<&'a String> {
-    findings.iter().flat_map(|finding| &finding.events).chain(&marks.lost).collect()
+/// The run's command, with a filter for this cell in place of its selection.
+fn rerun_command(cell: &Cell, run: &RunRecord) -> String {
+    let mut words = vec![String::from("ackproof")];
+    words.extend(unchosen(&run.command).iter().map(|argument| quoted(argument)));
+    words.push(format!("--filter 'id({})'", cell.id));
+    words.join(" ")
 }
 
-pub(super) fn server_version(history: &History, kind: ServerKind) -> Option<String> {
-    history.events().find_map(|event| match event {
+/// The version that the runner read from the server. A self-reported one does not count.
+pub(super) fn server_version(history: Option<&History>, kind: ServerKind) -> Option<String> {
+    history?.events().find_map(|event| match event {
         Event::Attested(attested) if attested.subject == AttestedSubject::Server(kind) => {
             (attested.grade != Grade::Claimed).then(|| attested.version.clone())
         }
@@ -320,37 +314,34 @@ pub(super) fn server_version(history: &History, kind: ServerKind) -> Option<Stri
     })
 }
 
-/// What the workers with this client said of its version: others may have an older one.
-pub(super) fn client_version(history: &History, client: &ClientPin) -> Option<String> {
-    history.events().find_map(|event| match event {
-        Event::Attested(attested) if attested.pin == client.version => match &attested.subject {
-            AttestedSubject::Client { library, .. } if *library == client.library => {
-                Some(attested.version.clone())
-            }
-            _ => None,
-        },
-        _ => None,
+/// The version that the workers with this client pin reported. Others may have an older client.
+pub(super) fn client_version(history: Option<&History>, client: &ClientPin) -> Option<String> {
+    history?.events().find_map(|event| {
+        let Event::Attested(attested) = event else { return None };
+        let AttestedSubject::Client { library, .. } = &attested.subject else { return None };
+        let is_pinned = *library == client.library && attested.pin == client.version;
+        is_pinned.then(|| attested.version.clone())
     })
 }
 
-fn waits(subject: Option<&Judged<'_>>) -> Vec<(String, u64)> {
-    let waits = subject.map(|subject| subject.unit.waits.as_slice()).unwrap_or_default();
-    waits.iter().map(|wait| (wait.what.clone(), wait.ms)).collect()
+fn expectation_report(expectation: &Expectation) -> ExpectationReport {
+    ExpectationReport {
+        check: expectation.check.clone(),
+        of: expectation.of.to_string(),
+        versions: expectation.versions.to_string(),
+    }
 }
 
-/// Evidence of the cell: its subject, its controls, its baseline.
-fn histories(cell: &Cell, run: &RunRecord) -> Vec<HistoryRef> {
+/// The histories of the cell's subjects, controls and baselines.
+fn history_refs(cell: &Cell, run: &RunRecord) -> Vec<HistoryRef> {
     if cell.unsupported.is_some() {
         return Vec::new();
     }
-    let controls = cell.controls.iter().map(|control| &control.unit);
-    let units = cell.subjects().chain(controls).cloned().chain(cell.baselines());
-    let reference = |unit: String| {
-        run.units.get(&unit).map(|ran| HistoryRef {
-            unit: unit.clone(),
-            path: ran.history.clone(),
-            sha256: ran.sha256.clone(),
-        })
-    };
-    units.filter_map(reference).collect()
+    let control_ids = cell.controls.iter().map(|control| &control.unit);
+    let unit_ids = cell.subjects().chain(control_ids).cloned().chain(cell.baselines());
+    let references = unit_ids.filter_map(|unit| {
+        let unit_run = run.units.get(&unit)?;
+        Some(HistoryRef { unit, path: unit_run.history.clone(), sha256: unit_run.sha256.clone() })
+    });
+    references.collect()
 }

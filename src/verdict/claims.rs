@@ -1,13 +1,12 @@
-//! Claims of consumers against what everybody can know: the workload, the broker's log, themselves.
-//! A unit of the plan and its history come in; each worker that contradicts them comes out.
-//! It must never ask for more than was read: where a broker has trimmed its log, nothing is said.
+//! Checks what workers reported against the workload, the broker's log and their other reports.
+//! Only messages that were read count, so a log that the broker has trimmed contradicts nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::validity::{Problem, is_program};
+use super::validity::{Problem, is_service};
 use crate::checks::observed::{
     entries, keeps_acknowledged, message, other_roles, source_positions, written,
 };
@@ -19,247 +18,274 @@ use crate::plan::Unit;
 use crate::suite::share::{has_copies, has_first};
 use crate::suite::workload::AgainPayload;
 
-/// The first contradiction of each process.
-pub(super) fn contradicted(unit: &Unit, history: &History) -> Vec<Problem> {
-    let known = Known::of(unit, history);
-    let others = other_roles(history);
-    let mut received: FxHashSet<(&Process, &str, u32)> = FxHashSet::default();
-    let mut wrong: BTreeMap<&Process, String> = BTreeMap::new();
+/// The first inconsistent report of each process.
+pub(super) fn inconsistent_reports(unit: &Unit, history: &History) -> Vec<Problem> {
+    let source_topic = SourceTopic::from_history(unit, history);
+    let non_consumers = other_roles(history);
+    let mut deliveries: FxHashSet<(&Process, &str, u32)> = FxHashSet::default();
+    let mut inconsistencies: BTreeMap<&Process, String> = BTreeMap::new();
     for event in history.events() {
-        let (process, why) = match event {
-            Event::ClaimAt(at) => {
-                if at.point == Point::Received {
-                    received.insert((&at.process, &at.event, at.delivery));
+        let (process, inconsistency) = match event {
+            Event::ClaimAt(hit) => {
+                if hit.point == Point::Received {
+                    deliveries.insert((&hit.process, &hit.event, hit.delivery));
                 }
-                (&at.process, known.contradicts(at))
+                let Some(inconsistency) = source_topic.contradiction(hit) else { continue };
+                (&hit.process, inconsistency)
             }
-            // A program has it by the word of its link.
+            // The proxy records the deliveries to a service.
             Event::Delivered { process, event } => {
-                received.insert((process, event, 1));
+                deliveries.insert((process, event, 1));
                 continue;
             }
             Event::ClaimResult(result) => {
-                let is_known = |delivery| {
-                    received.contains(&(&result.process, result.event.as_str(), delivery))
-                };
-                let is_unheard = !result.delivery.is_none_or(is_known);
-                let why = || {
-                    let (event, delivery) = (&result.event, result.delivery.unwrap_or_default());
-                    format!("a result for unreported delivery {delivery} of {event}")
-                };
-                (&result.process, is_unheard.then(why))
+                let Some(delivery) = result.delivery else { continue };
+                let event = result.event.as_str();
+                if deliveries.contains(&(&result.process, event, delivery)) {
+                    continue;
+                }
+                (&result.process, format!("a result for unreported delivery {delivery} of {event}"))
             }
             _ => continue,
         };
-        if let Some(why) = why.filter(|_| !others.contains(process)) {
-            wrong.entry(process).or_insert(why);
+        if !non_consumers.contains(process) {
+            inconsistencies.entry(process).or_insert(inconsistency);
         }
     }
-    // An effect of an event that was never received: the worker hides what it does.
-    let heard: FxHashSet<_> =
-        received.iter().map(|(process, event, _)| (*process, *event)).collect();
-    let started = history.global_events().filter_map(|event| match event {
-        Event::WorkerStarted { process, role: Role::Consumer, .. } => {
-            Some((process.to_string(), process))
-        }
-        _ => None,
+    let unreported = unreported_effects(unit, history, &deliveries);
+    for (process, inconsistency) in
+        unreported.into_iter().chain(unreported_publishes(unit, history))
+    {
+        inconsistencies.entry(process).or_insert(inconsistency);
+    }
+    let problems = inconsistencies.into_iter().map(|(process, inconsistency)| {
+        let reason = format!("inconsistent report from {process}: {inconsistency}");
+        Problem::new(Cause::RunnerError, reason)
     });
-    let consumers: BTreeMap<String, &Process> = started.collect();
-    let planned = history.planned_count();
+    problems.collect()
+}
+
+/// For each consumer, its first effect for an event that it never reported receiving.
+fn unreported_effects<'a>(
+    unit: &Unit,
+    history: &'a History,
+    deliveries: &FxHashSet<(&Process, &str, u32)>,
+) -> BTreeMap<&'a Process, String> {
+    let mut unreported = BTreeMap::new();
     // A service also writes rows without an id, and finishes work that an earlier process stored.
-    for row in history.audit(ReadWhy::Final).filter(|_| unit.state().is_none()) {
-        if let Some(process) = consumers.get(&row.application)
-            && !heard.contains(&(*process, row.event.as_str()))
-            && !(is_program(unit, process) && is_phantom(&row.event, planned))
-        {
-            let why = || format!("an effect for {} without a reported delivery", row.event);
-            wrong.entry(process).or_insert_with(why);
+    if unit.state().is_some() {
+        return unreported;
+    }
+    let received: FxHashSet<_> =
+        deliveries.iter().map(|(process, event, _)| (*process, *event)).collect();
+    let mut consumers_by_name = BTreeMap::new();
+    for event in history.global_events() {
+        if let Event::WorkerStarted { process, role: Role::Consumer, .. } = event {
+            consumers_by_name.insert(process.to_string(), process);
         }
     }
-    for (process, why) in silent(unit, history) {
-        wrong.entry(process).or_insert(why);
+    let planned = history.planned_count();
+    for row in history.audit(ReadWhy::Final) {
+        if let Some(process) = consumers_by_name.get(&row.application).copied()
+            && !received.contains(&(process, row.event.as_str()))
+            && !(is_service(unit, process) && is_outside_workload(&row.event, planned))
+        {
+            let describe = || format!("an effect for {} without a reported delivery", row.event);
+            unreported.entry(process).or_insert_with(describe);
+        }
     }
-    let problem = |(process, why): (&Process, String)| {
-        Problem::new(Cause::RunnerError, format!("inconsistent report from {process}: {why}"))
-    };
-    wrong.into_iter().map(problem).collect()
+    unreported
 }
 
 /// Whether this is a valid event id that the workload does not have. No delivery can exist for it,
 /// so the checks decide about its effect. An id of another form may come from the wrong column.
-pub(super) fn is_phantom(event: &str, planned: usize) -> bool {
+pub(super) fn is_outside_workload(event: &str, planned: usize) -> bool {
     ordinal_of(event).is_some_and(|ordinal| ordinal as usize > planned)
 }
 
-type ByTopic = BTreeMap<String, Vec<Place>>;
-
-fn by_topic(positions: &BTreeSet<&Position>) -> ByTopic {
-    let mut topics: BTreeMap<&str, Vec<Place>> = BTreeMap::new();
-    for position in positions {
-        topics.entry(&position.topic).or_default().push(position.place);
-    }
-    topics.into_iter().map(|(topic, places)| (topic.to_owned(), places)).collect()
-}
-
-/// Used to find a report that only the messages of another slice contradict.
-#[derive(Default)]
-pub(super) struct Places {
-    read: ByTopic,
-    /// Reported by a consumer, and not read in that event's slice.
-    unmatched: ByTopic,
-}
-
-impl Places {
-    pub(super) fn of(history: &History) -> Self {
-        if !history.is_slice() {
-            return Self::default();
-        }
-        let read = entries(history, TopicRole::Source).filter(|entry| entry.event.is_some());
-        let is_single = |own: &&Position| !matches!(own.place, Place::Entry { batch: Some(_), .. });
-        let read: BTreeSet<_> = read.map(|entry| &entry.position).filter(is_single).collect();
-        let others = other_roles(history);
-        let reported = history.events().filter_map(|event| match event {
-            Event::ClaimAt(at) if !others.contains(&at.process) => at.position.as_ref(),
-            _ => None,
-        });
-        let unmatched = reported.filter(|own| is_single(own) && !read.contains(own)).collect();
-        Self { read: by_topic(&read), unmatched: by_topic(&unmatched) }
-    }
-
-    pub(super) fn merge(&mut self, other: Self) {
-        for (own, other) in [(&mut self.read, other.read), (&mut self.unmatched, other.unmatched)] {
-            for (topic, places) in other {
-                own.entry(topic).or_default().extend(places);
-            }
-        }
-    }
-
-    pub(super) fn contradicted(self) -> Option<Problem> {
-        let Self { read, unmatched } = self;
-        unmatched.into_iter().find_map(|(topic, mut places)| {
-            places.sort_unstable();
-            let place = *read.get(&topic)?.iter().find(|own| places.binary_search(own).is_ok())?;
-            let at = Position { topic, place };
-            let why = format!("inconsistent consumer report: the broker has another event at {at}");
-            Some(Problem::new(Cause::RunnerError, why))
-        })
-    }
-}
-
-/// Producers that came to their end by themselves, and have said nothing of a message that they had
-/// to publish: nobody knows what became of it. Programs of others say nothing at all.
-fn silent<'a>(unit: &'a Unit, history: &'a History) -> impl Iterator<Item = (&'a Process, String)> {
-    let mut told: FxHashMap<(&Process, &str), usize> = FxHashMap::default();
+/// Producers that finished by themselves, but reported no result for a message that they had to
+/// publish. Services are exempt, because they report nothing.
+fn unreported_publishes<'a>(unit: &Unit, history: &'a History) -> Vec<(&'a Process, String)> {
+    let mut result_counts: FxHashMap<(&Process, &str), usize> = FxHashMap::default();
     for result in history.results(Operation::Publish) {
-        *told.entry((&result.process, &result.event)).or_default() += 1;
+        *result_counts.entry((&result.process, &result.event)).or_default() += 1;
     }
-    let done = history.global_events().filter_map(|event| match event {
+    let finished = history.global_events().filter_map(|event| match event {
         Event::WorkerExited { process, exit: Exit::Code(0), signalled_by_us: None } => {
             Some(process)
         }
         _ => None,
     });
-    done.filter_map(move |process| {
-        let mut workers = unit.workers.iter().filter(|(name, _)| process.is_of(name));
-        let (_, spec) =
-            workers.find(|(_, spec)| spec.role == Role::Producer && spec.program.is_none())?;
+    let unreported = finished.filter_map(|process| {
+        let (_, producer) = unit.workers.iter().find(|(name, spec)| {
+            process.is_of(name) && spec.role == Role::Producer && spec.program.is_none()
+        })?;
         // A restarted producer in a chaos unit publishes only the unconfirmed events.
-        (unit.chaos().is_none() || process.incarnation == 1).then_some(())?;
-        let share = spec.publishes.as_ref();
-        let copies = || unit.workload.again.iter().filter(|_| has_copies(share));
-        let owes = |ordinal| {
-            let copies = copies().filter(|copy| copy.event == ordinal).count();
+        if unit.chaos().is_some() && process.incarnation != 1 {
+            return None;
+        }
+        let share = producer.publishes.as_ref();
+        let expected_results = |ordinal: u32| {
+            let copies = unit.workload.again.iter().filter(|copy| copy.event == ordinal);
+            let copies = if has_copies(share) { copies.count() } else { 0 };
             let is_withheld = unit.state().is_some_and(|state| state.withheld == Some(ordinal));
             usize::from(!is_withheld && has_first(share, ordinal, &unit.workload)) + copies
         };
-        let has_told = |event: &str| told.get(&(process, event)).copied().unwrap_or_default();
-        let mut planned = history.numbered();
-        let (_, event) = planned.find(|(n, planned)| has_told(&planned.event) < owes(*n))?;
-        Some((process, format!("it finished without a publish result for {}", event.event)))
-    })
+        let (_, planned) = history.numbered().find(|(ordinal, planned)| {
+            let results = result_counts.get(&(process, planned.event.as_str()));
+            results.copied().unwrap_or(0) < expected_results(*ordinal)
+        })?;
+        Some((process, format!("it finished without a publish result for {}", planned.event)))
+    });
+    unreported.collect()
 }
 
-/// What is known of the messages in the source topic without any consumer.
-struct Known<'a> {
-    /// Contents that each event may have.
+type PositionsByTopic = BTreeMap<String, Vec<Place>>;
+
+fn group_by_topic(positions: &BTreeSet<&Position>) -> PositionsByTopic {
+    let mut by_topic: BTreeMap<&str, Vec<Place>> = BTreeMap::new();
+    for position in positions {
+        by_topic.entry(&position.topic).or_default().push(position.place);
+    }
+    by_topic.into_iter().map(|(topic, places)| (topic.to_owned(), places)).collect()
+}
+
+/// Used to find a report that only the messages of another slice contradict.
+#[derive(Default)]
+pub(super) struct SlicePositions {
+    read: PositionsByTopic,
+    /// Reported by a consumer, and not read in that event's slice.
+    unmatched: PositionsByTopic,
+}
+
+impl SlicePositions {
+    pub(super) fn from_slice(history: &History) -> Self {
+        if !history.is_slice() {
+            return Self::default();
+        }
+        let is_unbatched =
+            |position: &&Position| !matches!(position.place, Place::Entry { batch: Some(_), .. });
+        let messages = entries(history, TopicRole::Source).filter(|entry| entry.event.is_some());
+        let read: BTreeSet<_> =
+            messages.map(|entry| &entry.position).filter(is_unbatched).collect();
+        let non_consumers = other_roles(history);
+        let reported = history.events().filter_map(|event| match event {
+            Event::ClaimAt(hit) if !non_consumers.contains(&hit.process) => hit.position.as_ref(),
+            _ => None,
+        });
+        let unmatched = reported
+            .filter(|position| is_unbatched(position) && !read.contains(position))
+            .collect();
+        Self { read: group_by_topic(&read), unmatched: group_by_topic(&unmatched) }
+    }
+
+    pub(super) fn merge(&mut self, slice: Self) {
+        for (topic, places) in slice.read {
+            self.read.entry(topic).or_default().extend(places);
+        }
+        for (topic, places) in slice.unmatched {
+            self.unmatched.entry(topic).or_default().extend(places);
+        }
+    }
+
+    pub(super) fn into_inconsistency(self) -> Option<Problem> {
+        let Self { read, unmatched } = self;
+        unmatched.into_iter().find_map(|(topic, mut reported)| {
+            reported.sort_unstable();
+            let is_reported = |place: &&Place| reported.binary_search(place).is_ok();
+            let place = *read.get(&topic)?.iter().find(is_reported)?;
+            let position = Position { topic, place };
+            let reason =
+                format!("inconsistent consumer report: the broker has another event at {position}");
+            Some(Problem::new(Cause::RunnerError, reason))
+        })
+    }
+}
+
+/// What is known about the messages in the source topic, independently of any consumer.
+struct SourceTopic<'a> {
+    /// The payload hashes that each event may have.
     payloads: FxHashMap<&'a str, Vec<&'a str>>,
-    /// The event of each message that was read.
-    events: FxHashMap<&'a Position, &'a str>,
-    /// Where each event stands, if the broker keeps all messages and they were read to the end.
-    positions: Option<Arc<Positions>>,
-    /// Events that may also stand anywhere else.
-    uncertain: BTreeSet<&'a String>,
+    events_by_position: FxHashMap<&'a Position, &'a str>,
+    /// Only if the broker keeps all messages and they were read to the end.
+    positions_by_event: Option<Arc<PositionsByEvent>>,
+    /// Events that may also be at any other position.
+    uncertain_events: BTreeSet<&'a String>,
 }
 
-type Positions = BTreeMap<String, BTreeSet<Position>>;
+type PositionsByEvent = BTreeMap<String, BTreeSet<Position>>;
 
-impl<'a> Known<'a> {
-    fn of(unit: &Unit, history: &'a History) -> Self {
+impl<'a> SourceTopic<'a> {
+    fn from_history(unit: &Unit, history: &'a History) -> Self {
         let mut payloads: FxHashMap<&str, Vec<&str>> = FxHashMap::default();
-        let altered = unit.workload.again.iter().filter(|own| own.payload == AgainPayload::Other);
-        let altered: BTreeSet<u32> = altered.map(|again| again.event).collect();
+        let altered = unit.workload.again.iter().filter(|copy| copy.payload == AgainPayload::Other);
+        let altered: BTreeSet<u32> = altered.map(|copy| copy.event).collect();
         for (ordinal, planned) in history.numbered() {
-            // Its other contents may have been trimmed before anybody read them.
+            // An altered copy may have been trimmed before it was read, so its payload is unknown.
             if !altered.contains(&ordinal) {
                 payloads.entry(&planned.event).or_default().push(&planned.payload_sha256);
             }
         }
-        let mut events = FxHashMap::default();
+        let mut events_by_position = FxHashMap::default();
         for entry in entries(history, TopicRole::Source) {
             let Some(event) = entry.event.as_deref() else { continue };
             // Several messages of one batch have one position.
             if message(&entry.position) == entry.position {
-                events.insert(&entry.position, event);
+                events_by_position.insert(&entry.position, event);
             }
-            if let Some(known) = payloads.get_mut(event) {
-                known.push(&entry.payload_sha256);
+            if let Some(hashes) = payloads.get_mut(event) {
+                hashes.push(&entry.payload_sha256);
             }
         }
-        let sent = history.results(Operation::Publish).chain(history.results(Operation::Redrive));
-        let unsure = sent.filter(|own| own.position.is_none() || own.outcome != CallOutcome::Ok);
-        let uncertain = unsure.map(|result| &result.event).collect();
-        Self { payloads, events, positions: positions(history), uncertain }
+        let sends = history.results(Operation::Publish).chain(history.results(Operation::Redrive));
+        let uncertain_events = sends
+            .filter(|result| result.position.is_none() || result.outcome != CallOutcome::Ok)
+            .map(|result| &result.event)
+            .collect();
+        let positions_by_event = all_positions(history);
+        Self { payloads, events_by_position, positions_by_event, uncertain_events }
     }
 
-    fn contradicts(&self, at: &At) -> Option<String> {
-        let event = &at.event;
-        let payloads = self.payloads.get(event.as_str());
-        if let (Some(fingerprint), Some(known)) = (&at.fingerprint, payloads)
-            && !known.contains(&fingerprint.as_str())
+    /// How the topic contradicts the payload or the position that a worker reported.
+    fn contradiction(&self, hit: &At) -> Option<String> {
+        let event = &hit.event;
+        if let Some(hash) = &hit.fingerprint
+            && let Some(hashes) = self.payloads.get(event.as_str())
+            && !hashes.contains(&hash.as_str())
         {
-            return Some(format!(
-                "{event} with a payload that was never published ({fingerprint})"
-            ));
+            return Some(format!("{event} with a payload that was never published ({hash})"));
         }
-        let position = at.position.as_ref()?;
-        let other = self.events.get(position).filter(|other| **other != event.as_str());
-        if let Some(other) = other {
-            return Some(format!("{event} at {position}, where the broker has {other}"));
+        let position = hit.position.as_ref()?;
+        if let Some(stored_event) = self.events_by_position.get(position)
+            && *stored_event != event.as_str()
+        {
+            return Some(format!("{event} at {position}, where the broker has {stored_event}"));
         }
-        let known =
-            self.positions.as_ref()?.get(event).filter(|_| !self.uncertain.contains(event))?;
-        let is_elsewhere = !known.contains(&message(position));
-        is_elsewhere.then(|| format!("{event} at {position}, where the broker has no such message"))
+        let positions = self.positions_by_event.as_ref()?.get(event)?;
+        if self.uncertain_events.contains(event) || positions.contains(&message(position)) {
+            return None;
+        }
+        Some(format!("{event} at {position}, where the broker has no such message"))
     }
 }
 
-fn positions(history: &History) -> Option<Arc<Positions>> {
+fn all_positions(history: &History) -> Option<Arc<PositionsByEvent>> {
     if !keeps_acknowledged(history) || history.log(TopicRole::Source, ReadWhy::Final).is_none() {
         return None;
     }
-    let mut positions = history.cached(source_positions);
+    let mut by_event = history.cached(source_positions);
     // Reading an aborted record is possible; the `published` check reports it.
     for entry in written(history, TopicRole::Source).filter(|entry| entry.aborted) {
-        let positions = Arc::make_mut(&mut positions);
-        if let Some(known) = entry.event.as_ref().and_then(|event| positions.get_mut(event)) {
-            known.insert(message(&entry.position));
+        let by_event = Arc::make_mut(&mut by_event);
+        if let Some(positions) = entry.event.as_ref().and_then(|event| by_event.get_mut(event)) {
+            positions.insert(message(&entry.position));
         }
     }
     for result in history.results(Operation::Redrive) {
         if let (Some(position), CallOutcome::Ok) = (&result.position, result.outcome) {
-            let known = Arc::make_mut(&mut positions).entry(result.event.clone()).or_default();
-            known.insert(message(position));
+            let positions = Arc::make_mut(&mut by_event).entry(result.event.clone()).or_default();
+            positions.insert(message(position));
         }
     }
-    Some(positions)
+    Some(by_event)
 }

@@ -1,38 +1,35 @@
-//! The command line of a run, taken apart so that a part of it can be run again.
-//! Words as typed come in; words without certain options, or quoted for a shell, come out.
-//! It must never change a word that stays.
+//! Filters and quotes a run's command line, so that a part of the run can be repeated.
 
-/// Options that choose cells or places, or compare; a cell's own filter stands in for them.
-const CHOOSING: [&str; 6] = ["--filter", "--profile", "--shard", "--out", "--jobs", "--baseline"];
-/// The same without a value.
-const FLAGS: [&str; 1] = ["--fail-fast"];
+/// Options that select cells, set where and how they run, or compare. A rerun omits them.
+const SELECTION_OPTIONS: [&str; 6] =
+    ["--filter", "--profile", "--shard", "--out", "--jobs", "--baseline"];
 
-/// The words after the program's name, without those that choose cells, places, or an early end.
+/// The arguments after the program's name, without the selection options and `--fail-fast`.
 pub fn unchosen(command: &[String]) -> Vec<String> {
-    let mut words = Vec::new();
-    let mut given = command.iter().skip(1);
-    while let Some(word) = given.next() {
-        if CHOOSING.contains(&word.as_str()) {
-            given.next();
-        } else if !FLAGS.contains(&word.as_str())
-            && !CHOOSING.iter().any(|name| word.starts_with(&format!("{name}=")))
-        {
-            words.push(word.clone());
+    let mut kept = Vec::new();
+    let mut arguments = command.iter().skip(1);
+    while let Some(argument) = arguments.next() {
+        let name = argument.split_once('=').map_or(argument.as_str(), |(name, _)| name);
+        if SELECTION_OPTIONS.contains(&argument.as_str()) {
+            // Its value is the next argument.
+            arguments.next();
+        } else if !SELECTION_OPTIONS.contains(&name) && argument != "--fail-fast" {
+            kept.push(argument.clone());
         }
     }
-    words
+    kept
 }
 
-/// A word as a shell reads it back.
-pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=,:+@%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        return word.to_owned();
+/// Quotes an argument for a POSIX shell, if it needs quotes.
+pub fn quoted(argument: &str) -> String {
+    let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./=,:+@%".contains(c);
+    if !argument.is_empty() && argument.chars().all(is_safe) {
+        return argument.to_owned();
     }
-    format!("'{}'", word.replace('\'', "'\\''"))
+    format!("'{}'", argument.replace('\'', "'\\''"))
 }
 
 /// A command that can be pasted into a shell.
 pub(crate) fn shell_line(command: &[String]) -> String {
-    command.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
+    command.iter().map(|argument| quoted(argument)).collect::<Vec<_>>().join(" ")
 }

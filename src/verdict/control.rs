@@ -1,108 +1,103 @@
-//! Controls: was the deliberate defect caught by the check that it names, on the events it strikes?
-//! A control's reference and its judged unit come in; a report and what is missing come out.
-//! It must never count a control as caught that failed in another way, or on other events.
+//! Decides whether a negative control was caught: the check that it names must fail on the events
+//! that its defect affects, and no check may fail on other events.
 
 use std::collections::BTreeSet;
 
 use super::ControlReport;
-use super::judged::{Judged, said};
+use super::judged::{Judged, describe_finding};
 use super::validity::Problem;
-use crate::checks::{AlwaysOn, Finding};
+use crate::checks::{AlwaysOn, Finding, named};
 use crate::names::Cause;
 use crate::names::event_id::event_id;
 use crate::plan::ControlRef;
 
-/// What a control comes to: the report, and the problem unless it was caught.
-pub(super) fn control(
-    reference: &ControlRef,
+/// The control's report and, unless it was caught, the problem for its cell.
+pub(super) fn judge_control(
+    control: &ControlRef,
     judged: &Judged<'_>,
-    history: String,
+    history_path: String,
 ) -> (ControlReport, Option<Problem>) {
-    let verdict = caught(reference, judged);
-    let finding = named(reference, judged)
-        .max_by_key(|finding| finding.events.len())
-        .or_else(|| judged.findings.iter().find(|f| f.check == reference.caught_by));
-    let (reason, problem) = match verdict {
+    let (reason, problem) = match confirm_caught(control, judged) {
         Ok(reason) => (reason, None),
         Err(mut problem) => {
-            let is_capped = judged.violated().any(|own| own.check == AlwaysOn::HotLoop.name());
-            if is_capped && reference.caught_by != AlwaysOn::HotLoop.name() {
+            let cap_check = AlwaysOn::HotLoop.name();
+            let is_capped = judged.failed_findings().any(|finding| finding.check == cap_check);
+            if is_capped && control.caught_by != cap_check {
                 let cap = judged.unit.scope.delivery_cap;
                 problem.why.insert_str(0, &format!("it stopped at `limits.deliveries` ({cap}); "));
             }
-            let why = format!("negative control {}: {}", reference.id, problem.why);
-            (problem.why, Some(Problem::new(problem.cause, why)))
+            let cell_reason = format!("negative control {}: {}", control.id, problem.why);
+            (problem.why, Some(Problem::new(problem.cause, cell_reason)))
         }
     };
+    let finding = expected_failures(control, judged)
+        .into_iter()
+        .max_by_key(|finding| finding.events.len())
+        .or_else(|| judged.findings.iter().find(|finding| finding.check == control.caught_by));
     let report = ControlReport {
-        id: reference.id.clone(),
-        defect: reference.defect,
+        id: control.id.clone(),
+        defect: control.defect,
         caught: problem.is_none(),
-        caught_by: reference.caught_by.clone(),
+        caught_by: control.caught_by.clone(),
         reason,
         finding: finding.cloned(),
-        history,
+        history: history_path,
     };
     (report, problem)
 }
 
-fn named<'a>(
-    reference: &'a ControlRef,
-    judged: &'a Judged<'_>,
-) -> impl Iterator<Item = &'a Finding> {
-    judged.violated().filter(|finding| finding.check == reference.caught_by)
+/// The failed findings of the check that the control names.
+fn expected_failures<'a>(control: &ControlRef, judged: &'a Judged<'_>) -> Vec<&'a Finding> {
+    judged.failed_findings().filter(|finding| finding.check == control.caught_by).collect()
 }
 
-fn caught(reference: &ControlRef, judged: &Judged<'_>) -> Result<String, Problem> {
-    if let Some(problem) = judged.invalid() {
-        return Err(problem.clone());
+fn confirm_caught(control: &ControlRef, judged: &Judged<'_>) -> Result<String, Problem> {
+    let problem = judged.invalidating_problem().cloned().or_else(|| judged.unconfirmed_fault());
+    match problem {
+        Some(problem) => Err(problem),
+        None => confirm_failure(control, judged)
+            .map_err(|reason| Problem::new(Cause::ControlNotCaught, reason)),
     }
-    if let Some(problem) = judged.not_landed() {
-        return Err(problem);
-    }
-    let not = |why: String| Problem::new(Cause::ControlNotCaught, why);
+}
+
+fn confirm_failure(control: &ControlRef, judged: &Judged<'_>) -> Result<String, String> {
+    let check = &control.caught_by;
+    let failures = expected_failures(control, judged);
+    let mut findings_of_check = judged.findings.iter().filter(|finding| finding.check == *check);
+    // The control of a `state` check leaves one event unpublished.
     if let Some(event) = judged.unit.state().and_then(|state| state.withheld).map(event_id) {
-        return match named(reference, judged).next() {
-            Some(finding) => Ok(format!("{} failed without {event}", finding.check)),
-            None => {
-                let state = judged.findings.iter().filter(|own| own.check == reference.caught_by);
-                let seen: String = state.map(said).collect();
-                Err(not(format!("a loss of {event} would go unnoticed ({seen})")))
-            }
-        };
+        if failures.is_empty() {
+            let observed: String = findings_of_check.map(describe_finding).collect();
+            return Err(format!("a loss of {event} would go unnoticed ({observed})"));
+        }
+        return Ok(format!("{check} failed without {event}"));
     }
-    let Some(strikes) = judged.strikes.get(&reference.strikes).filter(|ids| !ids.is_empty()) else {
-        return Err(not(format!("its defect affects no events (set `{}`)", reference.strikes)));
+    let Some(affected) = judged.strikes.get(&control.strikes).filter(|ids| !ids.is_empty()) else {
+        return Err(format!("its defect affects no events (set `{}`)", control.strikes));
     };
-    let check = &reference.caught_by;
-    let failed: BTreeSet<&String> =
-        named(reference, judged).flat_map(|finding| &finding.events).collect();
-    if named(reference, judged).next().is_none() {
-        let instead = judged.findings.iter().find(|finding| finding.check == *check);
-        let instead = instead.map_or_else(|| String::from("the check did not run"), said);
-        return Err(not(format!("{check} did not fail: {instead}")));
+    if failures.is_empty() {
+        let observed = findings_of_check.next().map(describe_finding);
+        let observed = observed.as_deref().unwrap_or("the check did not run");
+        return Err(format!("{check} did not fail: {observed}"));
     }
-    let missed: Vec<_> = strikes.iter().filter(|event| !failed.contains(event)).collect();
+    let detected: BTreeSet<&String> = failures.iter().flat_map(|finding| &finding.events).collect();
+    let missed: Vec<_> = affected.iter().filter(|event| !detected.contains(event)).collect();
     if !missed.is_empty() {
-        return Err(not(format!("{check} did not fail on {}", list(missed))));
+        return Err(format!("{check} did not fail on {}", named(missed)));
     }
-    // The same events may break other rules as well; any other event is another failure.
-    for finding in judged.violated() {
-        let others: Vec<_> = finding.events.difference(strikes).collect();
+    // Other checks may fail on the same events. A failure on any other event has another cause.
+    for finding in judged.failed_findings() {
         if finding.events.is_empty() {
-            return Err(not(format!("a check failed without naming an event: {}", said(finding))));
+            let observed = describe_finding(finding);
+            return Err(format!("a check failed without naming an event: {observed}"));
         }
-        if !others.is_empty() {
-            let check = &finding.check;
-            return Err(not(format!(
-                "{check} also failed on {}, which the defect does not affect",
-                list(others)
-            )));
+        if !finding.events.is_subset(affected) {
+            return Err(format!(
+                "{} also failed on {}, which the defect does not affect",
+                finding.check,
+                named(finding.events.difference(affected))
+            ));
         }
     }
-    Ok(format!("{check} failed on {}", list(strikes.iter().collect())))
-}
-
-fn list(events: Vec<&String>) -> String {
-    crate::checks::named(events)
+    Ok(format!("{check} failed on {}", named(affected)))
 }

@@ -1,16 +1,16 @@
-//! The course of a story: what befell the events that matter, and what became of all of them.
-//! A history with its findings and marks comes in; moments in lanes and sums for people come out.
-//! It must never decide anything: findings and marks say what is wrong with an event.
+//! Builds the timeline that reports draw: what happened to the notable events, and where all events
+//! ended up. It decides nothing: the findings and the metrics choose the notable events.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use self::moments::moments;
-use super::numbers::Accounts;
+use self::frames::frame_entries;
+use self::moments::lanes_and_entries;
 use super::{Graded, Marks};
 use crate::checks::deliveries::claims;
-use crate::checks::disposition::{Account, Disposition, Fate, shared_accounts};
+use crate::checks::disposition::{Account, Accounts, Disposition, Fate, shared_accounts};
 use crate::checks::{Finding, FindingResult, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -21,271 +21,283 @@ use crate::spec::chaos::ChaosSpec;
 mod frames;
 mod moments;
 
-/// Events that are told at most.
-const TOLD: usize = 32;
-/// Events that are told as examples where nothing befell any of them.
-const EXAMPLES: usize = 2;
-/// Moments that are told at most: with fewer events where these have too many.
-const MOMENTS: usize = 56;
+const MAX_EVENTS: usize = 32;
+/// Events that are shown as examples if none is notable.
+const EXAMPLE_EVENTS: usize = 2;
+/// A timeline with more entries is built again with fewer events.
+const MAX_ENTRIES: usize = 56;
 
-/// What pages for people show of the subject's history.
+/// The timeline of a cell's subject.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Course {
-    /// Who took part: those who publish, the broker, those who receive, the database.
+    /// The participants: the workers that publish, the broker, the other workers, the database.
     pub lanes: Vec<String>,
-    /// In the order in which the runner heard of them.
+    /// The entries, in the order in which the runner recorded them.
     pub moments: Vec<Moment>,
-    /// What passed the link to the broker around the faults, with these in between.
+    /// The frames between the workers and the broker around the faults, and those faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub frames: Vec<Moment>,
-    /// Events that are told, those that something is wrong with first.
+    /// The events that the timeline shows, starting with those that have a problem.
     pub told: Vec<String>,
-    /// Events that would be worth telling, and are too many.
+    /// The number of notable events that did not fit.
     pub untold: u64,
-    /// Events by the number of their handings-over to consumers.
+    /// The number of events for each number of deliveries to consumers.
     pub attempts: BTreeMap<u64, u64>,
-    /// One for each destination; none where the final reads were not done.
+    /// The final states for each destination. Empty if the final reads were not done.
     pub balances: Vec<Balance>,
 }
 
-/// Something that was done by one of the lanes.
+/// One entry of a timeline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Moment {
     /// Microseconds of the runner's monotonic clock since the run started.
     pub at_us: u64,
     pub kind: MomentKind,
-    /// Index of who did it; none where it is about all of them.
+    /// The index of the participant that acted. `None` if the entry concerns all of them.
     pub lane: Option<usize>,
-    /// Index of who it was done to.
+    /// The index of the participant that it acted on.
     pub to: Option<usize>,
-    /// Events that it is about.
     pub events: Vec<String>,
+    /// The entry's description.
     pub words: String,
 }
 
-/// What kind of thing a moment is; reports show each in its own way.
+/// Reports draw each kind of timeline entry differently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MomentKind {
-    /// A phase begins, or settle does.
+    /// A phase begins, or the unit begins to settle.
     Phase,
-    /// A worker says so, and its word proves nothing.
+    /// Self-reported by a worker, so not proof.
     Claim,
-    /// The runner saw it itself.
+    /// Observed by the runner.
     Seen,
-    /// The runner read it on a link.
+    /// Observed at the proxy.
     Frame,
     Fault,
     Heal,
-    /// What became of events, by the final reads.
+    /// The final state of events, from the final reads.
     End,
 }
 
-/// Where the events that were published for a destination are at the end: the parts add up.
+/// The final states of the events that were published for one destination.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Balance {
     pub destination: String,
     pub published: u64,
-    /// `effect`, `backlog and effect`, `lost`, …, the most first.
+    /// The number of events in each state, such as `effect` or `lost`, largest first. They add up
+    /// to `published`.
     pub parts: Vec<(String, Graded)>,
 }
 
-/// What the course shows of all events of a history, or of some of its slices.
+type CountsByState = BTreeMap<String, Graded>;
+
+/// What a timeline needs to know about all events of a history, or of some of its slices.
 #[derive(Default)]
-pub(super) struct Totals {
+pub(super) struct TimelineTotals {
     redelivered: BTreeSet<String>,
-    /// Dead-lettered events, by the sequence number of the report.
-    letters: BTreeMap<u64, String>,
+    /// By the sequence number of the worker's report.
+    dead_lettered: BTreeMap<u64, String>,
     /// The first events, by ordinal.
     examples: BTreeMap<u32, String>,
-    attempts: BTreeMap<u64, u64>,
-    /// By destination and final state.
-    places: BTreeMap<String, BTreeMap<String, Graded>>,
+    events_by_delivery_count: BTreeMap<u64, u64>,
+    states_by_destination: BTreeMap<String, CountsByState>,
     /// Accounts that depend on other events of the key, which an excerpt lacks.
-    replaced: Accounts,
+    key_dependent_accounts: Accounts,
 }
 
-impl Totals {
-    pub(super) fn of(history: &History, scope: &Scope) -> Self {
-        let deliveries = history.cached(claims);
-        let again = deliveries.iter().filter(|(_, times)| **times > 1);
-        let letters = history.records().iter().filter_map(|record| match &record.event {
+impl TimelineTotals {
+    pub(super) fn from_slice(history: &History, scope: &Scope) -> Self {
+        let delivery_counts = history.cached(claims);
+        let redelivered = delivery_counts.iter().filter(|(_, count)| **count > 1);
+        let dead_lettered = history.records().iter().filter_map(|record| match &record.event {
             Event::ClaimResult(result) if result.operation == Operation::DeadLetter => {
                 Some((record.seq, result.event.clone()))
             }
             _ => None,
         });
-        let examples = history.numbered().take(EXAMPLES);
+        let examples = history.numbered().take(EXAMPLE_EVENTS);
         let mut totals = Self {
-            redelivered: again.map(|(event, _)| event.clone()).collect(),
-            letters: letters.collect(),
-            examples: examples.map(|(ordinal, own)| (ordinal, own.event.clone())).collect(),
+            redelivered: redelivered.map(|(event, _)| event.clone()).collect(),
+            dead_lettered: dead_lettered.collect(),
+            examples: examples.map(|(ordinal, planned)| (ordinal, planned.event.clone())).collect(),
             ..Self::default()
         };
         for planned in history.planned() {
-            let times = deliveries.get(&planned.event).copied().unwrap_or(0);
-            *totals.attempts.entry(times).or_default() += 1;
+            let deliveries = delivery_counts.get(&planned.event).copied().unwrap_or(0);
+            *totals.events_by_delivery_count.entry(deliveries).or_default() += 1;
         }
         for (key, account) in shared_accounts(history, scope).unwrap_or_default().iter() {
-            let parts = totals.places.entry(key.1.clone()).or_default();
-            if let Some((what, grade)) = place(account) {
-                add(parts, what, Graded { value: 1, grade });
+            let (_, destination) = key;
+            let counts = totals.states_by_destination.entry(destination.clone()).or_default();
+            if let Some((state, grade)) = final_state(account) {
+                add_count(counts, state, Graded { value: 1, grade });
             }
-            let by_key = [Disposition::Superseded, Disposition::DeclaredDiscard];
-            if by_key.iter().any(|own| account.dispositions.contains(own)) {
-                totals.replaced.insert(key.clone(), account.clone());
+            if account.dispositions.contains(&Disposition::Superseded)
+                || account.dispositions.contains(&Disposition::DeclaredDiscard)
+            {
+                totals.key_dependent_accounts.insert(key.clone(), account.clone());
             }
         }
         totals
     }
 
-    pub(super) fn merge(&mut self, other: Self) {
-        self.redelivered.extend(other.redelivered);
-        self.letters.extend(other.letters);
-        self.examples.extend(other.examples);
-        self.replaced.extend(other.replaced);
-        for (times, events) in other.attempts {
-            *self.attempts.entry(times).or_default() += events;
+    pub(super) fn merge(&mut self, slice: Self) {
+        self.redelivered.extend(slice.redelivered);
+        self.dead_lettered.extend(slice.dead_lettered);
+        self.examples.extend(slice.examples);
+        self.key_dependent_accounts.extend(slice.key_dependent_accounts);
+        for (deliveries, events) in slice.events_by_delivery_count {
+            *self.events_by_delivery_count.entry(deliveries).or_default() += events;
         }
-        for (destination, parts) in other.places {
-            let own = self.places.entry(destination).or_default();
-            parts.into_iter().for_each(|(what, events)| add(own, what, events));
+        for (destination, slice_counts) in slice.states_by_destination {
+            let counts = self.states_by_destination.entry(destination).or_default();
+            for (state, events) in slice_counts {
+                add_count(counts, state, events);
+            }
         }
     }
 }
 
-fn add(parts: &mut BTreeMap<String, Graded>, what: String, events: Graded) {
-    parts.entry(what).or_insert(Graded { value: 0, ..events }).value += events.value;
+fn add_count(counts: &mut CountsByState, state: String, events: Graded) {
+    counts.entry(state).or_insert(Graded { value: 0, ..events }).value += events.value;
 }
 
-/// The course of a unit. Without a scope, the final states of the events are left out.
-pub(super) fn course(
+/// Without a scope, the final states of the events are left out.
+pub(super) fn build_timeline(
     loaded: &Loaded<'_>,
     scope: Option<&Scope>,
-    totals: Totals,
+    totals: TimelineTotals,
     findings: &[Finding],
     marks: &Marks,
 ) -> Result<Course, String> {
-    let (mut told, notable) = that_matter(loaded.global(), &totals, findings, marks);
-    let excerpt = loaded.excerpt(&told)?;
+    let (mut events, notable_count) = notable_events(loaded.global(), &totals, findings, marks);
+    let excerpt = loaded.excerpt(&events)?;
     let history: &History = &excerpt;
-    let known = scope.and_then(|scope| shared_accounts(history, scope).ok()).unwrap_or_default();
-    let own = known.iter().filter(|((event, _), _)| told.contains(event));
-    let own = own.map(|(key, own)| (key.clone(), totals.replaced.get(key).unwrap_or(own).clone()));
-    let accounts = &own.collect::<Accounts>();
-    let is_chaos = scope.is_some_and(|scope| ChaosSpec::of(&scope.faults).is_some());
-    let timeline = |told: &[String]| {
-        let (lanes, all) = moments(history, told, accounts);
-        (lanes, if is_chaos { around(told, all) } else { all })
-    };
-    let (mut lanes, mut all) = timeline(&told);
-    while all.len() > MOMENTS && told.len() > 1 {
-        told.truncate(told.len().div_ceil(2));
-        (lanes, all) = timeline(&told);
+    let excerpt_accounts =
+        scope.and_then(|scope| shared_accounts(history, scope).ok()).unwrap_or_default();
+    let mut accounts = Accounts::new();
+    for (key, account) in excerpt_accounts.iter().filter(|((event, _), _)| events.contains(event)) {
+        let account = totals.key_dependent_accounts.get(key).unwrap_or(account);
+        accounts.insert(key.clone(), account.clone());
     }
+    let is_chaos = scope.is_some_and(|scope| ChaosSpec::of(&scope.faults).is_some());
+    let (lanes, entries) = loop {
+        let (lanes, mut entries) = lanes_and_entries(history, &events, &accounts);
+        if is_chaos {
+            entries = keep_near_events(&events, entries);
+        }
+        if entries.len() <= MAX_ENTRIES || events.len() <= 1 {
+            break (lanes, entries);
+        }
+        events.truncate(events.len().div_ceil(2));
+    };
     Ok(Course {
-        frames: frames::frames(history, &lanes, &all),
+        frames: frame_entries(history, &lanes, &entries),
         lanes,
-        moments: without_the_middle(all),
-        untold: (notable - told.len()) as u64,
-        told,
-        attempts: totals.attempts,
-        balances: scope.map(|_| balances(totals.places)).unwrap_or_default(),
+        moments: omit_middle(entries),
+        untold: (notable_count - events.len()) as u64,
+        told: events,
+        attempts: totals.events_by_delivery_count,
+        balances: scope
+            .map(|_| final_state_counts(totals.states_by_destination))
+            .unwrap_or_default(),
     })
 }
 
-/// Keeps the steps of these events and their neighbours, which hundreds of faults would displace.
-fn around(events: &[String], moments: Vec<Moment>) -> Vec<Moment> {
+/// Keeps the entries of these events and their neighbours, which hundreds of faults would displace.
+fn keep_near_events(events: &[String], entries: Vec<Moment>) -> Vec<Moment> {
     const NEIGHBOURS: usize = 4;
-    if moments.len() <= MOMENTS {
-        return moments;
+    if entries.len() <= MAX_ENTRIES {
+        return entries;
     }
-    let is_near = |at: &usize| {
-        let near = moments.iter().take(at + NEIGHBOURS + 1).skip(at.saturating_sub(NEIGHBOURS));
-        near.flat_map(|moment| &moment.events).any(|event| events.contains(event))
+    let is_near = |index: &usize| {
+        let end = entries.len().min(index + NEIGHBOURS + 1);
+        let nearby = &entries[index.saturating_sub(NEIGHBOURS)..end];
+        nearby.iter().flat_map(|entry| &entry.events).any(|event| events.contains(event))
     };
-    (0..moments.len()).filter(is_near).map(|at| moments[at].clone()).collect()
+    (0..entries.len()).filter(is_near).map(|index| entries[index].clone()).collect()
 }
 
-/// Events that something is wrong with, then those that were struck, came again or became letters.
-/// Returns the first few, and how many there are.
-fn that_matter(
+/// The events with a problem, then those that a fault affected or that were redelivered or
+/// dead-lettered. Returns the first few, and how many there are.
+fn notable_events(
     history: &History,
-    totals: &Totals,
+    totals: &TimelineTotals,
     findings: &[Finding],
     marks: &Marks,
 ) -> (Vec<String>, usize) {
-    let found = |result: FindingResult| {
+    let events_with = |result: FindingResult| {
         let findings = findings.iter().filter(move |finding| finding.result == result);
         findings.flat_map(|finding| &finding.events)
     };
-    let struck = history.struck();
+    let affected = history.struck();
     let mut seen = BTreeSet::new();
-    let mut matter: Vec<&String> = found(FindingResult::Violated)
+    let mut notable: Vec<&String> = events_with(FindingResult::Violated)
         .chain(&marks.lost)
         .chain(&marks.doubled)
-        .chain(found(FindingResult::Indeterminate))
-        .chain(struck.keys())
+        .chain(events_with(FindingResult::Indeterminate))
+        .chain(affected.keys())
         .chain(&marks.reordered)
         .chain(&totals.redelivered)
-        .chain(totals.letters.values())
+        .chain(totals.dead_lettered.values())
         .filter(|event| seen.insert(*event))
         .collect();
-    if matter.is_empty() {
-        matter.extend(totals.examples.values().take(EXAMPLES));
+    if notable.is_empty() {
+        notable.extend(totals.examples.values().take(EXAMPLE_EVENTS));
     }
-    (matter.iter().take(TOLD).copied().cloned().collect(), matter.len())
+    (notable.iter().take(MAX_EVENTS).copied().cloned().collect(), notable.len())
 }
 
-/// An event that comes again and again says the same each time: its beginning and end are enough.
-fn without_the_middle(mut moments: Vec<Moment>) -> Vec<Moment> {
-    let Some(excess) = moments.len().checked_sub(MOMENTS).filter(|excess| *excess > 0) else {
-        return moments;
-    };
-    let from = MOMENTS / 2;
-    let skipped = Moment {
-        at_us: moments[from].at_us,
+/// An event that is redelivered many times repeats its entries, so the first and last are enough.
+fn omit_middle(mut entries: Vec<Moment>) -> Vec<Moment> {
+    if entries.len() <= MAX_ENTRIES {
+        return entries;
+    }
+    let start = MAX_ENTRIES / 2;
+    let omitted = entries.len() - MAX_ENTRIES + 1;
+    let placeholder = Moment {
+        at_us: entries[start].at_us,
         kind: MomentKind::Phase,
         lane: None,
         to: None,
         events: Vec::new(),
-        words: format!("{} similar steps omitted", excess + 1),
+        words: format!("{omitted} similar steps omitted"),
     };
-    moments.splice(from..=from + excess, [skipped]);
-    moments
+    entries.splice(start..start + omitted, [placeholder]);
+    entries
 }
 
-fn balances(destinations: BTreeMap<String, BTreeMap<String, Graded>>) -> Vec<Balance> {
-    let balance = |(destination, parts): (String, BTreeMap<String, Graded>)| {
-        let mut parts: Vec<_> = parts.into_iter().collect();
-        parts.sort_by_key(|(_, events)| std::cmp::Reverse(events.value));
+fn final_state_counts(by_destination: BTreeMap<String, CountsByState>) -> Vec<Balance> {
+    let balances = by_destination.into_iter().map(|(destination, counts)| {
+        let mut parts: Vec<_> = counts.into_iter().collect();
+        parts.sort_by_key(|(_, events)| Reverse(events.value));
         let published = parts.iter().map(|(_, events)| events.value).sum();
         Balance { destination, published, parts }
-    };
-    destinations.into_iter().map(balance).collect()
+    });
+    balances.collect()
 }
 
-/// Where an event is, and what says so; none if it may not exist.
-fn place(account: &Account) -> Option<(String, Grade)> {
-    let by_broker = [Disposition::Backlog, Disposition::DeadLettered];
-    let grade = match account.dispositions.iter().any(|own| by_broker.contains(own)) {
-        true => Grade::Broker,
-        false => Grade::Ledger,
-    };
+/// An event's final state with its evidence source. `None` if it may never have been published.
+fn final_state(account: &Account) -> Option<(String, Grade)> {
+    let is_in_broker = account.dispositions.contains(&Disposition::Backlog)
+        || account.dispositions.contains(&Disposition::DeadLettered);
+    let source = if is_in_broker { Grade::Broker } else { Grade::Ledger };
     match account.fate {
         Fate::MayExist => None,
-        Fate::Lost(_) => Some((String::from("lost"), grade)),
-        Fate::Undecided(_) => Some((String::from("undecided"), grade)),
-        Fate::Accounted => Some((places(account), grade)),
+        Fate::Lost(_) => Some((String::from("lost"), source)),
+        Fate::Undecided(_) => Some((String::from("undecided"), source)),
+        Fate::Accounted => Some((describe_dispositions(account), source)),
     }
 }
 
-/// `effect`, `backlog and effect`: all places that an event has.
-fn places(account: &Account) -> String {
-    let names = account.dispositions.iter().map(|own| wire_name(own).replace('_', " "));
+/// For example `effect`, or `backlog and effect`.
+fn describe_dispositions(account: &Account) -> String {
+    let names =
+        account.dispositions.iter().map(|disposition| wire_name(disposition).replace('_', " "));
     names.collect::<Vec<_>>().join(" and ")
 }
 
@@ -295,7 +307,7 @@ mod tests {
 
     #[test]
     fn an_event_in_the_middle_of_many_faults_stays_in_the_timeline() {
-        let moment = |at_us: u64| Moment {
+        let fault_entry = |at_us: u64| Moment {
             at_us,
             kind: MomentKind::Fault,
             lane: None,
@@ -303,7 +315,7 @@ mod tests {
             events: vec![at_us.to_string()],
             words: String::new(),
         };
-        let kept = around(&[String::from("500")], (0..1000).map(moment).collect());
-        assert!(kept.iter().map(|moment| moment.at_us).eq(496..=504));
+        let kept = keep_near_events(&[String::from("500")], (0..1000).map(fault_entry).collect());
+        assert!(kept.iter().map(|entry| entry.at_us).eq(496..=504));
     }
 }

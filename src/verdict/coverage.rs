@@ -9,16 +9,20 @@ use crate::plan::Unit;
 use crate::spec::frame::Which;
 use crate::wire::is_acknowledgment;
 
-/// What the recording behind the unit of one crash point has missed.
-pub(super) fn missed(unit: &Unit, recording: &History) -> Option<Problem> {
+/// `unit` is that of one crash point, and `recording` the traffic from which the sweep was planned.
+pub(super) fn missed_crash_points(unit: &Unit, recording: &History) -> Option<Problem> {
     let fault = unit.faults.first()?;
-    unit.workers.get(fault.awaited()?).filter(|spec| spec.role == Role::Consumer)?;
+    if unit.workers.get(fault.awaited()?)?.role != Role::Consumer {
+        return None;
+    }
     let (_, which) = fault.awaited_frame()?;
-    let event = event_id(which.event()?);
-    let (mut has_begun, mut has_commit, mut has_ack) = (false, false, false);
-    for record in recording.events() {
-        let Event::FramePassed { server, frame, events, .. } = record else { continue };
-        if events.contains(&event) {
+    let swept_event = event_id(which.event()?);
+    let mut has_begun = false;
+    let mut has_commit = false;
+    let mut has_ack = false;
+    for event in recording.events() {
+        let Event::FramePassed { server, frame, events, .. } = event else { continue };
+        if events.contains(&swept_event) {
             has_begun = true;
             has_commit |= goes_by(frame, "Commit");
             has_ack |= is_acknowledgment(*server, frame);
@@ -33,6 +37,7 @@ pub(super) fn missed(unit: &Unit, recording: &History) -> Option<Problem> {
         (true, false) => "the ACK",
         (false, false) => "the database commit or the ACK",
     };
-    let why = format!("the sweep did not reach {missed} of {event}, so crash points are missing");
-    Some(Problem::new(Cause::NothingExamined, why))
+    let reason =
+        format!("the sweep did not reach {missed} of {swept_event}, so crash points are missing");
+    Some(Problem::new(Cause::NothingExamined, reason))
 }

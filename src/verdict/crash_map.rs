@@ -1,147 +1,72 @@
-//! The map of a sweep: what a crash at each moment of an exchange does to the events.
-//! Cells with their crash points and outcomes come in; rows and the windows that hurt come out.
-//! It must never call a moment harmless that was not decided.
+//! Builds the crash map of a sweep: what a crash at each crash point did to the events, and the
+//! windows in which a crash does harm.
 
 use std::collections::{BTreeSet, HashSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::CellReport;
-use super::cell::JudgedUnits;
+use super::judged::{Judged, JudgedUnits};
+use crate::checks::deliveries::on_links;
 use crate::checks::observed::settle_step;
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
 use crate::names::{Outcome, Point};
 use crate::plan::{Cell, CrashPoint, Moment};
 
-/// What can become of events, the worst first.
+/// What a crash can do to an event, from the worst to the mildest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Harm {
-    /// It has no effect, and nothing brings it back.
+    /// The event has no effect, and will not be redelivered.
     Lost,
-    /// It has more than one effect.
     DuplicateEffect,
-    /// A copy of it was set apart as another one.
+    /// A copy of the event was quarantined as an id conflict.
     Conflict,
-    /// The story did not come to its end in time.
+    /// The scenario did not finish in time.
     Stuck,
-    /// A handler had it more than once; harmless where the effect stays one.
+    /// Harmless if the event still has one effect.
     DuplicateDelivery,
 }
 
-/// Where a crash hurts.
+/// The results of a sweep, by crash point.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CrashMap {
-    /// In the order of the exchange.
+    /// In the order of the recorded frames.
     pub rows: Vec<CrashRow>,
-    /// Stretches of the exchange in which every crash has the same harm.
     pub windows: Vec<Window>,
 }
 
-/// One moment.
+/// The result of one crash point.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CrashRow {
-    /// Id of its cell.
+    /// The id of its cell.
     pub cell: String,
     pub point: CrashPoint,
     pub outcome: Outcome,
-    /// Nothing can be said of it where the outcome is inconclusive.
+    /// Empty if the outcome is inconclusive, which does not mean that the crash is harmless.
     pub harms: BTreeSet<Harm>,
 }
 
-/// A stretch of the exchange.
+/// Consecutive crash points that all have the same harm.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Window {
     pub harm: Harm,
-    /// The first and the last moment that have this harm.
+    /// The first crash point with this harm.
     pub from: CrashPoint,
+    /// The last one.
     pub to: CrashPoint,
-    /// Between these two in the recording: it lasts that long at least.
+    /// The window's minimum length: the recorded time from `from` to `to`.
     pub least_us: u64,
-    /// Between the neighbours that do not have it: it lasts that long at most.
+    /// Its maximum length: the time between the neighbouring crash points.
     pub most_us: u64,
 }
 
-pub(super) fn is_redelivered_to_program(history: &History) -> bool {
-    crate::checks::deliveries::on_links(history).values().any(|times| *times > 1)
-}
-
-pub(super) fn is_redelivered(history: &History) -> bool {
-    let mut seen = HashSet::new();
-    history.claims_at(Point::Received).any(|at| !seen.insert(&at.event))
-        || is_redelivered_to_program(history)
-}
-
-/// What a history shows of its events beside the marks.
-fn harms(history: &History, comes_again: bool, report: &CellReport) -> BTreeSet<Harm> {
-    let is_late = settle_step(history, SettleStep::Expected) == Some(false);
-    let conflicts = report.counts.conflicts.is_some_and(|number| number.value > 0);
-    let found = [
-        (Harm::Lost, !report.marks.lost.is_empty()),
-        (Harm::DuplicateEffect, !report.marks.doubled.is_empty()),
-        (Harm::Conflict, conflicts),
-        (Harm::Stuck, is_late),
-        (Harm::DuplicateDelivery, comes_again),
-    ];
-    found.into_iter().filter(|(_, is_there)| *is_there).map(|(harm, _)| harm).collect()
-}
-
-/// The map, where the cells of a plan are moments.
-pub(super) fn crash_map(
-    cells: &[Cell],
-    reports: &[CellReport],
-    units: &JudgedUnits<'_>,
-) -> Option<CrashMap> {
-    let row = |(cell, report): (&Cell, &CellReport)| {
-        let is_open = matches!(report.outcome, Outcome::Inconclusive | Outcome::Unsupported);
-        let subject = units.get(cell.subject.as_str()).filter(|_| !is_open);
-        let harms = subject
-            .and_then(|own| Some(harms(own.history.as_ref()?, own.shown.is_redelivered, report)));
-        Some(CrashRow {
-            cell: cell.id.clone(),
-            point: cell.crash_point.clone()?,
-            outcome: report.outcome,
-            harms: harms.unwrap_or_default(),
-        })
-    };
-    let mut rows: Vec<CrashRow> = cells.iter().zip(reports).filter_map(row).collect();
-    rows.sort_by_key(|row| (row.point.place, row.point.moment));
-    let windows = windows(&rows);
-    (!rows.is_empty()).then_some(CrashMap { rows, windows })
-}
-
-fn windows(rows: &[CrashRow]) -> Vec<Window> {
-    let mut windows = Vec::new();
-    for harm in [Harm::Lost, Harm::DuplicateEffect, Harm::Conflict, Harm::Stuck] {
-        let mut at = 0;
-        for stretch in rows.chunk_by(|a, b| a.harms.contains(&harm) == b.harms.contains(&harm)) {
-            let behind = at + stretch.len();
-            if let [first, ..] = stretch
-                && let Some(last) = stretch.last()
-                && first.harms.contains(&harm)
-            {
-                let before = at.checked_sub(1).map_or(first, |before| &rows[before]);
-                let after = rows.get(behind).unwrap_or(last);
-                windows.push(Window {
-                    harm,
-                    from: first.point.clone(),
-                    to: last.point.clone(),
-                    least_us: last.point.at_us.saturating_sub(first.point.at_us),
-                    most_us: after.point.at_us.saturating_sub(before.point.at_us),
-                });
-            }
-            at = behind;
-        }
-    }
-    windows
-}
-
 impl Window {
-    /// The frame whose work opens the window, or behind which it opens.
+    /// Names the frame at which the window starts.
     pub fn opens(&self) -> String {
         match self.from.moment {
             Moment::After => self.from.name(),
@@ -149,11 +74,78 @@ impl Window {
         }
     }
 
-    /// The frame whose work closes it.
+    /// Names the frame at which the window ends.
     pub fn closes(&self) -> String {
         match self.to.moment {
             Moment::Before => self.to.name(),
             Moment::After => format!("just after {}", self.to.name()),
         }
     }
+}
+
+/// `None` unless the cells are the crash points of a sweep.
+pub(super) fn build_crash_map(
+    cells: &[Cell],
+    reports: &[CellReport],
+    units: &JudgedUnits<'_>,
+) -> Option<CrashMap> {
+    let mut rows = Vec::new();
+    for (cell, report) in cells.iter().zip(reports) {
+        let Some(point) = cell.crash_point.clone() else { continue };
+        let is_decided = !matches!(report.outcome, Outcome::Inconclusive | Outcome::Unsupported);
+        let subject = units.get(cell.subject.as_str()).filter(|_| is_decided);
+        let harms = subject.map(|subject| observed_harms(subject, report)).unwrap_or_default();
+        rows.push(CrashRow { cell: cell.id.clone(), point, outcome: report.outcome, harms });
+    }
+    rows.sort_by_key(|row| (row.point.place, row.point.moment));
+    let windows = harmful_windows(&rows);
+    (!rows.is_empty()).then_some(CrashMap { rows, windows })
+}
+
+fn observed_harms(subject: &Judged<'_>, report: &CellReport) -> BTreeSet<Harm> {
+    let Some(history) = &subject.history else { return BTreeSet::new() };
+    let harms = [
+        (Harm::Lost, !report.marks.lost.is_empty()),
+        (Harm::DuplicateEffect, !report.marks.doubled.is_empty()),
+        (Harm::Conflict, report.counts.conflicts.is_some_and(|conflicts| conflicts.value > 0)),
+        (Harm::Stuck, settle_step(history, SettleStep::Expected) == Some(false)),
+        (Harm::DuplicateDelivery, subject.shown.is_redelivered),
+    ];
+    harms.into_iter().filter_map(|(harm, occurred)| occurred.then_some(harm)).collect()
+}
+
+fn harmful_windows(rows: &[CrashRow]) -> Vec<Window> {
+    let mut windows = Vec::new();
+    for harm in [Harm::Lost, Harm::DuplicateEffect, Harm::Conflict, Harm::Stuck] {
+        let has_harm = |row: &CrashRow| row.harms.contains(&harm);
+        let mut start = 0;
+        for stretch in rows.chunk_by(|row, next| has_harm(row) == has_harm(next)) {
+            let end = start + stretch.len();
+            if has_harm(&rows[start]) {
+                let first = &rows[start].point;
+                let last = &rows[end - 1].point;
+                let previous = &rows[start.saturating_sub(1)].point;
+                let next = rows.get(end).map_or(last, |row| &row.point);
+                windows.push(Window {
+                    harm,
+                    from: first.clone(),
+                    to: last.clone(),
+                    least_us: last.at_us.saturating_sub(first.at_us),
+                    most_us: next.at_us.saturating_sub(previous.at_us),
+                });
+            }
+            start = end;
+        }
+    }
+    windows
+}
+
+pub(super) fn has_redelivery(history: &History) -> bool {
+    let mut received = HashSet::new();
+    history.claims_at(Point::Received).any(|hit| !received.insert(&hit.event))
+        || has_redelivery_to_service(history)
+}
+
+pub(super) fn has_redelivery_to_service(history: &History) -> bool {
+    on_links(history).values().any(|deliveries| *deliveries > 1)
 }

@@ -1,16 +1,17 @@
-//! Everything that a verdict needs from the per-event records of a unit.
-//! It is collected for each slice of the history and then merged.
+//! Collects everything that a verdict needs from the per-event records of a unit. A large history
+//! is examined in slices, whose results are then merged.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 use super::FaultReport;
-use super::claims::Places;
-use super::course::Totals;
-use super::crash_map::is_redelivered;
-use super::liveness::{Backlog, Pace};
+use super::claims::SlicePositions;
+use super::course::TimelineTotals;
+use super::crash_map::has_redelivery;
+use super::liveness::{Backlog, Progress};
 use super::numbers::Sums;
 use super::receipts::fault_reports;
-use super::validity::{Problem, problems};
+use super::validity::{Problem, find_problems};
 use crate::checks::hot_loop::{Deliveries, HotLoop};
 use crate::checks::unavailable::{Unavailable, around_outages};
 use crate::checks::{AlwaysOn, CheckSpec, Finding, merged};
@@ -20,7 +21,6 @@ use crate::evidence::source::Loaded;
 use crate::names::EventSet;
 use crate::names::event_id::event_id;
 use crate::plan::Unit;
-use crate::spec::FaultSpec;
 
 /// Checks that decide each event from the records of its key and the global records. `numbers` is
 /// decided again from the merged metrics. Any other check gets the whole history.
@@ -42,9 +42,8 @@ const SLICED: [&str; 14] = [
 ];
 
 pub(super) fn can_slice(unit: &Unit) -> bool {
-    let needs_all = |fault: &FaultSpec| fault.describe().receipt_needs_all_events;
     unit.checks.iter().all(|check| SLICED.contains(&check.name()))
-        && !unit.scope.faults.iter().any(needs_all)
+        && !unit.scope.faults.iter().any(|fault| fault.describe().receipt_needs_all_events)
 }
 
 #[derive(Default)]
@@ -54,110 +53,116 @@ pub(super) struct Facts {
     pub findings: Vec<Finding>,
     pub sums: Sums,
     pub outages: Unavailable,
-    pub totals: Totals,
+    pub totals: TimelineTotals,
     pub backlog: Backlog,
     pub is_redelivered: bool,
-    /// The events of the sets that were asked for.
+    /// The events of the requested sets.
     pub sets: BTreeMap<EventSet, BTreeSet<String>>,
     deliveries: Deliveries,
-    places: Places,
+    positions: SlicePositions,
 }
 
 impl Facts {
-    pub(super) fn of(
+    pub(super) fn collect(
         unit: &Unit,
         run_id: &str,
         loaded: &Loaded<'_>,
-        sets: &BTreeSet<EventSet>,
+        event_sets: &BTreeSet<EventSet>,
     ) -> Result<Self, String> {
         let global = loaded.global();
-        let excerpt = loaded.excerpt(&named_by_faults(unit, global))?;
+        let excerpt = loaded.excerpt(&events_for_receipts(unit, global))?;
         let faults = fault_reports(&excerpt, &unit.scope);
-        let pace = Pace::of(unit, loaded)?;
+        let progress = Progress::until_timeout(unit, loaded)?;
         let slices = loaded.map(|history| Self {
-            problems: problems(unit, run_id, history, &faults),
-            findings: examine(unit, history),
-            sums: Sums::of(history, &unit.scope),
-            totals: Totals::of(history, &unit.scope),
-            backlog: pace
+            problems: find_problems(unit, run_id, history, &faults),
+            findings: run_checks(unit, history),
+            sums: Sums::from_slice(history, &unit.scope),
+            totals: TimelineTotals::from_slice(history, &unit.scope),
+            backlog: progress
                 .as_ref()
-                .and_then(|own| Backlog::of(unit, history, own))
+                .and_then(|progress| Backlog::from_slice(unit, history, progress))
                 .unwrap_or_default(),
-            sets: sets.iter().map(|set| (*set, history.ids(*set))).collect(),
-            is_redelivered: is_redelivered(history),
+            sets: event_sets.iter().map(|set| (*set, history.ids(*set))).collect(),
+            is_redelivered: has_redelivery(history),
             deliveries: Deliveries::of(history),
-            places: Places::of(history),
+            positions: SlicePositions::from_slice(history),
             ..Self::default()
         })?;
-        let (mut all, mut findings) = (Self { faults, ..Self::default() }, Vec::new());
+        let mut facts = Self { faults, ..Self::default() };
+        let mut findings_by_slice = Vec::new();
         for mut slice in slices {
-            findings.push(std::mem::take(&mut slice.findings));
-            all.merge(slice);
+            findings_by_slice.push(mem::take(&mut slice.findings));
+            facts.merge(slice);
         }
-        all.problems.extend(std::mem::take(&mut all.places).contradicted());
-        all.outages = around_outages(global, std::mem::take(&mut all.sums.successes));
-        all.findings = match findings.len() {
-            1 => findings.remove(0),
-            _ => all.merged_findings(unit, global, findings),
+        facts.problems.extend(mem::take(&mut facts.positions).into_inconsistency());
+        facts.outages = around_outages(global, mem::take(&mut facts.sums.successes));
+        facts.findings = if findings_by_slice.len() == 1 {
+            findings_by_slice.remove(0)
+        } else {
+            facts.merge_findings(unit, global, findings_by_slice)
         };
-        Ok(all)
+        Ok(facts)
     }
 
-    fn merge(&mut self, other: Self) {
-        // The first problem names the cause, so a new one keeps its place after those before it.
-        let mut next = 0;
-        for problem in other.problems {
-            match self.problems.iter().position(|known| *known == problem) {
-                Some(at) => next = next.max(at + 1),
+    fn merge(&mut self, slice: Self) {
+        // The first problem becomes the cause, so a new one stays behind those that preceded it.
+        let mut insert_at = 0;
+        for problem in slice.problems {
+            match self.problems.iter().position(|existing| *existing == problem) {
+                Some(index) => insert_at = insert_at.max(index + 1),
                 None => {
-                    self.problems.insert(next, problem);
-                    next += 1;
+                    self.problems.insert(insert_at, problem);
+                    insert_at += 1;
                 }
             }
         }
-        for (set, events) in other.sets {
+        for (set, events) in slice.sets {
             self.sets.entry(set).or_default().extend(events);
         }
-        self.is_redelivered |= other.is_redelivered;
-        self.sums.merge(other.sums);
-        self.totals.merge(other.totals);
-        self.backlog.merge(other.backlog);
-        self.deliveries.merge(other.deliveries);
-        self.places.merge(other.places);
+        self.is_redelivered |= slice.is_redelivered;
+        self.sums.merge(slice.sums);
+        self.totals.merge(slice.totals);
+        self.backlog.merge(slice.backlog);
+        self.deliveries.merge(slice.deliveries);
+        self.positions.merge(slice.positions);
     }
 
-    fn merged_findings(
+    /// Every slice has one finding for each check, in the same order.
+    fn merge_findings(
         &self,
         unit: &Unit,
         global: &History,
-        slices: Vec<Vec<Finding>>,
+        findings_by_slice: Vec<Vec<Finding>>,
     ) -> Vec<Finding> {
-        let mut slices: Vec<_> = slices.into_iter().map(Vec::into_iter).collect();
-        let merge = |(nth, base): (usize, Finding)| {
-            let own: Vec<Finding> = slices.iter_mut().filter_map(Iterator::next).collect();
-            match unit.checks.get(nth) {
+        let mut slices: Vec<_> = findings_by_slice.into_iter().map(Vec::into_iter).collect();
+        let mut findings = Vec::new();
+        for (index, global_finding) in run_checks(unit, global).into_iter().enumerate() {
+            let slice_findings: Vec<Finding> =
+                slices.iter_mut().filter_map(Iterator::next).collect();
+            findings.push(match unit.checks.get(index) {
                 Some(CheckSpec::Numbers(spec)) => spec.decide(&self.sums.metrics, self.outages),
-                None if base.check == AlwaysOn::HotLoop.name() => {
+                None if global_finding.check == AlwaysOn::HotLoop.name() => {
                     HotLoop.decide(&self.deliveries, global, &unit.scope)
                 }
-                _ => merged(base, own),
-            }
-        };
-        examine(unit, global).into_iter().enumerate().map(merge).collect()
+                _ => merged(global_finding, slice_findings),
+            });
+        }
+        findings
     }
 }
 
-fn examine(unit: &Unit, history: &History) -> Vec<Finding> {
-    let asked = unit.checks.iter().map(|check| check.examine(history, &unit.scope));
-    asked.chain(AlwaysOn::ALL.iter().map(|rule| rule.examine(history, &unit.scope))).collect()
+/// The findings of the scenario's checks, followed by those of the checks that always run.
+fn run_checks(unit: &Unit, history: &History) -> Vec<Finding> {
+    let declared = unit.checks.iter().map(|check| check.examine(history, &unit.scope));
+    declared.chain(AlwaysOn::ALL.iter().map(|check| check.examine(history, &unit.scope))).collect()
 }
 
 /// The events whose records the receipts need.
-fn named_by_faults(unit: &Unit, history: &History) -> Vec<String> {
+fn events_for_receipts(unit: &Unit, history: &History) -> Vec<String> {
     let probed = history.global_events().filter_map(|event| match event {
         Event::Probe(probe) => Some(probe.event.clone()),
         _ => None,
     });
-    let aimed = unit.scope.faults.iter().filter_map(|fault| fault.awaited_frame()?.1.event());
-    history.struck().into_keys().chain(probed).chain(aimed.map(event_id)).collect()
+    let targeted = unit.scope.faults.iter().filter_map(|fault| fault.awaited_frame()?.1.event());
+    history.struck().into_keys().chain(probed).chain(targeted.map(event_id)).collect()
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::liveness::is_timeout;
 use super::numbers::Sums;
+use super::slowness::load_average;
 use super::validity::Problem;
 use super::{FaultReport, timers};
 use crate::evidence::History;
@@ -18,10 +19,10 @@ use crate::suite::model::WorkerSpec;
 const HANG_MS: u64 = 20_000;
 /// The same after a server outage: clients back off for up to 60 s before they reconnect.
 const HANG_AFTER_OUTAGE_MS: u64 = 70_000;
-/// Above this load per CPU, a worker may just not have been scheduled.
-const OVERLOAD: f64 = 3.0;
+/// Above this load, a worker may just not have been scheduled.
+const MAX_LOAD_PER_CPU: f64 = 3.0;
 
-/// What a unit's history says about hangs.
+/// The parts of a unit's evidence that can show a hang.
 pub(super) struct Evidence<'a> {
     pub unit: &'a Unit,
     pub history: &'a History,
@@ -33,80 +34,77 @@ pub(super) struct Evidence<'a> {
 }
 
 impl Evidence<'_> {
-    /// How a worker hung, or why that cannot be held against it. The servers are known to answer,
+    /// How a worker hung, or why that cannot be held against it. The servers are known to respond,
     /// because the final reads have to succeed.
-    pub(super) fn hang(&self) -> Option<Result<String, Problem>> {
-        let why = match self.ignored_stop() {
+    pub(super) fn find_hang(&self) -> Option<Result<String, Problem>> {
+        let symptom = match self.ignored_sigterm() {
             Some(Err(excuse)) => return Some(Err(Problem::new(Cause::Deadline, excuse))),
-            Some(Ok(why)) => why,
-            None => self.expired().or_else(|| self.silent())?,
+            Some(Ok(symptom)) => symptom,
+            None => self.expired_publishes().or_else(|| self.idle_worker())?,
         };
-        // Beside a program, a protocol worker is ackproof's own tool and not the subject.
+        // Beside a service, a protocol worker is ackproof's own tool and not the subject.
         if self.unit.programs().next().is_some() {
-            return Some(Err(Problem::new(Cause::RunnerError, why)));
+            return Some(Err(Problem::new(Cause::RunnerError, symptom)));
         }
-        let load = self.history.global_events().find_map(|event| match event {
-            Event::Health { load_1m, .. } => Some(*load_1m),
-            _ => None,
-        });
         let cpus = self.cpus;
-        Some(match load.filter(|load| *load > OVERLOAD * f64::from(cpus)) {
-            None => Ok(format!("the client hung: {why}")),
-            Some(load) => Err(Problem::new(
-                Cause::Deadline,
-                format!(
-                    "{why}, but the machine was overloaded (load {load:.1} on {cpus} CPUs); lower \
-                     `--jobs`"
-                ),
-            )),
-        })
+        if let Some(load) = load_average(self.history)
+            && load > MAX_LOAD_PER_CPU * f64::from(cpus)
+        {
+            let reason = format!(
+                "{symptom}, but the machine was overloaded (load {load:.1} on {cpus} CPUs); lower \
+                 `--jobs`"
+            );
+            return Some(Err(Problem::new(Cause::Deadline, reason)));
+        }
+        Some(Ok(format!("the client hung: {symptom}")))
     }
 
-    /// A worker finishes its delivery before it stops, which a timer or a fault can delay.
-    fn ignored_stop(&self) -> Option<Result<String, String>> {
+    /// A worker finishes its delivery before it stops. `Err` if a timer or a fault can delay that.
+    fn ignored_sigterm(&self) -> Option<Result<String, String>> {
         let (process, waited_s) = self.history.global_events().find_map(|event| match event {
             Event::StopIgnored { process, waited_s } => Some((process, *waited_s)),
             _ => None,
         })?;
-        let why = format!("{process} was still running {waited_s} s after SIGTERM");
-        let timer = self.spec(process).map(|spec| timers::longest(self.unit, spec));
+        let symptom = format!("{process} was still running {waited_s} s after SIGTERM");
+        let timer = self.worker_spec(process).map(|spec| timers::longest(self.unit, spec));
         if let Some((timer, _)) = timer.filter(|(_, ms)| ms / 1000 > waited_s) {
-            return Some(Err(format!("{why}, which {timer} can explain")));
+            return Some(Err(format!("{symptom}, which {timer} can explain")));
         }
         // After an administrative action, the broker rejects requests instead of ignoring them.
-        let mut faults = self.injected().filter(|fault| !matches!(fault, FaultSpec::Admin(_)));
-        Some(match faults.find(|fault| !self.is_over(fault)) {
-            Some(fault) => Err(format!("{why}, which fault {} can explain", fault.id())),
-            None => Ok(why),
+        let blocking_fault = self
+            .triggered_faults()
+            .find(|fault| !matches!(fault, FaultSpec::Admin(_)) && !self.is_over(fault));
+        Some(match blocking_fault {
+            Some(fault) => Err(format!("{symptom}, which fault {} can explain", fault.id())),
+            None => Ok(symptom),
         })
     }
 
-    fn expired(&self) -> Option<String> {
-        let (published, _) = self.sums.published_of_planned();
+    fn expired_publishes(&self) -> Option<String> {
         let expired = self.sums.unanswered_publishes;
-        let is_undisturbed = !self.injected().any(affects_broker);
-        (published == 0 && expired > 0 && is_undisturbed && self.accepts_writes())
+        let have_all_expired = expired > 0 && self.sums.published() == 0;
+        let is_broker_healthy = !self.triggered_faults().any(affects_broker);
+        (have_all_expired && is_broker_healthy && self.accepts_writes())
             .then(|| format!("all {expired} publishes expired although the broker was healthy"))
     }
 
-    fn silent(&self) -> Option<String> {
+    fn idle_worker(&self) -> Option<String> {
         let quiet_ms = self.quiet_ms?;
-        if !self.injected().all(|fault| self.is_over(fault)) {
+        if !self.triggered_faults().all(|fault| self.is_over(fault)) {
             return None;
         }
-        let had_outage = self.injected().any(affects_broker);
-        let least_ms = if had_outage { HANG_AFTER_OUTAGE_MS } else { HANG_MS };
-        let least_ms = least_ms.max(u64::from(self.unit.limits.deadline_s) * 1000 / 3);
-        let workers = Workers::at_timeout(self.history);
+        let had_outage = self.triggered_faults().any(affects_broker);
+        let hang_ms = if had_outage { HANG_AFTER_OUTAGE_MS } else { HANG_MS };
+        let hang_ms = hang_ms.max(u64::from(self.unit.limits.deadline_s) * 1000 / 3);
+        let workers = WorkerProcesses::at_timeout(self.history);
         workers.running.iter().find_map(|process| {
-            let spec = self.spec(process)?;
+            let spec = self.worker_spec(process)?;
             let (_, timer_ms) = timers::longest(self.unit, spec);
             // An exclusive subscription makes a second consumer wait.
-            let has_ready_peer =
-                workers.ready.iter().filter_map(|ready| self.spec(ready)).any(|peer| {
-                    peer.role == Role::Consumer && peer.destination == spec.destination
-                });
-            let unfinished = match spec.role {
+            let mut ready_specs = workers.ready.iter().filter_map(|ready| self.worker_spec(ready));
+            let has_ready_peer = ready_specs
+                .any(|peer| peer.role == Role::Consumer && peer.destination == spec.destination);
+            let task = match spec.role {
                 Role::Producer if !self.accepts_writes() => return None,
                 Role::Producer if workers.ready.contains(process) => "finish publishing",
                 Role::Consumer if has_ready_peer => return None,
@@ -114,12 +112,12 @@ impl Evidence<'_> {
                 _ => "connect",
             };
             let quiet_s = quiet_ms / 1000;
-            (quiet_ms > least_ms.max(timer_ms))
-                .then(|| format!("{process} did not {unfinished}, and was idle for {quiet_s} s"))
+            (quiet_ms > hang_ms.max(timer_ms))
+                .then(|| format!("{process} did not {task}, and was idle for {quiet_s} s"))
         })
     }
 
-    fn spec(&self, process: &Process) -> Option<&WorkerSpec> {
+    fn worker_spec(&self, process: &Process) -> Option<&WorkerSpec> {
         self.unit.workers.iter().find(|(name, _)| process.is_of(name)).map(|(_, spec)| spec)
     }
 
@@ -130,8 +128,8 @@ impl Evidence<'_> {
             && self.unit.chaos().is_none()
     }
 
-    /// The faults that were at least triggered. The steps of a chaos schedule count as one.
-    fn injected(&self) -> impl Iterator<Item = &FaultSpec> {
+    /// The steps of a chaos schedule count as one fault.
+    fn triggered_faults(&self) -> impl Iterator<Item = &FaultSpec> {
         self.unit.scope.faults.iter().filter(|fault| {
             matches!(fault, FaultSpec::Chaos(_))
                 || self.history.fault_steps(fault.id()).next().is_some()
@@ -157,12 +155,12 @@ fn affects_broker(fault: &FaultSpec) -> bool {
 
 /// The protocol workers that had loaded their client and not exited.
 #[derive(Default)]
-struct Workers<'a> {
+struct WorkerProcesses<'a> {
     running: BTreeSet<&'a Process>,
     ready: BTreeSet<&'a Process>,
 }
 
-impl<'a> Workers<'a> {
+impl<'a> WorkerProcesses<'a> {
     fn at_timeout(history: &'a History) -> Self {
         let mut workers = Self::default();
         for event in history.global_events().take_while(|event| !is_timeout(event)) {

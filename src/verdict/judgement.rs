@@ -1,39 +1,25 @@
-//! The way from evidence to verdicts: every unit judged, every cell decided, the run summed up.
-//! Plan, run record and histories come in; a `RunReport` comes out, the same each time.
-//! It must never read a clock, a file or an environment: `judge` on old evidence says the same.
+//! Builds a run's report: judges every unit, decides every cell and counts the outcomes. The result
+//! depends only on the evidence, so `ackproof judge` gives the same report later.
 
 use std::collections::BTreeMap;
 
 use rayon::prelude::*;
 
-use super::cell::{JudgedUnits, report, shorten};
-use super::crash_map::crash_map;
-use super::judged::{Histories, Judged};
+use super::cell::{cell_report, fails_without_controls, truncate_event_lists};
+use super::crash_map::build_crash_map;
+use super::judged::{Judged, JudgedUnits};
 use super::{CellReport, REPORT_VERSION, RunInfo, RunRecord, RunReport, Summary};
+use crate::evidence::History;
 use crate::evidence::source::Source;
 use crate::names::Outcome;
 use crate::plan::{Cell, Plan, Unit};
 
-/// Gives every cell of the plan its outcome. A history that could not be read is given as the
-/// reason why not; a unit without an entry never ran.
+/// By unit id, the history or the reason why it could not be read.
+type Histories = BTreeMap<String, Result<History, String>>;
+
+/// Gives every cell of the plan its outcome. A unit without an entry in `histories` never ran.
 pub fn judge(plan: &Plan, run: &RunRecord, histories: &Histories, root_hash: &str) -> RunReport {
     judge_from(plan, run, Source::Memory(histories), root_hash)
-}
-
-/// Judges small units in parallel, and large ones one at a time to bound memory.
-fn judged<'a>(
-    plan: &'a Plan,
-    run: &RunRecord,
-    source: Source<'_>,
-    is_wanted: impl Fn(&Unit) -> bool,
-) -> JudgedUnits<'a> {
-    let wanted = plan.units.iter().filter(|unit| is_wanted(unit));
-    let (large, small): (Vec<&Unit>, Vec<&Unit>) =
-        wanted.partition(|unit| source.large(&unit.id).is_some());
-    let one = |unit: &'a Unit| (unit.id.as_str(), Judged::of(plan, unit, run, source));
-    let mut units: JudgedUnits<'a> = small.into_par_iter().map(one).collect();
-    units.extend(large.into_iter().map(one));
-    units
 }
 
 pub(crate) fn judge_from(
@@ -42,17 +28,13 @@ pub(crate) fn judge_from(
     source: Source<'_>,
     root_hash: &str,
 ) -> RunReport {
-    let units = judged(plan, run, source, |_| true);
-    let cell = |cell: &Cell| {
-        let mut cell = report(cell, &units, run);
-        if cell.histories.iter().any(|own| source.large(&own.unit).is_some()) {
-            shorten(&mut cell);
+    let units = judge_units(plan, run, source, |_| true);
+    let mut cells: Vec<_> = plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect();
+    for cell in &mut cells {
+        if cell.histories.iter().any(|history| source.large(&history.unit).is_some()) {
+            truncate_event_lists(cell);
         }
-        cell
-    };
-    let cells: Vec<_> = plan.cells.iter().map(cell).collect();
-    let summary = summary(plan, &cells);
-    let crash_map = crash_map(&plan.cells, &cells, &units);
+    }
     RunReport {
         version: REPORT_VERSION,
         run: RunInfo {
@@ -73,67 +55,81 @@ pub(crate) fn judge_from(
             servers: run.servers.clone(),
             workers: run.workers.clone(),
         },
+        summary: summary(plan, &cells),
+        crash_map: build_crash_map(&plan.cells, &cells, &units),
         cells,
-        summary,
-        crash_map,
     }
 }
 
-/// Whether a cell fails already, while other units still run: its subject and its baseline have
-/// left their histories, and no control can change what they say.
+/// Judges small units in parallel, and large ones one at a time to bound memory.
+fn judge_units<'a>(
+    plan: &'a Plan,
+    run: &RunRecord,
+    source: Source<'_>,
+    is_selected: impl Fn(&Unit) -> bool,
+) -> JudgedUnits<'a> {
+    let selected = plan.units.iter().filter(|unit| is_selected(unit));
+    let (large, small): (Vec<&Unit>, Vec<&Unit>) =
+        selected.partition(|unit| source.large(&unit.id).is_some());
+    let judge_unit = |unit: &'a Unit| (unit.id.as_str(), Judged::new(plan, unit, run, source));
+    let mut units: JudgedUnits<'a> = small.into_par_iter().map(judge_unit).collect();
+    units.extend(large.into_iter().map(judge_unit));
+    units
+}
+
+/// Whether a cell has already failed while other units still run. That needs only the histories of
+/// its subject and its baseline.
 pub fn fails(plan: &Plan, cell: &Cell, run: &RunRecord, histories: &Histories) -> bool {
     fails_from(plan, cell, run, Source::Memory(histories))
 }
 
 pub(crate) fn fails_from(plan: &Plan, cell: &Cell, run: &RunRecord, source: Source<'_>) -> bool {
-    let needed: Vec<String> = cell.subjects().cloned().chain(cell.baselines()).collect();
-    let mut units = judged(plan, run, source, |unit| needed.contains(&unit.id));
+    let unit_ids: Vec<String> = cell.subjects().cloned().chain(cell.baselines()).collect();
+    let mut units = judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id));
     units.retain(|_, unit| unit.history.is_some());
-    units.contains_key(cell.subject.as_str()) && super::cell::fails(cell, &units, run)
+    units.contains_key(cell.subject.as_str()) && fails_without_controls(cell, &units, run)
 }
 
 pub(crate) fn summary(plan: &Plan, cells: &[CellReport]) -> Summary {
-    let count = |outcome: Outcome| cells.iter().filter(|cell| cell.outcome == outcome).count();
-    // Cells share controls: each is counted once, by the unit that ran it.
-    let mut controls: BTreeMap<&str, bool> = BTreeMap::new();
+    let count = |outcome| cells.iter().filter(|cell| cell.outcome == outcome).count() as u64;
+    // Cells share controls, so each is counted once, by the unit that ran it.
+    let mut caught_by_unit: BTreeMap<&str, bool> = BTreeMap::new();
     for (cell, report) in plan.cells.iter().zip(cells) {
-        for reference in &cell.controls {
-            let caught = report.controls.iter().any(|c| c.id == reference.id && c.caught);
-            if report.controls.iter().any(|control| control.id == reference.id) {
-                controls.insert(&reference.unit, caught);
+        for control in &cell.controls {
+            let results = report.controls.iter().filter(|result| result.id == control.id);
+            if let Some(is_caught) = results.map(|result| result.caught).max() {
+                caught_by_unit.insert(&control.unit, is_caught);
             }
         }
     }
     Summary {
         cells: cells.len() as u64,
-        pass: count(Outcome::Pass) as u64,
-        fail: count(Outcome::Fail) as u64,
-        inconclusive: count(Outcome::Inconclusive) as u64,
-        known: count(Outcome::Known) as u64,
-        unsupported: count(Outcome::Unsupported) as u64,
-        controls: controls.len() as u64,
-        controls_caught: controls.values().filter(|caught| **caught).count() as u64,
+        pass: count(Outcome::Pass),
+        fail: count(Outcome::Fail),
+        inconclusive: count(Outcome::Inconclusive),
+        known: count(Outcome::Known),
+        unsupported: count(Outcome::Unsupported),
+        controls: caught_by_unit.len() as u64,
+        controls_caught: caught_by_unit.values().filter(|is_caught| **is_caught).count() as u64,
     }
 }
 
 impl RunReport {
-    /// The exit code of a run with this report: 0 nothing broken, 1 a guarantee is broken,
-    /// 3 nothing broken but something inconclusive. An empty run, or one whose cells are all
-    /// unsupported, has shown nothing: 3. An interruption (130) is the caller's.
+    /// The run's exit code: 1 if a cell failed, else 3 if a cell is inconclusive or none is
+    /// supported, else 0. The caller handles an interruption (130).
     pub fn exit_code(&self) -> u8 {
-        let shown = self.cells.iter().any(|cell| cell.outcome != Outcome::Unsupported);
-        let any = |outcome: Outcome| self.cells.iter().any(|cell| cell.outcome == outcome);
-        let broken = self.cells.iter().any(|cell| self.counts_as_broken(cell.outcome));
-        match (broken, any(Outcome::Inconclusive) || !shown) {
-            (true, _) => 1,
-            (false, true) => 3,
-            (false, false) => 0,
+        let outcomes = || self.cells.iter().map(|cell| cell.outcome);
+        if outcomes().any(|outcome| self.counts_as_broken(outcome)) {
+            return 1;
         }
+        let is_inconclusive = outcomes().any(|outcome| outcome == Outcome::Inconclusive)
+            || outcomes().all(|outcome| outcome == Outcome::Unsupported);
+        if is_inconclusive { 3 } else { 0 }
     }
 
-    /// Whether an outcome is a failure to whoever acts on this report: under `--strict`, what is
-    /// known is one too. This is the one place that says so, for exit codes and reports alike.
+    /// Whether exit codes and reports treat an outcome as a failure. Under `--strict`, a known
+    /// issue is one too.
     pub fn counts_as_broken(&self, outcome: Outcome) -> bool {
-        outcome == Outcome::Fail || outcome == Outcome::Known && self.run.strict
+        outcome == Outcome::Fail || (outcome == Outcome::Known && self.run.strict)
     }
 }

@@ -1,6 +1,5 @@
-//! Known issues: which of those that are declared for a cell hold for it, and which of them showed.
-//! A cell, its judged subject and the run's day come in; reports and what they decide come out.
-//! It must never excuse a check that no issue names, and never ask for today's date.
+//! Finds the known issues that apply to a cell's versions, and whether each of them occurred.
+//! Expiry is measured against the day on which the run started, so a later verdict is the same.
 
 use std::collections::BTreeSet;
 
@@ -11,25 +10,22 @@ use jiff::tz::TimeZone;
 use super::cell::{client_version, server_version};
 use super::judged::Judged;
 use super::validity::Problem;
-use super::{ExpectationReport, KnownReport, KnownStatus, RunRecord};
+use super::{KnownReport, KnownStatus, RunRecord};
 use crate::checks::{FindingResult, PinSubject};
 use crate::evidence::History;
 use crate::names::{Cause, ServerKind};
-use crate::plan::{Cell, ClientPin, KnownIssue};
+use crate::plan::{Cell, KnownIssue};
 use crate::suite::deviations::Occurs;
 use crate::suite::versions::Coverage;
 
-/// The issues of a cell whose version was inside the range.
+/// The known issues whose version range includes a cell's version.
 pub(super) struct Known {
     pub(super) issues: Vec<KnownReport>,
 }
 
 impl Known {
-    /// What showed and what did not.
-    ///
-    /// # Errors
-    /// When the record does not say on which day the run was started, and something depends on it.
-    pub(super) fn of(
+    /// Fails if the cell declares an issue and the run record has no valid start time.
+    pub(super) fn for_cell(
         cell: &Cell,
         subject: Option<&Judged<'_>>,
         run: &RunRecord,
@@ -37,126 +33,109 @@ impl Known {
         if cell.known.is_empty() {
             return Ok(Self { issues: Vec::new() });
         }
-        let day = started_on(run).ok_or_else(|| {
-            let why = format!("invalid start time in the run record: {}", run.started);
-            Problem::new(Cause::RunnerError, why)
-        })?;
-        let report = |issue: &KnownIssue| {
-            let history = subject.and_then(|subject| subject.history.as_ref());
-            let version = inside(issue, cell, history)?;
+        let Ok(started) = run.started.parse::<Timestamp>() else {
+            let reason = format!("invalid start time in the run record: {}", run.started);
+            return Err(Problem::new(Cause::RunnerError, reason));
+        };
+        let run_date = TimeZone::UTC.to_datetime(started).date();
+        let history = subject.and_then(|subject| subject.history.as_ref());
+        let issues = cell.known.iter().filter_map(|issue| {
             Some(KnownReport {
+                version: affected_version(issue, cell, history)?,
                 check: issue.check.clone(),
                 of: issue.of.to_string(),
                 versions: issue.versions.to_string(),
-                version,
                 reason: issue.reason.clone(),
                 url: issue.url.clone(),
                 expires: issue.expires.to_string(),
                 occurs: issue.occurs,
-                status: status(issue, subject, day),
+                status: status(issue, subject, run_date),
             })
-        };
-        Ok(Self { issues: cell.known.iter().filter_map(report).collect() })
+        });
+        Ok(Self { issues: issues.collect() })
     }
 
-    fn with(&self, status: KnownStatus) -> impl Iterator<Item = &KnownReport> {
+    fn with_status(&self, status: KnownStatus) -> impl Iterator<Item = &KnownReport> {
         self.issues.iter().filter(move |issue| issue.status == status)
     }
 
-    /// Checks whose violation is accepted; one that is past its day is not, whatever else is known.
-    pub(super) fn excused(&self) -> BTreeSet<&str> {
+    /// The checks whose failure is accepted. One expired issue of a check overrides its others.
+    pub(super) fn excused_checks(&self) -> BTreeSet<&str> {
         let expired: BTreeSet<&str> =
-            self.with(KnownStatus::Expired).map(|issue| issue.check.as_str()).collect();
-        let shown = self.with(KnownStatus::Shown).map(|issue| issue.check.as_str());
-        shown.filter(|check| !expired.contains(check)).collect()
+            self.with_status(KnownStatus::Expired).map(|issue| issue.check.as_str()).collect();
+        let observed = self.with_status(KnownStatus::Shown).map(|issue| issue.check.as_str());
+        observed.filter(|check| !expired.contains(check)).collect()
     }
 
-    /// What is to be said of issues past their day; empty where there is none.
-    pub(super) fn expired(&self) -> String {
-        let said =
-            |issue: &KnownReport| format!("; {} (expired after {})", named(issue), issue.expires);
-        self.with(KnownStatus::Expired).map(said).collect()
-    }
-
-    /// Why the cell fails although everything holds: what always occurs did not show.
-    pub(super) fn missed(&self) -> Option<String> {
-        let always = |issue: &&KnownReport| issue.occurs == Occurs::Always;
-        let missed: Vec<String> =
-            self.with(KnownStatus::NotShown).filter(always).map(named).collect();
-        let verdict = "did not occur: remove it or narrow its version range";
-        (!missed.is_empty()).then(|| format!("{} {verdict}", missed.join("; ")))
-    }
-
-    /// What showed as it was declared.
-    pub(super) fn shown(&self) -> Option<String> {
-        let said = |issue: &KnownReport| {
-            let KnownReport { version, expires, url, .. } = issue;
-            format!("{} (seen in {version}, accepted until {expires}): {url}", named(issue))
+    /// A note on each expired issue, to append to the reason for a failure.
+    pub(super) fn expiry_notes(&self) -> String {
+        let note = |issue: &KnownReport| {
+            format!("; {} (expired after {})", describe_issue(issue), issue.expires)
         };
-        let shown: Vec<String> = self.with(KnownStatus::Shown).map(said).collect();
-        (!shown.is_empty()).then(|| shown.join("; "))
+        self.with_status(KnownStatus::Expired).map(note).collect()
+    }
+
+    /// Describes the issues that are declared to occur always, but did not. They fail the cell.
+    pub(super) fn describe_absent(&self) -> Option<String> {
+        let absent: Vec<String> = self
+            .with_status(KnownStatus::NotShown)
+            .filter(|issue| issue.occurs == Occurs::Always)
+            .map(describe_issue)
+            .collect();
+        let advice = "did not occur: remove it or narrow its version range";
+        (!absent.is_empty()).then(|| format!("{} {advice}", absent.join("; ")))
+    }
+
+    /// Describes the issues that occurred as declared.
+    pub(super) fn describe_observed(&self) -> Option<String> {
+        let describe = |issue: &KnownReport| {
+            let KnownReport { version, expires, url, .. } = issue;
+            let description = describe_issue(issue);
+            format!("{description} (seen in {version}, accepted until {expires}): {url}")
+        };
+        let observed: Vec<String> = self.with_status(KnownStatus::Shown).map(describe).collect();
+        (!observed.is_empty()).then(|| observed.join("; "))
     }
 }
 
-/// `known issue of effects in client pulsar <6.10: the count starts again`.
-fn named(issue: &KnownReport) -> String {
+fn describe_issue(issue: &KnownReport) -> String {
     let KnownReport { check, of, versions, reason, .. } = issue;
     format!("known issue with {check} in {of} {versions}: {reason}")
 }
 
-/// The day in UTC on which the run was started.
-fn started_on(run: &RunRecord) -> Option<Date> {
-    let started: Timestamp = run.started.parse().ok()?;
-    Some(TimeZone::UTC.to_datetime(started).date())
-}
-
-/// The version that the issue is about, if that is inside its range: the attested one where it is
-/// known, else the pin when all that it stands for is inside.
-fn inside(issue: &KnownIssue, cell: &Cell, history: Option<&History>) -> Option<String> {
-    let (attested, pin) = match &issue.of {
-        PinSubject::Client(library) => {
-            let ClientPin { library: used, version } = &cell.client;
-            let attested = history.and_then(|history| client_version(history, &cell.client));
-            (attested, (used == library).then_some(version)?)
+/// The cell's version of the issue's component, if it is in the issue's range. Without a reported
+/// version this is the pin, and every version that the pin accepts must be in the range.
+fn affected_version(issue: &KnownIssue, cell: &Cell, history: Option<&History>) -> Option<String> {
+    let (reported, pin) = match &issue.of {
+        PinSubject::Client(library) if *library == cell.client.library => {
+            (client_version(history, &cell.client), &cell.client.version)
         }
-        // Deviations are declared of servers and of the client under test.
-        PinSubject::Producer(_) | PinSubject::Worker { .. } => return None,
-        PinSubject::Server(kind) => {
-            let attested = history.and_then(|history| server_version(history, *kind));
-            let pin = match kind {
-                ServerKind::Postgres => &cell.database_pin,
-                kind => (ServerKind::from(cell.broker) == *kind).then_some(&cell.server_pin)?,
-            };
-            (attested, pin)
+        PinSubject::Server(ServerKind::Postgres) => {
+            (server_version(history, ServerKind::Postgres), &cell.database_pin)
         }
+        PinSubject::Server(kind) if *kind == ServerKind::from(cell.broker) => {
+            (server_version(history, *kind), &cell.server_pin)
+        }
+        // Issues are only declared for the cell's servers and the client under test.
+        _ => return None,
     };
-    match attested {
+    match reported {
         Some(version) => (issue.versions.admits(&version) == Some(true)).then_some(version),
         None => (issue.versions.covers(pin) == Coverage::All).then(|| pin.clone()),
     }
 }
 
-fn status(issue: &KnownIssue, subject: Option<&Judged<'_>>, day: Date) -> KnownStatus {
-    let Some(subject) = subject.filter(|subject| subject.invalid().is_none()) else {
+fn status(issue: &KnownIssue, subject: Option<&Judged<'_>>, run_date: Date) -> KnownStatus {
+    let Some(subject) = subject.filter(|subject| subject.invalidating_problem().is_none()) else {
         return KnownStatus::Undecided;
     };
-    let findings = || subject.findings.iter().filter(|finding| finding.check == issue.check);
-    let any = |result: FindingResult| findings().any(|finding| finding.result == result);
-    if any(FindingResult::Violated) {
-        return if day > issue.expires { KnownStatus::Expired } else { KnownStatus::Shown };
+    let findings = subject.findings.iter().filter(|finding| finding.check == issue.check);
+    let has_result = |result| findings.clone().any(|finding| finding.result == result);
+    if has_result(FindingResult::Violated) {
+        if run_date > issue.expires { KnownStatus::Expired } else { KnownStatus::Shown }
+    } else if has_result(FindingResult::Holds) && !has_result(FindingResult::Indeterminate) {
+        KnownStatus::NotShown
+    } else {
+        KnownStatus::Undecided
     }
-    match any(FindingResult::Holds) && !any(FindingResult::Indeterminate) {
-        true => KnownStatus::NotShown,
-        false => KnownStatus::Undecided,
-    }
-}
-
-/// The checks of a cell that were declared for its versions.
-pub(super) fn expectations(cell: &Cell) -> Vec<ExpectationReport> {
-    let report = |expected: &crate::plan::Expectation| ExpectationReport {
-        check: expected.check.clone(),
-        of: expected.of.to_string(),
-        versions: expected.versions.to_string(),
-    };
-    cell.expectations.iter().map(report).collect()
 }

@@ -20,12 +20,12 @@ use crate::suite::model::WorkerSpec;
 
 /// Exits in a row with the same message that make a crash loop.
 const CRASH_LOOP_EXITS: usize = 3;
-/// Deliveries to one program after which a redelivery delay no longer explains a pause.
+/// Deliveries to one service after which a redelivery delay no longer explains a pause.
 const REDELIVERY_LOOP: usize = 10;
-/// A program's timers are unknown. It has stalled after this many times its slowest earlier step,
-const SLOWEST_STEPS: u64 = 3;
-/// but not before this, which covers the usual auto-commit interval of 5 s.
-const PROGRAM_STALL_MS: u64 = 10_000;
+/// A service's timers are unknown. It has stalled after this many times its slowest earlier step.
+const SLOWEST_STEP_FACTOR: u64 = 3;
+/// The shortest stall of a service. It covers the usual auto-commit interval of 5 s.
+const MIN_SERVICE_STALL_MS: u64 = 10_000;
 /// The same without an earlier step to compare with, or after a possible negative ACK: Pulsar
 /// clients delay that redelivery by 60 s.
 const UNKNOWN_DELAY_MS: u64 = 70_000;
@@ -34,15 +34,15 @@ const UNKNOWN_DELAY_MS: u64 = 70_000;
 #[derive(Debug)]
 pub(super) struct Unfinished {
     pub events: BTreeSet<String>,
-    pub state: State,
+    pub state: WorkState,
     pub why: String,
     /// The time without progress before the timeout.
     pub quiet_ms: u64,
 }
 
-/// Why it was left, from the weakest evidence against the subject to the strongest.
+/// Why work was left, from the weakest evidence against the subject to the strongest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum State {
+pub(super) enum WorkState {
     Advancing,
     /// The worker was not running, or a timer may not have expired.
     NotDue,
@@ -50,16 +50,17 @@ pub(super) enum State {
     CrashLoop,
 }
 
-/// The unfinished work of a unit, if one of its waits timed out.
-pub(super) fn unfinished(unit: &Unit, history: &History) -> Option<Unfinished> {
-    let pace = Pace::of_slice(unit, history)?;
-    Backlog::of(unit, history, &pace)?.unfinished(unit, history, SettingNames::KEYS)
+/// The unfinished work in a whole history, if one of its waits timed out.
+pub(super) fn unfinished_work(unit: &Unit, history: &History) -> Option<Unfinished> {
+    let progress = Progress::from_slice(unit, history)?;
+    let backlog = Backlog::from_slice(unit, history, &progress)?;
+    backlog.into_unfinished_work(unit, history, SettingNames::KEYS)
 }
 
-/// An event id that sorts in workload order, also beyond `e-9999`.
-type Ranked = (usize, String);
+/// Sorts event ids in workload order, also beyond `e-9999`.
+type EventSortKey = (usize, String);
 
-fn ranked(event: &str) -> Ranked {
+fn sort_key(event: &str) -> EventSortKey {
     (event.len(), event.to_owned())
 }
 
@@ -72,55 +73,59 @@ pub(super) fn is_timeout(event: &Event) -> bool {
 }
 
 /// The progress on all events of a unit until its first timeout.
-pub(super) struct Pace {
-    last_us: u64,
-    steps_ms: Vec<u64>,
+pub(super) struct Progress {
+    last_progress_us: u64,
+    step_waits_ms: Vec<u64>,
     /// By destination, the last event that needs no more work.
-    last_done: BTreeMap<String, Ranked>,
-    last_event: Option<Ranked>,
+    last_done: BTreeMap<String, EventSortKey>,
+    last_event: Option<EventSortKey>,
 }
 
-impl Pace {
-    pub(super) fn of(unit: &Unit, loaded: &Loaded<'_>) -> Result<Option<Self>, String> {
+impl Progress {
+    /// `None` if no wait of the unit timed out.
+    pub(super) fn until_timeout(unit: &Unit, loaded: &Loaded<'_>) -> Result<Option<Self>, String> {
         if !loaded.global().global_events().any(is_timeout) {
             return Ok(None);
         }
-        let slices = loaded.map(|history| Self::of_slice(unit, history))?;
+        let slices = loaded.map(|history| Self::from_slice(unit, history))?;
         Ok(slices.into_iter().flatten().reduce(Self::merged))
     }
 
-    fn of_slice(unit: &Unit, history: &History) -> Option<Self> {
-        let Timeline { last_us, steps_ms, .. } = Timeline::until_timeout(history)?;
+    fn from_slice(unit: &Unit, history: &History) -> Option<Self> {
+        let Activity { last_progress_us, step_waits_ms, .. } = Activity::until_timeout(history)?;
         let accounts = shared_accounts(history, &unit.scope).ok()?;
-        let last_event = accounts.keys().map(|(event, _)| ranked(event)).max();
-        let mut pace = Self { last_us, steps_ms, last_done: BTreeMap::new(), last_event };
+        let last_event = accounts.keys().map(|(event, _)| sort_key(event)).max();
+        let mut progress =
+            Self { last_progress_us, step_waits_ms, last_done: BTreeMap::new(), last_event };
         for ((event, destination), account) in accounts.iter() {
-            if responsible(unit, account).is_none() {
-                pace.done(destination.clone(), ranked(event));
+            if responsible_role(unit, account).is_none() {
+                progress.note_done(destination.clone(), sort_key(event));
             }
         }
-        Some(pace)
+        Some(progress)
     }
 
-    fn done(&mut self, destination: String, event: Ranked) {
+    fn note_done(&mut self, destination: String, event: EventSortKey) {
         let last = self.last_done.entry(destination).or_default();
         if *last < event {
             *last = event;
         }
     }
 
-    fn merged(mut self, other: Self) -> Self {
-        self.last_us = self.last_us.max(other.last_us);
-        self.last_event = self.last_event.max(other.last_event);
-        for (own, other) in self.steps_ms.iter_mut().zip(other.steps_ms) {
-            *own = other.min(*own);
+    fn merged(mut self, slice: Self) -> Self {
+        self.last_progress_us = self.last_progress_us.max(slice.last_progress_us);
+        self.last_event = self.last_event.max(slice.last_event);
+        for (wait_ms, slice_wait_ms) in self.step_waits_ms.iter_mut().zip(slice.step_waits_ms) {
+            *wait_ms = slice_wait_ms.min(*wait_ms);
         }
-        other.last_done.into_iter().for_each(|(destination, event)| self.done(destination, event));
+        for (destination, event) in slice.last_done {
+            self.note_done(destination, event);
+        }
         self
     }
 
     fn is_overtaken_or_last(&self, event: &str, destination: &str) -> bool {
-        let event = Some(ranked(event));
+        let event = Some(sort_key(event));
         self.last_done.get(destination) >= event.as_ref() || self.last_event == event
     }
 }
@@ -129,91 +134,92 @@ impl Pace {
 #[derive(Default)]
 pub(super) struct Backlog {
     events: BTreeSet<String>,
-    worst: Option<Left>,
+    worst: Option<BacklogEntry>,
     quiet_ms: u64,
 }
 
-/// One such event. The greatest has the strongest evidence and is at the head of the backlog.
+/// The greatest entry has the strongest evidence and is at the head of the backlog.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Left {
-    state: State,
-    place: Reverse<(u64, EventAt)>,
-    why: String,
+struct BacklogEntry {
+    state: WorkState,
+    position: Reverse<(u64, EventAt)>,
+    reason: String,
 }
 
 impl Backlog {
-    pub(super) fn of(unit: &Unit, history: &History, pace: &Pace) -> Option<Self> {
-        let timeline = Timeline::until_timeout(history)?.paced(history, pace);
+    pub(super) fn from_slice(unit: &Unit, history: &History, progress: &Progress) -> Option<Self> {
+        let activity = Activity::until_timeout(history)?.with_pauses(history, progress);
         let accounts = shared_accounts(history, &unit.scope).ok()?;
         let cursors = final_cursors(history, &unit.scope.destinations).ok()?;
         let outbox = outbox_rows(history);
-        let mut backlog = Self { quiet_ms: timeline.quiet_ms, ..Self::default() };
+        let mut backlog = Self { quiet_ms: activity.quiet_ms, ..Self::default() };
         for (key, account) in accounts.iter() {
             let (event, destination) = key;
-            let row = outbox.get(event.as_str()).and_then(|steps| steps.last());
-            let role = match row.is_some_and(|row| row.status.waits()) {
-                true => Some(Role::Relay),
-                false => responsible(unit, account),
-            };
+            let outbox_row = outbox.get(event.as_str()).and_then(|changes| changes.last());
+            let awaits_relay = outbox_row.is_some_and(|row| row.status.waits());
+            let role =
+                if awaits_relay { Some(Role::Relay) } else { responsible_role(unit, account) };
             let Some(role) = role else { continue };
             let may_be_nacked = unit.broker.semantics().has_per_message_acks
                 && account.effects == 0
-                && pace.is_overtaken_or_last(event, destination);
-            let (state, why) =
-                timeline.state(unit, &Pending { event, destination, role, may_be_nacked });
-            let open = first_open(history, event, cursors[destination.as_str()]);
-            let left = Left { state, place: Reverse((open, key.clone())), why };
+                && progress.is_overtaken_or_last(event, destination);
+            let (state, reason) =
+                activity.classify(unit, &PendingEvent { event, destination, role, may_be_nacked });
+            let seq = first_unacknowledged_seq(history, event, cursors[destination.as_str()]);
+            let entry = BacklogEntry { state, position: Reverse((seq, key.clone())), reason };
             backlog.events.insert(event.clone());
-            backlog.worst = backlog.worst.max(Some(left));
+            backlog.worst = backlog.worst.max(Some(entry));
         }
         Some(backlog)
     }
 
-    pub(super) fn merge(&mut self, other: Self) {
-        self.events.extend(other.events);
-        self.quiet_ms = self.quiet_ms.max(other.quiet_ms);
-        self.worst = self.worst.take().max(other.worst);
+    pub(super) fn merge(&mut self, slice: Self) {
+        self.events.extend(slice.events);
+        self.quiet_ms = self.quiet_ms.max(slice.quiet_ms);
+        self.worst = self.worst.take().max(slice.worst);
     }
 
-    pub(super) fn unfinished(
+    pub(super) fn into_unfinished_work(
         self,
         unit: &Unit,
         history: &History,
-        names: SettingNames,
+        setting_names: SettingNames,
     ) -> Option<Unfinished> {
-        // The delivery cap is a finding of its own.
-        let is_capped = history.global_events().any(|own| matches!(own, Event::CapReached { .. }));
-        let Self { events, worst, quiet_ms } = self;
-        let Left { state, why, .. } =
-            worst.filter(|left| !is_capped || left.state == State::CrashLoop)?;
-        let why = match state {
-            State::Advancing | State::NotDue => format!(
-                "time ran out with {} unfinished, but {why}; raise {} (now {})",
-                named(&events),
-                names.deadline,
+        let BacklogEntry { state, reason, .. } = self.worst?;
+        // Reaching the delivery cap is a separate finding.
+        let is_capped =
+            history.global_events().any(|event| matches!(event, Event::CapReached { .. }));
+        if is_capped && state != WorkState::CrashLoop {
+            return None;
+        }
+        let deadline = setting_names.deadline;
+        let explanation = match state {
+            WorkState::Advancing | WorkState::NotDue => format!(
+                "time ran out with {} unfinished, but {reason}; raise {deadline} (now {})",
+                named(&self.events),
                 unit.limits.deadline_s
             ),
-            State::Stalled => {
-                format!("{why} (raise {} if such a pause is expected)", names.deadline)
+            WorkState::Stalled => {
+                format!("{reason} (raise {deadline} if such a pause is expected)")
             }
-            State::CrashLoop => why,
+            WorkState::CrashLoop => reason,
         };
-        Some(Unfinished { events, state, why, quiet_ms })
+        Some(Unfinished { events: self.events, state, why: explanation, quiet_ms: self.quiet_ms })
     }
 }
 
 /// The sequence number at which the final read found the event's first unacknowledged message.
-fn first_open(history: &History, event: &str, cursor: &Cursor) -> u64 {
-    let open = history.about(event).find(|record| {
+fn first_unacknowledged_seq(history: &History, event: &str, cursor: &Cursor) -> u64 {
+    let unacknowledged = history.about(event).find(|record| {
         let Event::LogEntry(entry) = &record.event else { return false };
-        (entry.topic, entry.why, entry.aborted) == (TopicRole::Source, ReadWhy::Final, false)
-            && !cursor.acknowledges(&entry.position)
+        let is_final_source_read = entry.topic == TopicRole::Source && entry.why == ReadWhy::Final;
+        is_final_source_read && !entry.aborted && !cursor.acknowledges(&entry.position)
     });
-    open.map_or(u64::MAX, |record| record.seq)
+    unacknowledged.map_or(u64::MAX, |record| record.seq)
 }
 
-/// The role that has to act next on an event; none if the event is done or lost.
-fn responsible(unit: &Unit, account: &Account) -> Option<Role> {
+/// The role that has to act next on an event. `None` if the event is done or lost.
+fn responsible_role(unit: &Unit, account: &Account) -> Option<Role> {
     let has_redriver = || unit.workers.values().any(|spec| spec.role == Role::Redriver);
     if account.dispositions.contains(&Disposition::Backlog) {
         Some(Role::Consumer)
@@ -226,169 +232,194 @@ fn responsible(unit: &Unit, account: &Account) -> Option<Role> {
     }
 }
 
-struct Pending<'a> {
+struct PendingEvent<'a> {
     event: &'a str,
     destination: &'a str,
     role: Role,
     may_be_nacked: bool,
 }
 
-/// The state of a unit's workers at its first timeout.
+/// What a unit's workers had done by its first timeout.
 #[derive(Default)]
-struct Timeline<'a> {
-    /// The times of the last progress and of the timeout.
-    last_us: u64,
-    end_us: u64,
-    /// The wait for each step of a program.
-    steps_ms: Vec<u64>,
+struct Activity<'a> {
+    last_progress_us: u64,
+    timeout_us: u64,
+    /// The wait for each step of a service.
+    step_waits_ms: Vec<u64>,
     /// Time without any progress, less the time in which the runner itself was suspended.
     quiet_ms: u64,
-    /// The longest wait for one step of a program.
-    slowest_ms: Option<u64>,
+    slowest_step_ms: Option<u64>,
     /// Processes that became ready, and that the runner has not ended.
     ready: BTreeSet<&'a Process>,
-    delivered: BTreeMap<(&'a Process, &'a str), usize>,
-    /// Events that had been published.
+    delivery_counts: BTreeMap<(&'a Process, &'a str), usize>,
     published: BTreeSet<&'a str>,
-    /// Exits of programs since the last progress or fault.
+    /// Exits of services since the last progress or fault, each with the end of its output.
     exits: Vec<(&'a Process, Exit, &'a str)>,
 }
 
-impl<'a> Timeline<'a> {
+impl<'a> Activity<'a> {
     fn until_timeout(history: &'a History) -> Option<Self> {
         let records = history.records();
-        let end = records.iter().position(|record| is_timeout(&record.event))?;
-        let (mut timeline, mut reached) = (Self::default(), BTreeSet::new());
-        let (mut last_us, mut steps) = (records.first()?.at_us, HashSet::new());
-        for Record { at_us, event, .. } in &records[..end] {
+        let timeout_index = records.iter().position(|record| is_timeout(&record.event))?;
+        let mut activity = Self {
+            last_progress_us: records.first()?.at_us,
+            timeout_us: records[timeout_index].at_us,
+            ..Self::default()
+        };
+        let mut failpoints = BTreeSet::new();
+        let mut fault_stages = HashSet::new();
+        for Record { at_us, event, .. } in &records[..timeout_index] {
+            let pause_ms = at_us.saturating_sub(activity.last_progress_us) / 1000;
             let is_progress = match event {
-                Event::ClaimAt(at) => reached.insert((&at.process.worker, at.point, &at.event)),
-                // A fault on every frame repeats its steps without end.
-                Event::Fault(step) => {
-                    timeline.exits.clear();
-                    steps.insert((&step.fault, std::mem::discriminant(&step.stage)))
+                Event::ClaimAt(hit) => {
+                    failpoints.insert((&hit.process.worker, hit.point, &hit.event))
                 }
-                other => timeline.note(other, at_us.saturating_sub(last_us) / 1000),
+                // A fault on every frame repeats its stages without end.
+                Event::Fault(step) => {
+                    activity.exits.clear();
+                    fault_stages.insert((&step.fault, std::mem::discriminant(&step.stage)))
+                }
+                _ => activity.observe(event, pause_ms),
             };
             if is_progress {
-                last_us = *at_us;
+                activity.last_progress_us = *at_us;
             }
         }
-        Some(Self { last_us, end_us: records[end].at_us, ..timeline })
+        Some(activity)
     }
 
     /// Measures the pauses against the progress on all events, not only those of one slice.
-    fn paced(self, history: &History, pace: &Pace) -> Self {
-        let (last_us, end_us) = (pace.last_us, self.end_us);
-        let suspended = history.events().filter_map(|event| match event {
-            Event::Gap { gap_us, ended_us } if (last_us..=end_us).contains(ended_us) => {
-                Some(gap_us)
+    fn with_pauses(self, history: &History, progress: &Progress) -> Self {
+        let quiet_period = progress.last_progress_us..=self.timeout_us;
+        let mut quiet_us = self.timeout_us.saturating_sub(progress.last_progress_us);
+        for event in history.events() {
+            if let Event::Gap { gap_us, ended_us } = event
+                && quiet_period.contains(ended_us)
+            {
+                quiet_us = quiet_us.saturating_sub(*gap_us);
             }
-            _ => None,
-        });
-        let quiet_us = end_us.saturating_sub(last_us);
-        let quiet_ms = suspended.fold(quiet_us, |left, gap| left.saturating_sub(*gap)) / 1000;
-        Self { quiet_ms, slowest_ms: pace.steps_ms.iter().copied().max(), ..self }
+        }
+        let slowest_step_ms = progress.step_waits_ms.iter().copied().max();
+        Self { quiet_ms: quiet_us / 1000, slowest_step_ms, ..self }
     }
 
     /// Returns whether the record is progress.
-    fn note(&mut self, event: &'a Event, since_ms: u64) -> bool {
+    fn observe(&mut self, event: &'a Event, pause_ms: u64) -> bool {
         match event {
-            Event::WorkerStarted { .. } => return true,
+            Event::WorkerStarted { .. } => true,
             Event::ClaimReady { process } | Event::Subscribed { process } => {
-                return self.ready.insert(process);
+                self.ready.insert(process)
             }
             Event::ClaimResult(result)
                 if result.operation == Operation::Publish && result.outcome == CallOutcome::Ok =>
             {
-                return self.published.insert(&result.event);
+                self.published.insert(&result.event)
             }
             Event::Progressed { .. } => {
-                self.steps_ms.push(since_ms);
+                self.step_waits_ms.push(pause_ms);
                 self.exits.clear();
-                return true;
+                true
             }
             Event::Delivered { process, event } => {
-                let times = self.delivered.entry((process, event)).or_default();
-                *times += 1;
-                return *times == 1;
+                let deliveries = self.delivery_counts.entry((process, event)).or_default();
+                *deliveries += 1;
+                *deliveries == 1
             }
             Event::WorkerExited { process, signalled_by_us: Some(_), .. } => {
                 self.ready.remove(process);
+                false
             }
             Event::ProgramExited { process, exit, output } => {
                 self.ready.remove(process);
                 self.exits.push((process, *exit, output));
+                false
             }
-            _ => {}
+            _ => false,
         }
-        false
     }
 
-    fn state(&self, unit: &Unit, pending: &Pending<'_>) -> (State, String) {
-        let Pending { event, destination, role, .. } = *pending;
+    /// Why an event was left unfinished, with the evidence in a sentence.
+    fn classify(&self, unit: &Unit, pending: &PendingEvent<'_>) -> (WorkState, String) {
+        let PendingEvent { event, destination, role, .. } = *pending;
         let workers = unit.workers.iter().filter(|(_, spec)| {
-            spec.role == role && spec.destination.as_deref().is_none_or(|own| own == destination)
+            spec.role == role && spec.destination.as_deref().is_none_or(|name| name == destination)
         });
         let workers: BTreeMap<&String, &WorkerSpec> = workers.collect();
-        if let Some(why) = workers.keys().find_map(|name| self.crash_loop(name, event)) {
-            return (State::CrashLoop, why);
+        if let Some(reason) = workers.keys().find_map(|name| self.crash_loop(name, event)) {
+            return (WorkState::CrashLoop, reason);
         }
         let quiet_s = self.quiet_ms / 1000;
         // Progress extends the deadline to half its length, so a shorter pause is no standstill.
         if self.quiet_ms < u64::from(unit.limits.deadline_s) * 1000 / 3 {
+            let reason = format!("the workers last made progress {quiet_s} s earlier");
+            return (WorkState::Advancing, reason);
+        }
+        if role == Role::Producer || (role == Role::Consumer && !self.published.contains(event)) {
+            return (WorkState::NotDue, format!("the publish of {event} had not been confirmed"));
+        }
+        let mut first_ready = None;
+        for process in &self.ready {
+            let Some((_, spec)) = workers.iter().find(|(name, _)| process.is_of(name)) else {
+                continue;
+            };
+            if spec.program.is_none() || self.deliveries(process, event) > 0 {
+                return self.classify_received(unit, pending, process, spec);
+            }
+            first_ready = first_ready.or(Some(process));
+        }
+        // The runner ends stale sessions for a `state` check, so only a reconnect can be due.
+        let is_due = unit.state().is_some() && self.quiet_ms > UNKNOWN_DELAY_MS;
+        if is_due && let Some(process) = first_ready {
             return (
-                State::Advancing,
-                format!("the workers last made progress {quiet_s} s earlier"),
+                WorkState::Stalled,
+                format!("{process} did not fetch {event} for {quiet_s} s"),
             );
         }
-        if role == Role::Producer || role == Role::Consumer && !self.published.contains(event) {
-            return (State::NotDue, format!("the publish of {event} had not been confirmed"));
-        }
-        let running = self.ready.iter().find_map(|process| {
-            let (_, spec) = workers.iter().find(|(name, _)| process.is_of(name))?;
-            let has_it = spec.program.is_none() || self.delivered.contains_key(&(process, event));
-            has_it.then_some((process, spec))
+        let last_exit = self.exits.last().map(|(process, exit, output)| {
+            format!(" ({process} exited with {exit}; its output ends with: {output})")
         });
-        let Some((process, spec)) = running else {
-            // The runner ends stale sessions for a `state` check, so only a reconnect can be due.
-            let is_due = unit.state().is_some() && self.quiet_ms > UNKNOWN_DELAY_MS;
-            let is_consumer = |process: &&&Process| workers.keys().any(|name| process.is_of(name));
-            if let Some(process) = self.ready.iter().find(is_consumer).filter(|_| is_due) {
-                let why = format!("{process} did not fetch {event} for {quiet_s} s");
-                return (State::Stalled, why);
-            }
-            let exit = self.exits.last().map(|(process, exit, output)| {
-                format!(" ({process} exited with {exit}; its output ends with: {output})")
-            });
-            let exit = exit.unwrap_or_default();
-            return (State::NotDue, format!("no running {role} had received {event}{exit}"));
-        };
-        let is_retried = self.delivered.get(&(*process, event)) >= Some(&REDELIVERY_LOOP);
-        let (timer, due_ms) = match (&spec.program, self.slowest_ms) {
+        let last_exit = last_exit.unwrap_or_default();
+        (WorkState::NotDue, format!("no running {role} had received {event}{last_exit}"))
+    }
+
+    /// A process that can work on the event has stalled if no timer explains its pause.
+    fn classify_received(
+        &self,
+        unit: &Unit,
+        pending: &PendingEvent<'_>,
+        process: &Process,
+        spec: &WorkerSpec,
+    ) -> (WorkState, String) {
+        let event = pending.event;
+        let is_redelivery_loop = self.deliveries(process, event) >= REDELIVERY_LOOP;
+        let (timer, due_ms) = match (&spec.program, self.slowest_step_ms) {
             (None, _) => timers::longest(unit, spec),
-            (Some(_), Some(slowest_ms)) if is_retried || !pending.may_be_nacked => {
-                ("a slow handler".into(), PROGRAM_STALL_MS.max(slowest_ms * SLOWEST_STEPS))
+            (Some(_), Some(step_ms)) if is_redelivery_loop || !pending.may_be_nacked => {
+                ("a slow handler".into(), MIN_SERVICE_STALL_MS.max(step_ms * SLOWEST_STEP_FACTOR))
             }
             (Some(_), _) => ("a slow handler or a redelivery delay".into(), UNKNOWN_DELAY_MS),
         };
-        let idle = format!("{process} made no progress on {event} for {quiet_s} s");
-        match self.quiet_ms > due_ms {
-            true => (State::Stalled, idle),
-            false => (
-                State::NotDue,
-                format!(
-                    "{event} may not have been due: {timer} explains up to {due_ms} ms, and \
-                     the pause was {quiet_s} s"
-                ),
-            ),
+        let quiet_s = self.quiet_ms / 1000;
+        if self.quiet_ms > due_ms {
+            let reason = format!("{process} made no progress on {event} for {quiet_s} s");
+            return (WorkState::Stalled, reason);
         }
+        let reason = format!(
+            "{event} may not have been due: {timer} explains up to {due_ms} ms, and the pause was \
+             {quiet_s} s"
+        );
+        (WorkState::NotDue, reason)
+    }
+
+    fn deliveries(&self, process: &Process, event: &str) -> usize {
+        self.delivery_counts.get(&(process, event)).copied().unwrap_or(0)
     }
 
     fn crash_loop(&self, worker: &str, event: &str) -> Option<String> {
-        let exits = self.exits.iter().filter(|(process, ..)| {
-            process.is_of(worker) && self.delivered.contains_key(&(process, event))
-        });
+        let exits = self
+            .exits
+            .iter()
+            .filter(|(process, ..)| process.is_of(worker) && self.deliveries(process, event) > 0);
         let (times, (_, exit, output)) = (1..).zip(exits).last()?;
         (times >= CRASH_LOOP_EXITS).then(|| {
             format!(

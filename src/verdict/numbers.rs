@@ -1,14 +1,11 @@
-//! Numbers of a cell: the three marks, the counts with their grades, the ages.
-//! The subject's history and its findings come in; numbers come out, absent where nothing observed
-//! them.
-//! It must never fill in a zero for something that was not read.
+//! Computes a cell's metrics: its lost, duplicated and reordered events, its counts and its
+//! durations. A metric that was not observed is absent, never zero.
 
 use std::collections::BTreeSet;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Ages, Counts, Graded, Marks};
-pub(super) use crate::checks::disposition::Accounts;
 use crate::checks::disposition::{Disposition, Fate, shared_accounts};
 use crate::checks::numbers::{Longest, Metrics};
 use crate::checks::observed::{
@@ -20,48 +17,7 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, ReadWhy};
 use crate::names::{CallOutcome, Grade, Operation, TopicRole};
 
-/// Lost, doubled, reordered: the events that were.
-fn marks(history: &History, accounts: Option<&Accounts>) -> Marks {
-    let accounts = accounts.into_iter().flatten();
-    let lost = accounts.filter(|(_, account)| matches!(account.fate, Fate::Lost(_)));
-    let changes = history.cached(changes);
-    let doubled = changes.iter().filter(|(_, changes)| changes.made > 1);
-    Marks {
-        lost: lost.map(|((event, _), _)| event.clone()).collect(),
-        doubled: doubled.map(|((event, _), _)| event.clone()).collect(),
-        reordered: reordered(history),
-    }
-}
-
-/// Events whose first effect came after that of a later event of the same key and destination.
-fn reordered(history: &History) -> BTreeSet<String> {
-    let planned: FxHashMap<_, _> = history
-        .planned()
-        .enumerate()
-        .map(|(at, planned)| (planned.event.as_str(), (planned.key.as_str(), at)))
-        .collect();
-    let programs = program_processes(history);
-    let mut rows: Vec<_> = history.audit(ReadWhy::Final).collect();
-    rows.retain(|row| row.operation == "INSERT" || programs.contains(&row.application));
-    rows.sort_by_key(|row| row.audit_seq);
-    let mut latest: FxHashMap<(&str, &str), usize> = FxHashMap::default();
-    let mut seen = FxHashSet::default();
-    let mut late = BTreeSet::new();
-    for row in rows {
-        let Some((key, at)) = planned.get(row.event.as_str()) else { continue };
-        if !seen.insert((row.event.as_str(), row.destination.as_str())) {
-            continue;
-        }
-        let latest = latest.entry((key, &row.destination)).or_insert(*at);
-        if at < latest {
-            late.insert(row.event.clone());
-        }
-        *latest = (*latest).max(*at);
-    }
-    late
-}
-
-/// The marks and raw counts of a history, or of some of its slices.
+/// The anomalies and raw counts of a history, or of some of its slices.
 #[derive(Default)]
 pub(super) struct Sums {
     pub marks: Marks,
@@ -70,7 +26,8 @@ pub(super) struct Sums {
     /// Publish calls that ended without a response from the broker.
     pub unanswered_publishes: u64,
     confirmed: u64,
-    found: u64,
+    /// Events without a producer acknowledgment that the broker or the database shows.
+    found_unconfirmed: u64,
     refused: BTreeSet<String>,
     unknown: BTreeSet<String>,
     duplicates: u64,
@@ -81,138 +38,184 @@ pub(super) struct Sums {
 }
 
 impl Sums {
-    pub(super) fn of(history: &History, scope: &Scope) -> Self {
-        let accounts = shared_accounts(history, scope).ok();
-        let conflicts = history.events().filter(|own| matches!(own, Event::QuarantineRow { .. }));
-        let letters = entries(history, TopicRole::DeadLetter).filter_map(|own| own.event.as_ref());
+    pub(super) fn from_slice(history: &History, scope: &Scope) -> Self {
+        let conflicts =
+            history.events().filter(|event| matches!(event, Event::QuarantineRow { .. }));
+        let dead_lettered: BTreeSet<&String> = entries(history, TopicRole::DeadLetter)
+            .filter_map(|entry| entry.event.as_ref())
+            .collect();
         let publishes = history.results(Operation::Publish);
         let unanswered = publishes.filter(|result| result.outcome == CallOutcome::Unknown);
-        let mut sums = Self {
+        let mut counters = Self {
             unanswered_publishes: unanswered.count() as u64,
-            marks: marks(history, accounts.as_deref()),
             metrics: Metrics::of(history, scope),
             successes: successes(history),
-            duplicates: history.cached(changes).values().map(|c| c.made.saturating_sub(1)).sum(),
             conflicts: conflicts.count() as u64,
-            dead_lettered: letters.collect::<BTreeSet<_>>().len() as u64,
+            dead_lettered: dead_lettered.len() as u64,
             ..Self::default()
         };
-        for (event, publication) in history.cached(publications).iter() {
-            match publication {
-                Publication::Confirmed => sums.confirmed += 1,
-                Publication::Found => sums.found += 1,
-                Publication::Refused => sums.refused.extend([event.clone()]),
-                Publication::Unknown => sums.unknown.extend([event.clone()]),
+        counters.marks.reordered = reordered_events(history);
+        for ((event, _), effects) in history.cached(changes).iter() {
+            if effects.made > 1 {
+                counters.duplicates += effects.made - 1;
+                counters.marks.doubled.insert(event.clone());
             }
         }
-        for account in accounts.iter().flat_map(|all| all.values()) {
-            sums.backlog += u64::from(account.dispositions.contains(&Disposition::Backlog));
-            sums.lost += u64::from(matches!(account.fate, Fate::Lost(_)));
+        for (event, publication) in history.cached(publications).iter() {
+            match publication {
+                Publication::Confirmed => counters.confirmed += 1,
+                Publication::Found => counters.found_unconfirmed += 1,
+                Publication::Refused => counters.refused.extend([event.clone()]),
+                Publication::Unknown => counters.unknown.extend([event.clone()]),
+            }
         }
-        sums
+        for ((event, _), account) in shared_accounts(history, scope).unwrap_or_default().iter() {
+            counters.backlog += u64::from(account.dispositions.contains(&Disposition::Backlog));
+            if matches!(account.fate, Fate::Lost(_)) {
+                counters.lost += 1;
+                counters.marks.lost.insert(event.clone());
+            }
+        }
+        counters
     }
 
-    pub(super) fn merge(&mut self, other: Self) {
-        self.marks.lost.extend(other.marks.lost);
-        self.marks.doubled.extend(other.marks.doubled);
-        self.marks.reordered.extend(other.marks.reordered);
-        self.metrics.merge(other.metrics);
-        self.successes.extend(other.successes);
-        self.refused.extend(other.refused);
-        self.unknown.extend(other.unknown);
-        self.unanswered_publishes += other.unanswered_publishes;
-        self.confirmed += other.confirmed;
-        self.found += other.found;
-        self.duplicates += other.duplicates;
-        self.conflicts += other.conflicts;
-        self.dead_lettered += other.dead_lettered;
-        self.backlog += other.backlog;
-        self.lost += other.lost;
+    pub(super) fn merge(&mut self, slice: Self) {
+        self.marks.lost.extend(slice.marks.lost);
+        self.marks.doubled.extend(slice.marks.doubled);
+        self.marks.reordered.extend(slice.marks.reordered);
+        self.metrics.merge(slice.metrics);
+        self.successes.extend(slice.successes);
+        self.refused.extend(slice.refused);
+        self.unknown.extend(slice.unknown);
+        self.unanswered_publishes += slice.unanswered_publishes;
+        self.confirmed += slice.confirmed;
+        self.found_unconfirmed += slice.found_unconfirmed;
+        self.duplicates += slice.duplicates;
+        self.conflicts += slice.conflicts;
+        self.dead_lettered += slice.dead_lettered;
+        self.backlog += slice.backlog;
+        self.lost += slice.lost;
     }
 
-    /// The number of events that are known to be published, and the number planned.
-    pub(super) fn published_of_planned(&self) -> (u64, u64) {
-        let published = self.confirmed + self.found;
-        (published, published + (self.refused.len() + self.unknown.len()) as u64)
+    /// The number of events that are known to be published.
+    pub(super) fn published(&self) -> u64 {
+        self.confirmed + self.found_unconfirmed
+    }
+
+    pub(super) fn planned(&self) -> u64 {
+        self.published() + (self.refused.len() + self.unknown.len()) as u64
     }
 
     /// Names the events that are not known to be in the topic, so that none drops out unnoticed.
-    pub(super) fn unpublished(&self) -> String {
-        let kinds = [
+    pub(super) fn unpublished_note(&self) -> String {
+        let mut note = String::new();
+        for (events, reason) in [
             (&self.refused, "publish refused"),
             (&self.unknown, "left out of the checks because no publish was confirmed or found"),
-        ];
-        let kinds = kinds.into_iter().filter(|(events, _)| !events.is_empty());
-        let notes: Vec<_> = kinds.map(|(ids, what)| format!("; {what}: {}", named(ids))).collect();
-        notes.concat()
+        ] {
+            if !events.is_empty() {
+                note.push_str(&format!("; {reason}: {}", named(events)));
+            }
+        }
+        note
     }
 }
 
-/// Counts with what supports each of them.
-pub(super) fn counts(history: &History, sums: &Sums, findings: &[Finding]) -> Counts {
+/// Events whose first effect came after that of a later event of the same key and destination.
+fn reordered_events(history: &History) -> BTreeSet<String> {
+    let keys_and_indexes: FxHashMap<_, _> = history
+        .planned()
+        .enumerate()
+        .map(|(index, planned)| (planned.event.as_str(), (planned.key.as_str(), index)))
+        .collect();
+    let services = program_processes(history);
+    let mut effects: Vec<_> = history.audit(ReadWhy::Final).collect();
+    effects.retain(|row| row.operation == "INSERT" || services.contains(&row.application));
+    effects.sort_by_key(|row| row.audit_seq);
+    let mut highest_indexes: FxHashMap<(&str, &str), usize> = FxHashMap::default();
+    let mut seen = FxHashSet::default();
+    let mut reordered = BTreeSet::new();
+    for row in effects {
+        let Some((key, index)) = keys_and_indexes.get(row.event.as_str()).copied() else {
+            continue;
+        };
+        if !seen.insert((row.event.as_str(), row.destination.as_str())) {
+            continue;
+        }
+        let highest_index = highest_indexes.entry((key, &row.destination)).or_insert(index);
+        if index < *highest_index {
+            reordered.insert(row.event.clone());
+        } else {
+            *highest_index = index;
+        }
+    }
+    reordered
+}
+
+/// The counts for the report, each with its evidence source.
+pub(super) fn reported_counts(history: &History, counters: &Sums, findings: &[Finding]) -> Counts {
     if history.planned_count() == 0 {
         return Counts::default();
     }
-    let (mut counts, metrics) = (published(sums, findings), &sums.metrics);
-    counts.deliveries = deliveries(history, metrics.deliveries);
+    let metrics = &counters.metrics;
+    // Producer acknowledgments are self-reported until the final read has found each message.
+    let is_read_back = findings.iter().any(|finding| {
+        finding.check == AlwaysOn::Published.name() && finding.result == FindingResult::Holds
+    });
+    let publish_source = if is_read_back { Grade::Broker } else { Grade::Claimed };
+    let mut counts = Counts {
+        published: sourced(counters.published(), publish_source),
+        confirmed: sourced(counters.confirmed, publish_source),
+        unknown: sourced(counters.unknown.len() as u64, Grade::Claimed),
+        deliveries: delivery_count(history, metrics.deliveries),
+        dead_letters_ever: dead_letter_count(history, counters.dead_lettered),
+        ..Counts::default()
+    };
     if final_reads_done(history) {
-        counts.effects = graded(metrics.effects, Grade::Ledger);
-        counts.duplicates = graded(sums.duplicates, Grade::Ledger);
-        counts.conflicts = graded(sums.conflicts, Grade::Ledger);
+        counts.effects = sourced(metrics.effects, Grade::Ledger);
+        counts.duplicates = sourced(counters.duplicates, Grade::Ledger);
+        counts.conflicts = sourced(counters.conflicts, Grade::Ledger);
     }
-    counts.dead_letters_ever = dead_letters_ever(history, sums.dead_lettered);
     if metrics.unread.is_none() {
         let has_offsets = history.self_managed().next().is_none();
-        counts.backlog = graded(sums.backlog, Grade::Broker).filter(|_| has_offsets);
-        counts.lost = graded(sums.lost, Grade::Ledger);
-        counts.unresolved = graded(metrics.unresolved.len() as u64, Grade::Ledger);
+        counts.backlog = sourced(counters.backlog, Grade::Broker).filter(|_| has_offsets);
+        counts.lost = sourced(counters.lost, Grade::Ledger);
+        counts.unresolved = sourced(metrics.unresolved.len() as u64, Grade::Ledger);
         if counts.dead_letters_ever.is_some() {
-            counts.dead_letters_unresolved = graded(metrics.waiting.len() as u64, Grade::Broker);
+            counts.dead_letters_unresolved = sourced(metrics.waiting.len() as u64, Grade::Broker);
         }
     }
     counts
 }
 
-fn graded(value: u64, grade: Grade) -> Option<Graded> {
-    Some(Graded { value, grade })
+fn sourced(value: u64, source: Grade) -> Option<Graded> {
+    Some(Graded { value, grade: source })
 }
 
-fn published(sums: &Sums, findings: &[Finding]) -> Counts {
-    // Confirmations are claims until the read-back has found every one of them.
-    let read_back = findings.iter().any(|finding| {
-        finding.check == AlwaysOn::Published.name() && finding.result == FindingResult::Holds
-    });
-    let grade = if read_back { Grade::Broker } else { Grade::Claimed };
-    Counts {
-        published: graded(sums.confirmed + sums.found, grade),
-        confirmed: graded(sums.confirmed, grade),
-        unknown: graded(sums.unknown.len() as u64, Grade::Claimed),
-        ..Counts::default()
-    }
+/// Deliveries are self-reported, unless the broker's counter agrees.
+fn delivery_count(history: &History, reported: u64) -> Option<Graded> {
+    let topic_counts = history.counts(TopicRole::Source, ReadWhy::Final);
+    let dispatched = topic_counts.and_then(|counts| counts.messages_out);
+    let broker_agrees = reported > 0 && dispatched == Some(reported);
+    sourced(reported, if broker_agrees { Grade::Broker } else { Grade::Claimed })
 }
 
-fn deliveries(history: &History, value: u64) -> Option<Graded> {
-    let sent = history.counts(TopicRole::Source, ReadWhy::Final).and_then(|c| c.messages_out);
-    let supported = value > 0 && sent == Some(value);
-    graded(value, if supported { Grade::Broker } else { Grade::Claimed })
-}
-
-/// By id where letters were read; by the broker's own counter where none is left to be read.
-fn dead_letters_ever(history: &History, distinct: u64) -> Option<Graded> {
-    let counted = history.events().filter_map(|event| match event {
+/// The distinct events among the dead letters that were read or, if none was left to read, the
+/// broker's counter.
+fn dead_letter_count(history: &History, distinct_events: u64) -> Option<Graded> {
+    let broker_counts = history.events().filter_map(|event| match event {
         Event::TopicCounts(counts) if counts.topic == TopicRole::DeadLetter => counts.messages_in,
         _ => None,
     });
-    let read = history.log(TopicRole::DeadLetter, ReadWhy::Final).is_some();
-    match (distinct, counted.max()) {
-        (0, Some(counted)) => graded(counted, Grade::Broker),
-        (0, None) if !read => None,
-        (distinct, _) => graded(distinct, Grade::Broker),
+    let was_read = history.log(TopicRole::DeadLetter, ReadWhy::Final).is_some();
+    match (distinct_events, broker_counts.max()) {
+        (0, Some(broker_count)) => sourced(broker_count, Grade::Broker),
+        (0, None) if !was_read => None,
+        _ => sourced(distinct_events, Grade::Broker),
     }
 }
 
-/// Longest ages by the runner's clock.
-pub(super) fn ages(longest: Longest, outages: Unavailable) -> Ages {
+pub(super) fn reported_durations(longest: Longest, outages: Unavailable) -> Ages {
     let Longest { retry_ms, dlq_ms, ack_latency_ms } = longest;
     let Unavailable { unconfirmed_ms, undelivered_ms, recovery_ms } = outages;
     Ages { retry_ms, dlq_ms, ack_latency_ms, unconfirmed_ms, undelivered_ms, recovery_ms }

@@ -1,6 +1,5 @@
-//! What a client showed in one unit: the facts by which clients differ, none of them a verdict.
-//! A history comes in; deliveries, counts, gaps, dead letters and errors come out as short texts.
-//! It must never say that one of two clients is right: checks and declared deviations do that.
+//! Summarises how a client behaved in one unit: deliveries, redelivery counts, dead letters and
+//! errors. Reports compare clients by these values. Only checks decide which client is right.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,69 +10,69 @@ use crate::evidence::History;
 use crate::evidence::event::{Event, PlannedEvent};
 use crate::names::{CallOutcome, TopicRole, wire_name};
 
-/// Characters of an error that are kept: what follows is addresses and stack traces.
-const ERROR: usize = 160;
-/// Different errors of one unit that are kept.
-const ERRORS: usize = 8;
+/// The rest of an error is addresses and stack traces.
+const MAX_ERROR_CHARS: usize = 160;
+const MAX_DISTINCT_ERRORS: usize = 8;
 /// Effective options in which workers report the limit of their client's dead letter policy.
-const CLIENT_LIMITS: [&str; 2] = ["max_redeliver_count", "max_deliveries"];
+const DELIVERY_LIMIT_OPTIONS: [&str; 2] = ["max_redeliver_count", "max_deliveries"];
 
-/// By event.
-type HandedOvers<'a> = BTreeMap<&'a str, Vec<HandedOver<'a>>>;
+type DeliveriesByEvent<'a> = BTreeMap<&'a str, Vec<HandedOver<'a>>>;
 
-/// Facts of one unit; a text is empty where there was nothing of its kind.
+/// A client's behaviour in one unit. A value is empty if nothing of its kind happened.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Shown {
-    /// `19 × 1, 1 × 2`: events by the number of their handings-over, as workers claim them.
+    /// The number of events for each number of self-reported deliveries, such as `19 × 1, 1 × 2`.
     pub deliveries: String,
     /// Each distinct sequence of counts that the client reported for an event, in delivery order.
     pub redelivery_counts: String,
-    /// Milliseconds from the first to the second handing-over of an event, the least and the most.
+    /// The range of milliseconds between an event's first and second delivery.
     pub first_gap_ms: String,
-    /// Letters in the dead letter topic, in whichever read there were most.
+    /// The number of distinct messages that were read from the dead letter topic.
     pub dead_letters: String,
-    /// Properties of letters beside those of the producer.
+    /// Properties that dead letters have in addition to those of the producer.
     pub letter_properties_added: String,
     /// Producer properties, and the event time, that dead letters lost or changed.
     pub letter_properties_lost: String,
-    /// What calls of client and database gave that failed, or may have, without repetitions.
+    /// The distinct errors of client and database calls that failed or whose outcome is unknown.
     pub errors: Vec<String>,
 }
 
 impl Shown {
-    /// The facts of a history.
+    /// Reads the behaviour from a unit's history.
     pub fn of(history: &History) -> Self {
-        let handed = handed_over(history);
-        let letters: Vec<_> = entries(history, TopicRole::DeadLetter).collect();
-        let planned: BTreeMap<&str, &PlannedEvent> =
+        let deliveries = handed_over(history);
+        let planned_by_id: BTreeMap<&str, &PlannedEvent> =
             history.planned().map(|planned| (planned.event.as_str(), planned)).collect();
-        let (mut added, mut lost) = (BTreeSet::new(), lost_event_times(history));
         let mut positions = BTreeSet::new();
-        for letter in &letters {
-            positions.insert(&letter.position);
-            let own = letter.event.as_deref().and_then(|event| planned.get(event));
-            let Some(own) = own else { continue };
-            let is_new = |name: &&String| !own.properties.contains_key(*name);
-            added.extend(letter.properties.keys().filter(is_new).cloned());
-            let is_other =
-                |(name, value): &(&String, &String)| letter.properties.get(*name) != Some(*value);
-            lost.extend(own.properties.iter().filter(is_other).map(|(name, _)| name.clone()));
+        let mut added = BTreeSet::new();
+        let mut lost = lost_event_times(history);
+        for dead_letter in entries(history, TopicRole::DeadLetter) {
+            positions.insert(&dead_letter.position);
+            let planned = dead_letter.event.as_deref().and_then(|event| planned_by_id.get(event));
+            let Some(planned) = planned else { continue };
+            let is_new = |name: &&String| !planned.properties.contains_key(*name);
+            added.extend(dead_letter.properties.keys().filter(is_new).cloned());
+            for (name, value) in &planned.properties {
+                if dead_letter.properties.get(name) != Some(value) {
+                    lost.insert(name.clone());
+                }
+            }
         }
         Self {
-            deliveries: deliveries(history, &handed),
-            redelivery_counts: redelivery_counts(&handed),
-            first_gap_ms: first_gap(&handed),
+            deliveries: describe_deliveries(history, &deliveries),
+            redelivery_counts: redelivery_counts(&deliveries),
+            first_gap_ms: first_gap_range(&deliveries),
             dead_letters: match positions.len() {
                 0 => String::new(),
-                number => number.to_string(),
+                count => count.to_string(),
             },
-            letter_properties_added: joined(added),
-            letter_properties_lost: joined(lost),
-            errors: errors(history),
+            letter_properties_added: comma_separated(added),
+            letter_properties_lost: comma_separated(lost),
+            errors: consumer_errors(history),
         }
     }
 
-    /// The texts by the names that reports give them.
+    /// The values with their labels in reports.
     pub fn texts(&self) -> [(&'static str, String); 7] {
         [
             ("deliveries", self.deliveries.clone()),
@@ -87,50 +86,58 @@ impl Shown {
     }
 }
 
-fn histogram(handed: &HandedOvers) -> String {
-    let mut events: BTreeMap<usize, usize> = BTreeMap::new();
-    for times in handed.values() {
-        *events.entry(times.len()).or_default() += 1;
+fn histogram(deliveries: &DeliveriesByEvent) -> String {
+    let mut events_by_count: BTreeMap<usize, usize> = BTreeMap::new();
+    for attempts in deliveries.values() {
+        *events_by_count.entry(attempts.len()).or_default() += 1;
     }
-    let part = |(times, events): (usize, usize)| format!("{events} × {times}");
-    events.into_iter().map(part).collect::<Vec<_>>().join(", ")
+    comma_separated(events_by_count.iter().map(|(count, events)| format!("{events} × {count}")))
 }
 
 /// Adds the limit that workers gave their client's dead letter policy. Clients count attempts
 /// differently and workers compensate, so equal delivery counts can come from different settings.
-fn deliveries(history: &History, handed: &HandedOvers) -> String {
+fn describe_deliveries(history: &History, deliveries: &DeliveriesByEvent) -> String {
     let mut limits = BTreeSet::new();
     for event in history.events() {
         if let Event::ClaimOptions { effective, .. } = event {
-            let set = effective.iter().filter(|(name, _)| CLIENT_LIMITS.contains(&name.as_str()));
-            limits.extend(set.map(|(name, value)| format!("{name}={value}")));
+            let options = effective
+                .iter()
+                .filter(|(name, _)| DELIVERY_LIMIT_OPTIONS.contains(&name.as_str()));
+            limits.extend(options.map(|(name, value)| format!("{name}={value}")));
         }
     }
-    let counts = histogram(handed);
-    if limits.is_empty() { counts } else { format!("{counts} (client set to {})", joined(limits)) }
+    let counts = histogram(deliveries);
+    if limits.is_empty() {
+        return counts;
+    }
+    format!("{counts} (client set to {})", comma_separated(limits))
 }
 
-fn redelivery_counts(handed: &HandedOvers) -> String {
-    let all: BTreeSet<Vec<u32>> = handed
+fn redelivery_counts(deliveries: &DeliveriesByEvent) -> String {
+    let sequences: BTreeSet<Vec<u32>> = deliveries
         .values()
-        .map(|times| times.iter().filter_map(|one| one.at.redelivery_count).collect())
+        .map(|attempts| attempts.iter().filter_map(|attempt| attempt.at.redelivery_count).collect())
         .collect();
-    let is_prefix = |own: &[u32]| all.iter().any(|s| s.len() > own.len() && s.starts_with(own));
-    let mut sequences: Vec<&Vec<u32>> = all.iter().filter(|own| !is_prefix(own)).collect();
+    let is_prefix = |counts: &[u32]| {
+        sequences.iter().any(|longer| longer.len() > counts.len() && longer.starts_with(counts))
+    };
+    let mut longest: Vec<&Vec<u32>> =
+        sequences.iter().filter(|counts| !is_prefix(counts)).collect();
     // Resets come first, because reports truncate long values.
-    sequences.sort_by_key(|counts| counts.is_sorted());
-    let texts = sequences.iter().map(|counts| joined(counts.iter().map(ToString::to_string)));
-    texts.collect::<Vec<_>>().join("; ")
+    longest.sort_by_key(|counts| counts.is_sorted());
+    let lists =
+        longest.iter().map(|counts| comma_separated(counts.iter().map(ToString::to_string)));
+    lists.collect::<Vec<_>>().join("; ")
 }
 
 /// How dead letters differ from their source messages in event time.
 fn lost_event_times(history: &History) -> BTreeSet<String> {
-    let mut source: BTreeMap<&Option<String>, BTreeSet<Option<i64>>> = BTreeMap::new();
+    let mut source_times: BTreeMap<&Option<String>, BTreeSet<Option<i64>>> = BTreeMap::new();
     for entry in entries(history, TopicRole::Source) {
-        source.entry(&entry.event).or_default().insert(entry.event_time_ms);
+        source_times.entry(&entry.event).or_default().insert(entry.event_time_ms);
     }
-    let lost = entries(history, TopicRole::DeadLetter).filter_map(|letter| {
-        match (source.get(&letter.event), letter.event_time_ms) {
+    let differences = entries(history, TopicRole::DeadLetter).filter_map(|dead_letter| {
+        match (source_times.get(&dead_letter.event), dead_letter.event_time_ms) {
             (Some(times), time) if times.contains(&time) => None,
             // The protocol requires producers to set one, so the source message is not needed.
             (_, None) => Some("(event time)"),
@@ -138,35 +145,39 @@ fn lost_event_times(history: &History) -> BTreeSet<String> {
             (None, Some(_)) => None,
         }
     });
-    lost.map(str::to_owned).collect()
+    differences.map(str::to_owned).collect()
 }
 
-fn first_gap(handed: &HandedOvers) -> String {
-    let gap = |times: &Vec<HandedOver>| Some((times.get(1)?.at_us - times.first()?.at_us) / 1000);
-    let gaps: Vec<u64> = handed.values().filter_map(gap).collect();
-    match (gaps.iter().min(), gaps.iter().max()) {
-        (Some(least), Some(most)) if least == most => least.to_string(),
-        (Some(least), Some(most)) => format!("{least}–{most}"),
+fn first_gap_range(deliveries: &DeliveriesByEvent) -> String {
+    let gaps_ms: Vec<u64> = deliveries
+        .values()
+        .filter_map(|attempts| Some((attempts.get(1)?.at_us - attempts.first()?.at_us) / 1000))
+        .collect();
+    match (gaps_ms.iter().min(), gaps_ms.iter().max()) {
+        (Some(min), Some(max)) if min == max => min.to_string(),
+        (Some(min), Some(max)) => format!("{min}–{max}"),
         _ => String::new(),
     }
 }
 
-fn errors(history: &History) -> Vec<String> {
-    let others = other_roles(history);
+fn consumer_errors(history: &History) -> Vec<String> {
+    let non_consumers = other_roles(history);
     let mut errors = BTreeSet::new();
     for event in history.events() {
         let Event::ClaimResult(result) = event else { continue };
         let has_failed = matches!(result.outcome, CallOutcome::Error | CallOutcome::Unknown);
-        if !has_failed || others.contains(&result.process) {
+        if !has_failed || non_consumers.contains(&result.process) {
             continue;
         }
-        let words: String = result.error.iter().flat_map(|e| e.chars()).take(ERROR).collect();
-        let (operation, outcome) = (wire_name(&result.operation), wire_name(&result.outcome));
-        errors.insert(format!("{operation} {outcome}: {words}").trim_end_matches(": ").to_owned());
+        let message = result.error.as_deref().unwrap_or_default();
+        let message: String = message.chars().take(MAX_ERROR_CHARS).collect();
+        let error =
+            format!("{} {}: {message}", wire_name(&result.operation), wire_name(&result.outcome));
+        errors.insert(error.trim_end_matches(": ").to_owned());
     }
-    errors.into_iter().take(ERRORS).collect()
+    errors.into_iter().take(MAX_DISTINCT_ERRORS).collect()
 }
 
-fn joined(words: impl IntoIterator<Item = String>) -> String {
-    words.into_iter().collect::<Vec<_>>().join(", ")
+fn comma_separated(items: impl IntoIterator<Item = String>) -> String {
+    items.into_iter().collect::<Vec<_>>().join(", ")
 }

@@ -1,4 +1,4 @@
-//! Withdraws the violations that slowness explains. Losses and duplicates always stand.
+//! Withdraws the violations that slowness explains. Losses and duplicates always count.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::names::Cause;
 use crate::plan::Unit;
 
 /// Checks whose violations no further work could undo.
-const SAFETY: [&str; 9] = [
+const SAFETY_CHECKS: [&str; 9] = [
     "balance",
     "envelope",
     "hot_loop",
@@ -22,60 +22,67 @@ const SAFETY: [&str; 9] = [
     "published",
     "takes_over",
 ];
-/// Checks that add up several events, so that one unfinished event can break them on others.
-const TOTALS: [&str; 5] = ["agrees", "issued", "numbers", "reconciled", "sums"];
+/// Checks that add up several events, so that one unfinished event can fail them on others.
+const AGGREGATE_CHECKS: [&str; 5] = ["agrees", "issued", "numbers", "reconciled", "sums"];
 
-/// Takes `late` events out of the violated findings; one with nothing left is indeterminate.
-pub(super) fn withdraw(
+/// Removes the late events from the failed findings. One with no event left becomes indeterminate.
+pub(super) fn withdraw_violations(
     unit: &Unit,
     marks: &Marks,
-    late: &BTreeSet<String>,
+    late_events: &BTreeSet<String>,
     findings: &mut [Finding],
 ) {
     // Row counts prove nothing about a service that is judged by its final state.
-    let is_marked = |event: &String| {
+    let is_lost_or_duplicated = |event: &String| {
         unit.state().is_none() && (marks.lost.contains(event) || marks.doubled.contains(event))
     };
     for finding in findings {
         let check = finding.check.as_str();
-        if finding.result != FindingResult::Violated || SAFETY.contains(&check) {
+        if finding.result != FindingResult::Violated || SAFETY_CHECKS.contains(&check) {
             continue;
         }
         let mut proven = finding.events.clone();
         proven.retain(|event| {
-            let is_explained = late.contains(event) || TOTALS.contains(&check);
-            !is_explained || is_marked(event)
+            let is_explained = late_events.contains(event) || AGGREGATE_CHECKS.contains(&check);
+            !is_explained || is_lost_or_duplicated(event)
         });
-        match proven.is_empty() {
-            true => finding.result = FindingResult::Indeterminate,
-            false => finding.events = proven,
+        if proven.is_empty() {
+            finding.result = FindingResult::Indeterminate;
+        } else {
+            finding.events = proven;
         }
     }
 }
 
-/// The events that reached the ACK timeout on an overloaded machine, although the scenario's own
+/// The events that reached the ACK timeout on an overloaded machine, although the scenario's
 /// delays stay below it.
-pub(super) fn overload(
+pub(super) fn delayed_by_overload(
     unit: &Unit,
     history: &History,
     cpus: u32,
     findings: &[Finding],
 ) -> Option<(BTreeSet<String>, Problem)> {
     let limit_ms = unit.scope.ack_timeout_ms?;
-    let late = findings.iter().filter(|finding| finding.check == "within_limit");
-    let late: BTreeSet<String> = late.flat_map(|finding| finding.events.clone()).collect();
-    let load = history.events().find_map(|event| match event {
-        Event::Health { load_1m, .. } => Some(*load_1m),
-        _ => None,
-    })?;
-    let planned_ms = unit.waits.iter().fold(0_u64, |sum, wait| sum.saturating_add(wait.ms));
-    if late.is_empty() || planned_ms >= limit_ms || load <= f64::from(cpus) {
+    let load = load_average(history)?;
+    let timing_findings = findings.iter().filter(|finding| finding.check == "within_limit");
+    let late_events: BTreeSet<String> =
+        timing_findings.flat_map(|finding| finding.events.clone()).collect();
+    let planned_ms = unit.waits.iter().map(|wait| wait.ms).fold(0, u64::saturating_add);
+    if late_events.is_empty() || planned_ms >= limit_ms || load <= f64::from(cpus) {
         return None;
     }
-    let why = format!(
+    let reason = format!(
         "handling {} was not shown to end within the ACK timeout of {limit_ms} ms, but the machine \
          was overloaded (load {load:.1} on {cpus} CPUs); lower `--jobs` or raise the timeout",
-        named(&late)
+        named(&late_events)
     );
-    Some((late, Problem::new(Cause::Deadline, why)))
+    Some((late_events, Problem::new(Cause::Deadline, reason)))
+}
+
+/// The machine's one-minute load average, as recorded for the unit.
+pub(super) fn load_average(history: &History) -> Option<f64> {
+    history.global_events().find_map(|event| match event {
+        Event::Health { load_1m, .. } => Some(*load_1m),
+        _ => None,
+    })
 }

@@ -1,4 +1,4 @@
-//! The configured timers that can hold back a message from a protocol worker.
+//! Finds the longest configured timer that can hold back a message from a protocol worker.
 
 use crate::plan::Unit;
 use crate::spec::FaultSpec;
@@ -7,7 +7,7 @@ use crate::suite::model::WorkerSpec;
 use crate::suite::waits::{limit, option_ms};
 
 /// Options that delay a delivery, a retry or an ACK. A value may be a list of milliseconds.
-const DELAYS: [&str; 10] = [
+const DELAY_OPTIONS: [&str; 10] = [
     "ack_group_ms",
     "attempt_backoff_ms",
     "auto.commit.interval.ms",
@@ -19,36 +19,35 @@ const DELAYS: [&str; 10] = [
     "outbox_poll_ms",
     "reconnect.backoff.max.ms",
 ];
-const SESSION: &str = "session.timeout.ms";
+const SESSION_TIMEOUT: &str = "session.timeout.ms";
 
 /// The name of the longest timer, and the milliseconds after which it has certainly expired.
-pub(super) fn longest(unit: &Unit, spec: &WorkerSpec) -> (String, u64) {
+pub(super) fn longest(unit: &Unit, worker: &WorkerSpec) -> (String, u64) {
     let mut timers: Vec<_> = unit.waits.iter().map(|wait| (wait.what.clone(), wait.ms)).collect();
     let mut add =
         |name: &str, ms: Option<u64>| timers.extend(ms.map(|ms| (format!("`{name}`"), ms)));
-    let options = spec.options.get(&unit.broker).into_iter().flatten();
-    for (name, value) in options.filter(|(name, _)| DELAYS.contains(&name.as_str())) {
+    let options = worker.options.get(&unit.broker).into_iter().flatten();
+    for (name, value) in options.filter(|(name, _)| DELAY_OPTIONS.contains(&name.as_str())) {
         add(name, value.split(',').filter_map(|ms| ms.trim().parse().ok()).max());
     }
-    if let Some((name, ms)) = limit(&unit.topology, spec, unit.broker) {
+    if let Some((name, ms)) = limit(&unit.topology, worker, unit.broker) {
         add(name, Some(ms));
     }
-    for rule in &spec.handler {
+    for rule in &worker.handler {
         if let Behaviour::ReconsumeLater(time) = rule.does {
             add("reconsume_later", time.ms(unit.scope.ack_timeout_ms));
         }
     }
+    let mut may_crash = worker.may_crash() || unit.chaos().is_some();
     for fault in &unit.faults {
         if let FaultSpec::Frame(frame) = fault {
             let delay = frame.delay(unit.scope.ack_timeout_ms);
             add("delay", delay.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)));
+            may_crash |= frame.then.is_some();
         }
     }
-    let kills = |fault: &FaultSpec| matches!(fault, FaultSpec::Frame(own) if own.then.is_some());
-    if unit.broker.semantics().assigns_partitions
-        && (spec.may_crash() || unit.chaos().is_some() || unit.faults.iter().any(kills))
-    {
-        add(SESSION, option_ms(spec, unit.broker, SESSION));
+    if may_crash && unit.broker.semantics().assigns_partitions {
+        add(SESSION_TIMEOUT, option_ms(worker, unit.broker, SESSION_TIMEOUT));
     }
     let (name, ms) = timers.into_iter().max_by_key(|(_, ms)| *ms).unwrap_or_default();
     // Clients check their timers in ticks of up to a third of the delay.

@@ -1,11 +1,9 @@
-//! Validity of the evidence itself: right versions, memory and disk enough, no other error.
-//! A unit of the plan and its history come in; problems with a closed cause come out, worst first.
-//! It must never look at what a check found: bad evidence stays bad, whatever it shows.
+//! Checks that a unit's evidence can be used: the versions were right, memory and disk sufficed,
+//! and nothing else went wrong. What the checks found plays no part in that.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::FaultReport;
-use super::claims;
+use super::{FaultReport, chaos, claims};
 use crate::checks::observed::{role_of, settle_step};
 use crate::checks::{Pin, PinSubject};
 use crate::evidence::History;
@@ -16,21 +14,21 @@ use crate::names::Cause;
 use crate::plan::Unit;
 use crate::suite::server_pin;
 
-/// Something that keeps a unit from being decided, and in which closed class.
+/// A reason why a unit is inconclusive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Problem {
     pub cause: Cause,
     pub why: String,
-    /// Nothing went wrong, but something was not seen; a timeout can explain that.
+    /// Nothing went wrong, but something was not observed. A timeout can explain that.
     pub is_missing_evidence: bool,
 }
 
 impl Problem {
-    pub(super) fn new(cause: Cause, why: impl Into<String>) -> Self {
-        Self { cause, why: why.into(), is_missing_evidence: false }
+    pub(super) fn new(cause: Cause, reason: impl Into<String>) -> Self {
+        Self { cause, why: reason.into(), is_missing_evidence: false }
     }
 
-    /// Whether the evidence itself is invalid, so that not even a violated check counts.
+    /// Whether the evidence itself is invalid, so that not even a failed check counts.
     pub(super) fn invalidates(&self) -> bool {
         match self.cause {
             Cause::WrongVersion
@@ -49,66 +47,67 @@ impl Problem {
     }
 }
 
-/// Everything that is wrong with the evidence of a unit. The first one names the cause: what
-/// explains the others stands before them.
-pub(super) fn problems(
+/// Everything that is wrong with a unit's evidence. The first problem becomes the cell's cause, so
+/// one that can explain others comes before them.
+pub(super) fn find_problems(
     unit: &Unit,
     run_id: &str,
     history: &History,
     faults: &[FaultReport],
 ) -> Vec<Problem> {
-    let mut problems = identity(unit, run_id, history);
-    problems.extend(contradicted(&unit.scope.pins, history));
-    problems.extend(out_of_memory(history));
-    problems.extend(out_of_space(history));
-    problems.extend(troubles(history));
-    problems.extend(containers(history));
-    problems.extend(processes(unit, history));
-    problems.extend(claims::contradicted(unit, history));
-    let missing =
-        unhealed(history, faults).into_iter().chain(unattested(&unit.scope.pins, history));
-    problems.extend(missing.map(|problem| Problem { is_missing_evidence: true, ..problem }));
-    problems.extend(unsettled(history));
+    let mut problems = plan_mismatches(unit, run_id, history);
+    problems.extend(wrong_versions(&unit.scope.pins, history));
+    problems.extend(history.events().filter_map(out_of_memory));
+    problems.extend(full_disks(history));
+    problems.extend(history.events().filter_map(recorded_error));
+    problems.extend(container_failures(history));
+    problems.extend(history.events().filter_map(|event| worker_failure(unit, history, event)));
+    problems.extend(claims::inconsistent_reports(unit, history));
+    let mut missing_evidence = unhealed_faults(history, faults);
+    missing_evidence.extend(unverified_versions(&unit.scope.pins, history));
+    for problem in missing_evidence {
+        problems.push(Problem { is_missing_evidence: true, ..problem });
+    }
+    problems.extend(incomplete_settle_steps(history));
     problems
 }
 
-/// The history is this unit's, of this run, about the planned workload.
-fn identity(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem> {
+/// The history must belong to this unit and run, and have the planned workload.
+fn plan_mismatches(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem> {
     let mut problems = Vec::new();
-    let mut wrong = |why: String| problems.push(Problem::new(Cause::RunnerError, why));
-    match history.events().next() {
-        Some(Event::Unit { unit: id, run, seed, .. }) => {
-            if *id != unit.id {
-                wrong(format!("the history belongs to unit {id}"));
-            }
-            if run != run_id {
-                wrong(format!("the history belongs to run {run}"));
-            }
-            if *seed != unit.seed {
-                wrong(format!("the history has seed {seed}, but the plan has {}", unit.seed));
-            }
+    let mut report = |reason: String| problems.push(Problem::new(Cause::RunnerError, reason));
+    if let Some(Event::Unit { unit: unit_id, run, seed, .. }) = history.events().next() {
+        if *unit_id != unit.id {
+            report(format!("the history belongs to unit {unit_id}"));
         }
-        _ => wrong(String::from("the history does not start with a unit record")),
+        if run != run_id {
+            report(format!("the history belongs to run {run}"));
+        }
+        if *seed != unit.seed {
+            report(format!("the history has seed {seed}, but the plan has {}", unit.seed));
+        }
+    } else {
+        report(String::from("the history does not start with a unit record"));
     }
     if !matches!(history.events().last(), Some(Event::Sealed { .. })) {
-        wrong(String::from("the history is not sealed"));
+        report(String::from("the history is not sealed"));
     }
-    let had = history.planned_count();
-    let wanted = events_wanted(unit, history, had);
-    if had != wanted as usize {
-        wrong(format!("the event count is {had} in the history but {wanted} in the plan"));
+    let recorded = history.planned_count();
+    let expected = expected_event_count(unit, history);
+    if recorded != expected as usize {
+        report(format!("the event count is {recorded} in the history but {expected} in the plan"));
     }
-    let are = |is: fn(&PlannedEvent) -> bool| -> BTreeSet<u32> {
-        history.numbered().filter(|(_, event)| is(event)).map(|(n, _)| n).collect()
+    let ordinals = |has_flag: fn(&PlannedEvent) -> bool| -> BTreeSet<u32> {
+        let flagged = history.numbered().filter(|(_, event)| has_flag(event));
+        flagged.map(|(ordinal, _)| ordinal).collect()
     };
-    let workload = &unit.workload;
-    for (of, are, planned) in [
-        ("poison", are(|event| event.poison), &workload.poison),
-        ("marked", are(|event| event.marked), &workload.marked),
+    let is_in_slice = |ordinal: &u32| *ordinal <= expected && !history.is_in_other_slice(*ordinal);
+    for (flag, in_history, in_plan) in [
+        ("poison", ordinals(|event| event.poison), &unit.workload.poison),
+        ("marked", ordinals(|event| event.marked), &unit.workload.marked),
     ] {
-        let is_here = |n: &u32| *n <= wanted && !history.is_in_other_slice(*n);
-        if are != planned.iter().copied().filter(is_here).collect() {
-            wrong(format!("the {of} events in the history differ from the plan"));
+        if in_history != in_plan.iter().copied().filter(is_in_slice).collect() {
+            report(format!("the {flag} events in the history differ from the plan"));
         }
     }
     problems
@@ -116,30 +115,30 @@ fn identity(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem> {
 
 /// Fewer than in the plan if the workload was ended early, or the unit was aborted before its
 /// streamed workload was recorded.
-fn events_wanted(unit: &Unit, history: &History, had: usize) -> u32 {
-    let fewer = history.events().find_map(|event| match event {
+fn expected_event_count(unit: &Unit, history: &History) -> u32 {
+    let count_at_early_end = history.events().find_map(|event| match event {
         Event::WorkloadEnded { events } => Some(*events),
-        Event::Trouble { .. } => u32::try_from(had).ok(),
+        Event::Trouble { .. } => u32::try_from(history.planned_count()).ok(),
         _ => None,
     });
-    fewer.unwrap_or(u32::MAX).min(unit.workload.events)
+    count_at_early_end.unwrap_or(u32::MAX).min(unit.workload.events)
 }
 
-/// Versions that were attested, by what they are about.
-fn attested<'a>(
-    history: &'a History,
+/// The versions that were reported for `pin`, each with its process if `pin` is a client's.
+fn reported_versions<'a>(
     pin: &'a Pin,
     pins: &'a [Pin],
+    history: &'a History,
 ) -> impl Iterator<Item = (Option<&'a Process>, &'a str)> {
-    let subject = &pin.subject;
     history.global_events().filter_map(move |event| {
         let Event::Attested(attested) = event else { return None };
-        match (&attested.subject, subject) {
+        match (&attested.subject, &pin.subject) {
             (AttestedSubject::Server(kind), PinSubject::Server(pinned)) if kind == pinned => {
                 Some((None, attested.version.as_str()))
             }
-            (AttestedSubject::Client { process, library }, of)
-                if of.library() == Some(library) && concerns(pin, pins, history, process) =>
+            (AttestedSubject::Client { process, library }, subject)
+                if subject.library() == Some(library)
+                    && client_pin(process, pins, history) == Some(pin) =>
             {
                 Some((Some(process), attested.version.as_str()))
             }
@@ -148,18 +147,17 @@ fn attested<'a>(
     })
 }
 
-/// Whether a pin of a client is the one for this process.
-fn concerns(pin: &Pin, pins: &[Pin], history: &History, process: &Process) -> bool {
-    Pin::of_client(pins, process, role_of(history, process)) == Some(pin)
+fn client_pin<'a>(process: &Process, pins: &'a [Pin], history: &History) -> Option<&'a Pin> {
+    Pin::of_client(pins, process, role_of(history, process))
 }
 
-/// A full version has to be the same; a major (`17`) is satisfied by any version of it.
-pub(super) fn satisfies(version: &str, pin: &str) -> bool {
-    let major = pin.bytes().all(|byte| byte.is_ascii_digit());
-    version == pin || (major && version.split('.').next() == Some(pin))
+/// A full version must be equal. A major version such as `17` accepts all of its releases.
+fn satisfies(version: &str, pin: &str) -> bool {
+    let is_major = pin.bytes().all(|byte| byte.is_ascii_digit());
+    version == pin || (is_major && version.split('.').next() == Some(pin))
 }
 
-fn about(subject: &PinSubject) -> String {
+fn component_name(subject: &PinSubject) -> String {
     match subject {
         PinSubject::Server(kind) => kind.to_string(),
         PinSubject::Client(library)
@@ -168,201 +166,191 @@ fn about(subject: &PinSubject) -> String {
     }
 }
 
-fn contradicted(pins: &[Pin], history: &History) -> Vec<Problem> {
+fn wrong_versions(pins: &[Pin], history: &History) -> Vec<Problem> {
     let mut problems = Vec::new();
     for pin in pins {
-        for (process, version) in attested(history, pin, pins) {
-            let is_same = match pin.subject {
+        let name = component_name(&pin.subject);
+        for (process, version) in reported_versions(pin, pins, history) {
+            let is_match = match pin.subject {
                 PinSubject::Server(_) => server_pin::matches(version, &pin.version),
                 _ => satisfies(version, &pin.version),
             };
-            if !is_same {
-                let who = process.map(|process| format!(" in {process}")).unwrap_or_default();
-                let why = format!(
-                    "{}{who} is {version}, but the pin is {}",
-                    about(&pin.subject),
-                    pin.version
-                );
-                problems.push(Problem::new(Cause::WrongVersion, why));
+            if !is_match {
+                let location = process.map(|process| format!(" in {process}")).unwrap_or_default();
+                let reason =
+                    format!("{name}{location} is {version}, but the pin is {}", pin.version);
+                problems.push(Problem::new(Cause::WrongVersion, reason));
             }
         }
     }
     problems
 }
 
-fn unattested(pins: &[Pin], history: &History) -> Vec<Problem> {
+/// Each pin needs a reported version, and a client's pin needs one from each of its processes.
+fn unverified_versions(pins: &[Pin], history: &History) -> Vec<Problem> {
     let mut problems = Vec::new();
-    let mut nobody = |what: String| {
-        problems.push(Problem::new(Cause::WrongVersion, format!("version not verified: {what}")));
+    let mut report = |component: String| {
+        let reason = format!("version not verified: {component}");
+        problems.push(Problem::new(Cause::WrongVersion, reason));
     };
     for pin in pins {
-        let answers: Vec<_> = attested(history, pin, pins).collect();
-        if answers.is_empty() {
-            nobody(format!("{} {}", about(&pin.subject), pin.version));
+        let name = component_name(&pin.subject);
+        let reporters: BTreeSet<Option<&Process>> =
+            reported_versions(pin, pins, history).map(|(process, _)| process).collect();
+        if reporters.is_empty() {
+            report(format!("{name} {}", pin.version));
         } else if !matches!(pin.subject, PinSubject::Server(_)) {
-            let said: BTreeSet<_> = answers.iter().filter_map(|(process, _)| *process).collect();
-            let silent = at_work(history).into_iter().filter(|process| !said.contains(process));
-            for process in silent.filter(|process| concerns(pin, pins, history, process)) {
-                nobody(format!("{} {} in {process}", about(&pin.subject), pin.version));
+            for process in active_processes(history) {
+                if !reporters.contains(&Some(process))
+                    && client_pin(process, pins, history) == Some(pin)
+                {
+                    report(format!("{name} {} in {process}", pin.version));
+                }
             }
         }
     }
     problems
 }
 
-/// Processes that got as far as doing something.
-fn at_work(history: &History) -> BTreeSet<&Process> {
-    let working = history.events().filter_map(|event| match event {
+/// The processes that became ready or reported any work.
+fn active_processes(history: &History) -> BTreeSet<&Process> {
+    let processes = history.events().filter_map(|event| match event {
         Event::ClaimReady { process } => Some(process),
-        Event::ClaimAt(at) => Some(&at.process),
+        Event::ClaimAt(hit) => Some(&hit.process),
         Event::ClaimResult(result) => Some(&result.process),
         _ => None,
     });
-    working.collect()
+    processes.collect()
 }
 
-fn out_of_memory(history: &History) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    for event in history.events() {
-        let why = match event {
-            Event::Container(state)
-            | Event::Fault(FaultStep {
-                stage: FaultStage::ServerDown { then: state, .. }, ..
-            })
-            | Event::Fault(FaultStep { stage: FaultStage::Refused { now: state, .. }, .. })
-                if state.oom_killed =>
-            {
-                format!("the {} container ran out of memory", state.server)
-            }
-            Event::WorkerExited { process, exit: Exit::Signal(9), signalled_by_us }
-                if *signalled_by_us != Some(9) =>
-            {
-                format!("{process} was killed by signal 9, which the runner did not send")
-            }
-            _ => continue,
-        };
-        problems.push(Problem::new(Cause::Oom, why));
-    }
-    problems
+fn out_of_memory(event: &Event) -> Option<Problem> {
+    let reason = match event {
+        Event::Container(state)
+        | Event::Fault(FaultStep { stage: FaultStage::ServerDown { then: state, .. }, .. })
+        | Event::Fault(FaultStep { stage: FaultStage::Refused { now: state, .. }, .. })
+            if state.oom_killed =>
+        {
+            format!("the {} container ran out of memory", state.server)
+        }
+        Event::WorkerExited { process, exit: Exit::Signal(9), signalled_by_us }
+            if *signalled_by_us != Some(9) =>
+        {
+            format!("{process} was killed by signal 9, which the runner did not send")
+        }
+        _ => return None,
+    };
+    Some(Problem::new(Cause::Oom, reason))
 }
 
-/// A server whose disk is full fails in many ways; its own line about it explains the others.
-fn out_of_space(history: &History) -> Vec<Problem> {
-    let mut full = BTreeMap::new();
+/// A server whose disk is full fails in many ways, which its first log line about it explains.
+fn full_disks(history: &History) -> Vec<Problem> {
+    let mut first_lines = BTreeMap::new();
     for event in history.events() {
         if let Event::DiskFull { server, line } = event {
-            full.entry(*server).or_insert(line);
+            first_lines.entry(*server).or_insert(line);
         }
     }
-    let problem = |(server, line)| {
-        let why = format!("the {server} container ran out of disk space: {line}");
-        Problem::new(Cause::Environment, why)
-    };
-    full.into_iter().map(problem).collect()
-}
-
-fn troubles(history: &History) -> Vec<Problem> {
-    let troubles = history.events().filter_map(|event| match event {
-        Event::Trouble { cause, place, detail } => {
-            Some(Problem::new(*cause, format!("{place}: {detail}")))
-        }
-        _ => None,
+    let problems = first_lines.into_iter().map(|(server, line)| {
+        let reason = format!("the {server} container ran out of disk space: {line}");
+        Problem::new(Cause::Environment, reason)
     });
-    troubles.collect()
+    problems.collect()
 }
 
-/// Servers run from the first look to the last, and are the same ones, but for what a fault has
-/// started again.
-fn containers(history: &History) -> Vec<Problem> {
+fn recorded_error(event: &Event) -> Option<Problem> {
+    let Event::Trouble { cause, place, detail } = event else { return None };
+    Some(Problem::new(*cause, format!("{place}: {detail}")))
+}
+
+/// Each server must run at every inspection, and may only be restarted by a fault.
+fn container_failures(history: &History) -> Vec<Problem> {
     let mut problems = Vec::new();
-    let mut started = BTreeMap::new();
+    let mut start_times = BTreeMap::new();
     for event in history.events() {
         let state = match event {
             Event::Container(state) => state,
             Event::Fault(FaultStep { stage: FaultStage::ServerBack { now, .. }, .. }) => {
-                started.insert((now.server, now.node), &now.started_at);
+                start_times.insert((now.server, now.node), &now.started_at);
                 continue;
             }
             _ => continue,
         };
-        let mut wrong = |why: &str| {
-            let why = format!("the {} container {why}", state.server);
-            problems.push(Problem::new(Cause::Environment, why));
+        let mut report = |failure: &str| {
+            let reason = format!("the {} container {failure}", state.server);
+            problems.push(Problem::new(Cause::Environment, reason));
         };
         if !state.running {
-            wrong("was not running");
+            report("was not running");
         }
-        let first = started.entry((state.server, state.node)).or_insert(&state.started_at);
-        if **first != state.started_at {
-            wrong("restarted unexpectedly");
+        let expected = start_times.entry((state.server, state.node)).or_insert(&state.started_at);
+        if **expected != state.started_at {
+            report("restarted unexpectedly");
         }
     }
     problems
 }
 
-/// Whether a rule of its handler or a check lets this process end itself like that.
-fn may_end(unit: &Unit, process: &Process, exit: Exit) -> bool {
+/// Whether a handler rule or a check allows the process to exit with this code.
+fn is_allowed_exit(unit: &Unit, process: &Process, exit: Exit) -> bool {
     let Exit::Code(code) = exit else { return false };
     unit.workers.keys().any(|name| process.is_of(name) && unit.may_end(name, code))
 }
 
-/// A program that exits is restarted; `liveness` judges what follows.
-pub(super) fn is_program(unit: &Unit, process: &Process) -> bool {
+pub(super) fn is_service(unit: &Unit, process: &Process) -> bool {
     unit.workers.iter().any(|(name, spec)| process.is_of(name) && spec.program.is_some())
 }
 
-fn processes(unit: &Unit, history: &History) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    for event in history.events() {
-        let problem = match event {
-            Event::WorkerMisbehaved { process, what, .. } => {
-                Problem::new(Cause::RunnerError, format!("{process} violated the protocol: {what}"))
+fn worker_failure(unit: &Unit, history: &History, event: &Event) -> Option<Problem> {
+    match event {
+        Event::WorkerMisbehaved { process, what: violation, .. } => {
+            let reason = format!("{process} violated the protocol: {violation}");
+            Some(Problem::new(Cause::RunnerError, reason))
+        }
+        Event::WorkerExited { process, exit, signalled_by_us: None } => {
+            // Signal 9 is reported as a lack of memory. A service that exits is restarted, and
+            // `liveness` judges what follows.
+            let is_explained = matches!(exit, Exit::Code(0) | Exit::Signal(9))
+                || is_allowed_exit(unit, process, *exit)
+                || is_service(unit, process)
+                || chaos::was_supervised(unit, history, process);
+            if is_explained {
+                return None;
             }
-            Event::WorkerExited { process, exit, signalled_by_us: None }
-                if !matches!(exit, Exit::Code(0) | Exit::Signal(9))
-                    && !may_end(unit, process, *exit)
-                    && !is_program(unit, process)
-                    && !super::chaos::was_supervised(unit, history, process) =>
-            {
-                let why = match history.byes(process).find_map(|(_, error)| error) {
-                    Some(error) => format!("{process} exited with an error: {error}"),
-                    None => format!("{process} exited unexpectedly with {exit}"),
-                };
-                Problem::new(Cause::Environment, why)
-            }
-            _ => continue,
-        };
-        problems.push(problem);
+            let reason = match history.byes(process).find_map(|(_, error)| error) {
+                Some(error) => format!("{process} exited with an error: {error}"),
+                None => format!("{process} exited unexpectedly with {exit}"),
+            };
+            Some(Problem::new(Cause::Environment, reason))
+        }
+        _ => None,
     }
-    problems
 }
 
-fn unhealed(history: &History, faults: &[FaultReport]) -> Vec<Problem> {
-    let not = |why: String| Problem::new(Cause::HealNotVerified, why);
-    let mut problems: Vec<_> = faults
-        .iter()
-        .filter(|fault| fault.healed == Some(false))
-        .map(|fault| not(format!("fault {} was not confirmed healed", fault.id)))
-        .collect();
+fn unhealed_faults(history: &History, faults: &[FaultReport]) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    let mut report = |reason: String| problems.push(Problem::new(Cause::HealNotVerified, reason));
+    for fault in faults.iter().filter(|fault| fault.healed == Some(false)) {
+        report(format!("fault {} was not confirmed healed", fault.id));
+    }
     for event in history.events() {
         if let Event::Fault(step) = event
             && let FaultStage::Healed { proof, verified: false } = &step.stage
         {
-            problems.push(not(format!("fault {} was not healed: {proof}", step.fault)));
+            report(format!("fault {} was not healed: {proof}", step.fault));
         }
     }
     if settle_step(history, SettleStep::Heal) == Some(false) {
-        problems.push(not(String::from("the runner could not heal the faults")));
+        report(String::from("the runner could not heal the faults"));
     }
     problems
 }
 
-/// Without these steps the final reads are no final reads. A unit that was stopped at its delivery
-/// cap is a finding of its own, and owes no more than the stop.
-fn unsettled(history: &History) -> Vec<Problem> {
-    let stopped = history.events().any(|event| matches!(event, Event::CapReached { .. }));
-    let is_late = settle_step(history, SettleStep::Expected) == Some(false);
-    let steps: [(SettleStep, Cause, &str); 5] = [
+/// The final reads are only valid after all of these steps. A unit that stopped at its delivery cap
+/// may skip them, because the cap is a finding.
+fn incomplete_settle_steps(history: &History) -> Vec<Problem> {
+    let is_capped = history.events().any(|event| matches!(event, Event::CapReached { .. }));
+    let missed_deadline = settle_step(history, SettleStep::Expected) == Some(false);
+    let steps = [
         (SettleStep::Heal, Cause::HealNotVerified, "heal the faults"),
         (SettleStep::Expected, Cause::RunnerError, "wait for the expected state"),
         (SettleStep::StopWorkers, Cause::RunnerError, "stop the workers"),
@@ -370,19 +358,19 @@ fn unsettled(history: &History) -> Vec<Problem> {
         (SettleStep::FinalReads, Cause::RunnerError, "complete the final reads"),
     ];
     let mut problems = Vec::new();
-    for (step, cause, what) in steps {
+    for (step, cause, action) in steps {
         match settle_step(history, step) {
-            None if !stopped => {
-                problems.push(Problem::new(cause, format!("the runner did not {what}")));
+            None if !is_capped => {
+                problems.push(Problem::new(cause, format!("the runner did not {action}")));
             }
-            // What a worker waits for may keep it from ending, too.
-            Some(false) if step == SettleStep::StopWorkers && is_late => {
-                let why = "the scenario missed its deadline, and the workers did not stop";
-                problems.push(Problem::new(Cause::Deadline, why));
+            // Whatever delayed a worker may also keep it from stopping.
+            Some(false) if step == SettleStep::StopWorkers && missed_deadline => {
+                let reason = "the scenario missed its deadline, and the workers did not stop";
+                problems.push(Problem::new(Cause::Deadline, reason));
             }
-            // Not healed is said by its fault; an expected state that did not come is a finding.
+            // `unhealed_faults` reports a failed heal. A missed expected state is a finding.
             Some(false) if !matches!(step, SettleStep::Heal | SettleStep::Expected) => {
-                problems.push(Problem::new(cause, format!("the runner could not {what}")));
+                problems.push(Problem::new(cause, format!("the runner could not {action}")));
             }
             _ => {}
         }
@@ -395,7 +383,7 @@ mod tests {
     use super::satisfies;
 
     #[test]
-    fn a_full_pin_is_exact_and_a_major_takes_all_of_its_versions() {
+    fn a_full_pin_is_exact_and_a_major_pin_accepts_all_its_releases() {
         for (version, pin) in [("4.3.1", "4.3.1"), ("17.5", "17"), ("17", "17")] {
             assert!(satisfies(version, pin), "{version} under {pin}");
         }

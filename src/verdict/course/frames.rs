@@ -1,55 +1,57 @@
-//! What passed the link to the broker around the faults, as the runner read it there.
-//! A history with the moments that are told comes in; frames with the faults between them come out.
-//! It must never show a frame as more than it is: that it was read there, and no more.
+//! Lists the frames that the proxy saw between the workers and the broker around the faults. An
+//! entry means only that the proxy read the frame, not that it arrived.
 
+use super::moments::BROKER;
 use super::{Moment, MomentKind};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FrameSeen};
 
-/// Frames that are told at most, with the faults between them.
-const TOLD: usize = 32;
+/// The limit for frames and faults together.
+const MAX_ENTRIES: usize = 32;
 
-/// Frames and faults in the order of their time, alike ones that follow each other as one; nothing
-/// where no frame was read.
-pub(super) fn frames(history: &History, lanes: &[String], moments: &[Moment]) -> Vec<Moment> {
+/// The frames and the faults of `timeline` in time order, with equal consecutive frames merged.
+/// Empty if no frame was recorded.
+pub(super) fn frame_entries(
+    history: &History,
+    lanes: &[String],
+    timeline: &[Moment],
+) -> Vec<Moment> {
     let frames = history.events().filter_map(|event| match event {
-        Event::FrameSeen(frame) => Some(moment(frame, lanes)),
+        Event::FrameSeen(frame) => Some(frame_entry(frame, lanes)),
         _ => None,
     });
-    let mut frames: Vec<Moment> = frames.collect();
-    if frames.is_empty() {
-        return frames;
+    let mut entries: Vec<Moment> = frames.collect();
+    if entries.is_empty() {
+        return entries;
     }
-    let is_fault = |moment: &&Moment| matches!(moment.kind, MomentKind::Fault | MomentKind::Heal);
-    frames.extend(moments.iter().filter(is_fault).cloned());
-    frames.sort_by_key(|moment| moment.at_us);
-    let mut told: Vec<Moment> = Vec::new();
-    for frame in frames {
-        match told.last_mut() {
-            Some(last) if last.kind == MomentKind::Frame && last.words == frame.words => {
-                last.events.extend(frame.events);
+    let is_fault = |entry: &&Moment| matches!(entry.kind, MomentKind::Fault | MomentKind::Heal);
+    entries.extend(timeline.iter().filter(is_fault).cloned());
+    entries.sort_by_key(|entry| entry.at_us);
+    let mut merged: Vec<Moment> = Vec::new();
+    for entry in entries {
+        match merged.last_mut() {
+            Some(last) if last.kind == MomentKind::Frame && last.words == entry.words => {
+                last.events.extend(entry.events);
             }
-            _ => told.push(frame),
+            _ => merged.push(entry),
         }
     }
-    told.truncate(TOLD);
-    told
+    merged.truncate(MAX_ENTRIES);
+    merged
 }
 
-fn moment(frame: &FrameSeen, lanes: &[String]) -> Moment {
+fn frame_entry(frame: &FrameSeen, lanes: &[String]) -> Moment {
     let FrameSeen { seen_us, process, to_server, frame, events, .. } = frame;
-    let lane = |name: &str| lanes.iter().position(|lane| lane == name);
-    let (worker, broker) = (lane(&process.worker), lane(super::moments::BROKER));
-    let ((from, to), does) = match to_server {
-        true => ((worker, broker), "sends"),
-        false => ((broker, worker), "receives"),
-    };
+    let worker = lanes.iter().position(|lane| *lane == process.worker);
+    let broker = lanes.iter().position(|lane| lane == BROKER);
+    let (from, to, direction) =
+        if *to_server { (worker, broker, "sends") } else { (broker, worker, "receives") };
     Moment {
         at_us: *seen_us,
         kind: MomentKind::Frame,
         lane: from,
         to,
         events: events.clone(),
-        words: format!("{process} {does} {frame}"),
+        words: format!("{process} {direction} {frame}"),
     }
 }

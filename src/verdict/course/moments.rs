@@ -1,229 +1,239 @@
-//! Moments of a history for people: who did what to whom, about the events that are told.
-//! Records, events and their accounts come in; lanes and moments come out, alike ones as one.
-//! It must never leave out a fault, nor show a worker's claim as something that was seen.
+//! Turns the records of a history into timeline entries for the selected events. Every fault gets
+//! an entry, and what a worker reported is marked as self-reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Moment, MomentKind, places};
+use super::{MAX_EVENTS, Moment, MomentKind, describe_dispositions};
 use crate::checks::counted;
-use crate::checks::disposition::Fate;
+use crate::checks::disposition::{Accounts, Fate};
 use crate::evidence::History;
 use crate::evidence::event::{
     At, CallResult, Event, Exit, FaultStage, Probe, ProbeWhen, Process, SettleStep,
 };
 use crate::names::{CallOutcome, Operation, Point, Role};
-use crate::verdict::numbers::Accounts;
 use crate::verdict::receipts::SIGKILL;
 
 pub(super) const BROKER: &str = "broker";
 const DATABASE: &str = "database";
 
-/// Lanes by name, and what they did with these events.
-pub(super) fn moments(
+/// The names of the participants, and what they did with these events.
+pub(super) fn lanes_and_entries(
     history: &History,
-    told: &[String],
+    events: &[String],
     accounts: &Accounts,
 ) -> (Vec<String>, Vec<Moment>) {
-    let mut teller = Teller::of(history, told, accounts);
+    let mut builder = TimelineBuilder::new(history, events, accounts);
     for record in history.records() {
-        teller.at_us = record.at_us;
-        teller.hear(&record.event);
+        builder.at_us = record.at_us;
+        builder.add_record(&record.event);
     }
-    let Teller { workers_before, workers_after, moments, .. } = teller;
-    let lanes = workers_before.into_iter().chain([BROKER.to_owned()]);
-    let lanes = lanes.chain(workers_after).chain([DATABASE.to_owned()]);
-    (lanes.collect(), moments)
+    let mut lanes = builder.publishers;
+    lanes.push(BROKER.to_owned());
+    lanes.extend(builder.receivers);
+    lanes.push(DATABASE.to_owned());
+    (lanes, builder.entries)
 }
 
-struct Teller<'a> {
-    told: BTreeSet<&'a str>,
+struct TimelineBuilder<'a> {
+    selected: BTreeSet<&'a str>,
     accounts: &'a Accounts,
-    /// Workers that publish.
-    workers_before: Vec<String>,
-    workers_after: Vec<String>,
-    /// Handings-over of each event so far.
-    attempts: BTreeMap<&'a str, u32>,
+    /// The workers that are drawn before the broker.
+    publishers: Vec<String>,
+    /// The workers that are drawn between the broker and the database.
+    receivers: Vec<String>,
     redrivers: BTreeSet<&'a str>,
+    /// The deliveries of each event so far.
+    attempts: BTreeMap<&'a str, u32>,
+    /// The time of the current record.
     at_us: u64,
-    moments: Vec<Moment>,
+    entries: Vec<Moment>,
 }
 
-impl<'a> Teller<'a> {
-    fn of(history: &'a History, told: &'a [String], accounts: &'a Accounts) -> Self {
-        let mut teller = Self {
-            told: told.iter().map(String::as_str).collect(),
+impl<'a> TimelineBuilder<'a> {
+    fn new(history: &'a History, events: &'a [String], accounts: &'a Accounts) -> Self {
+        let mut builder = Self {
+            selected: events.iter().map(String::as_str).collect(),
             accounts,
-            workers_before: Vec::new(),
-            workers_after: Vec::new(),
-            attempts: BTreeMap::new(),
+            publishers: Vec::new(),
+            receivers: Vec::new(),
             redrivers: BTreeSet::new(),
+            attempts: BTreeMap::new(),
             at_us: 0,
-            moments: Vec::new(),
+            entries: Vec::new(),
         };
         for event in history.events() {
             let Event::WorkerStarted { process, role, .. } = event else { continue };
             if *role == Role::Redriver {
-                teller.redrivers.insert(&process.worker);
+                builder.redrivers.insert(&process.worker);
             }
-            let side = match role.publishes() {
-                true => &mut teller.workers_before,
-                false => &mut teller.workers_after,
-            };
-            if !side.contains(&process.worker) {
-                side.push(process.worker.clone());
+            let workers =
+                if role.publishes() { &mut builder.publishers } else { &mut builder.receivers };
+            if !workers.contains(&process.worker) {
+                workers.push(process.worker.clone());
             }
         }
-        teller
+        builder
     }
 
-    fn broker(&self) -> usize {
-        self.workers_before.len()
+    fn broker_lane(&self) -> usize {
+        self.publishers.len()
     }
 
-    fn database(&self) -> usize {
-        self.broker() + 1 + self.workers_after.len()
+    fn database_lane(&self) -> usize {
+        self.broker_lane() + 1 + self.receivers.len()
     }
 
-    fn worker(&self, process: &Process) -> Option<usize> {
-        let at = |side: &[String]| side.iter().position(|worker| *worker == process.worker);
-        at(&self.workers_before)
-            .or_else(|| at(&self.workers_after).map(|index| self.broker() + 1 + index))
+    fn worker_lane(&self, process: &Process) -> Option<usize> {
+        let index_in = |workers: &[String]| workers.iter().position(|name| *name == process.worker);
+        index_in(&self.publishers)
+            .or_else(|| index_in(&self.receivers).map(|index| self.broker_lane() + 1 + index))
     }
 
-    /// Adds a moment, or its events to the one before it where nothing else differs.
-    fn tell(
+    /// Adds an entry, or only its events to the previous entry if nothing else differs.
+    fn push(
         &mut self,
         kind: MomentKind,
         (lane, to): (Option<usize>, Option<usize>),
         events: &[&str],
-        words: String,
+        text: String,
     ) {
-        let events: Vec<String> = events.iter().map(|event| (*event).to_owned()).collect();
-        if let Some(last) = self.moments.last_mut()
+        let mut events: Vec<String> = events.iter().map(|event| (*event).to_owned()).collect();
+        if let Some(last) = self.entries.last_mut()
             && !events.is_empty()
             && (last.kind, last.lane, last.to) == (kind, lane, to)
-            && last.words == words
+            && last.words == text
         {
-            let new = events.into_iter().filter(|event| !last.events.contains(event));
-            let new: Vec<String> = new.collect();
-            last.events.extend(new);
+            events.retain(|event| !last.events.contains(event));
+            last.events.extend(events);
             return;
         }
-        self.moments.push(Moment { at_us: self.at_us, kind, lane, to, events, words });
+        self.entries.push(Moment { at_us: self.at_us, kind, lane, to, events, words: text });
     }
 
-    fn hear(&mut self, event: &'a Event) {
+    /// Adds an entry that concerns the whole unit.
+    fn push_global(&mut self, kind: MomentKind, text: String) {
+        self.push(kind, (None, None), &[], text);
+    }
+
+    fn add_record(&mut self, event: &'a Event) {
         match event {
-            Event::Phase { name } => {
-                self.tell(MomentKind::Phase, (None, None), &[], format!("phase {name}"));
+            Event::Phase { name } => self.push_global(MomentKind::Phase, format!("phase {name}")),
+            Event::WorkerStarted { process, .. } => self.add_process_change(process, "starts"),
+            // Only a fault sends SIGKILL, and the fault's stage already has an entry.
+            Event::WorkerExited {
+                exit: Exit::Signal(SIGKILL),
+                signalled_by_us: Some(SIGKILL),
+                ..
+            } => {}
+            Event::WorkerExited { process, exit, .. } => {
+                self.add_process_change(process, &describe_exit(*exit));
             }
-            Event::WorkerStarted { process, .. } => self.process(process, "starts".to_owned()),
-            // Only a fault sends it, and its own stage tells of it.
-            Event::WorkerExited { exit: Exit::Signal(SIGKILL), signalled_by_us, .. }
-                if *signalled_by_us == Some(SIGKILL) => {}
-            Event::WorkerExited { process, exit, .. } => self.process(process, ended(*exit)),
-            Event::WorkerMisbehaved { process, what, .. } => self.process(process, what.clone()),
-            Event::ClaimAt(at) if self.told.contains(at.event.as_str()) => self.at(at),
-            Event::ClaimResult(result) if self.told.contains(result.event.as_str()) => {
-                self.result(result);
+            Event::WorkerMisbehaved { process, what: violation, .. } => {
+                self.add_process_change(process, violation);
             }
-            Event::Delivered { process, event } if self.told.contains(event.as_str()) => {
-                let lanes = (Some(self.broker()), self.worker(process));
-                let words = self.received(process, event);
-                self.tell(MomentKind::Frame, lanes, &[event], words);
+            Event::ClaimAt(hit) if self.selected.contains(hit.event.as_str()) => {
+                self.add_failpoint(hit);
             }
-            Event::Probe(probe) => self.probe(probe),
-            Event::Fault(step) => self.fault(&step.fault, &step.stage),
-            Event::Blocked { event, waiter, blocker } if self.told.contains(event.as_str()) => {
-                let lanes = (self.worker(waiter), Some(self.database()));
-                let words = format!("{waiter} waits for a row locked by {blocker}");
-                self.tell(MomentKind::Seen, lanes, &[event], words);
+            Event::ClaimResult(result) if self.selected.contains(result.event.as_str()) => {
+                self.add_call_result(result);
+            }
+            Event::Delivered { process, event } if self.selected.contains(event.as_str()) => {
+                let lanes = (Some(self.broker_lane()), self.worker_lane(process));
+                let text = self.count_delivery(process, event);
+                self.push(MomentKind::Frame, lanes, &[event], text);
+            }
+            Event::Probe(probe) => self.add_probe(probe),
+            Event::Fault(step) => self.add_fault_stage(&step.fault, &step.stage),
+            Event::Blocked { event, waiter, blocker } if self.selected.contains(event.as_str()) => {
+                let lanes = (self.worker_lane(waiter), Some(self.database_lane()));
+                let text = format!("{waiter} waits for a row locked by {blocker}");
+                self.push(MomentKind::Seen, lanes, &[event], text);
             }
             Event::CapReached { deliveries, cap } => {
-                let words = format!("stopped after {deliveries} deliveries (limit {cap})");
-                self.tell(MomentKind::Seen, (None, None), &[], words);
+                let text = format!("stopped after {deliveries} deliveries (limit {cap})");
+                self.push_global(MomentKind::Seen, text);
             }
             Event::DiskFull { server, line } => {
-                let words = format!("{server} is out of disk space: {line}");
-                self.tell(MomentKind::Seen, (None, None), &[], words);
+                self.push_global(
+                    MomentKind::Seen,
+                    format!("{server} is out of disk space: {line}"),
+                );
             }
             Event::Trouble { place, detail, .. } => {
-                self.tell(MomentKind::Seen, (None, None), &[], format!("{place}: {detail}"));
+                self.push_global(MomentKind::Seen, format!("{place}: {detail}"));
             }
             Event::Settle { step: SettleStep::Heal, .. } => {
-                self.tell(MomentKind::Phase, (None, None), &[], "settle".to_owned());
+                self.push_global(MomentKind::Phase, "settle".to_owned());
             }
-            Event::Settle { step: SettleStep::FinalReads, done: true, .. } => self.end(),
+            Event::Settle { step: SettleStep::FinalReads, done: true, .. } => {
+                self.add_final_states()
+            }
             _ => {}
         }
     }
 
-    fn process(&mut self, process: &Process, words: String) {
-        let lanes = (self.worker(process), None);
-        self.tell(MomentKind::Seen, lanes, &[], format!("{process} {words}"));
+    fn add_process_change(&mut self, process: &Process, change: &str) {
+        let lanes = (self.worker_lane(process), None);
+        self.push(MomentKind::Seen, lanes, &[], format!("{process} {change}"));
     }
 
-    fn received(&mut self, process: &Process, event: &'a str) -> String {
+    /// Counts a delivery, and returns its description.
+    fn count_delivery(&mut self, process: &Process, event: &'a str) -> String {
         let attempt = self.attempts.entry(event).or_default();
         *attempt += 1;
         format!("{process} receives it, attempt {attempt}")
     }
 
-    fn at(&mut self, at: &'a At) {
-        let Process { worker, .. } = &at.process;
-        let lane = self.worker(&at.process);
-        if at.point == Point::Received {
-            let mut words = match self.redrivers.contains(worker.as_str()) {
-                true => format!("{} receives the dead letter", at.process),
-                false => self.received(&at.process, &at.event),
+    fn add_failpoint(&mut self, hit: &'a At) {
+        let lane = self.worker_lane(&hit.process);
+        if hit.point == Point::Received {
+            let mut text = if self.redrivers.contains(hit.process.worker.as_str()) {
+                format!("{} receives the dead letter", hit.process)
+            } else {
+                self.count_delivery(&hit.process, &hit.event)
             };
-            if let Some(count) = at.redelivery_count {
-                words.push_str(&format!(", redelivery count {count}"));
+            if let Some(count) = hit.redelivery_count {
+                text.push_str(&format!(", redelivery count {count}"));
             }
-            self.tell(MomentKind::Claim, (Some(self.broker()), lane), &[&at.event], words);
+            self.push(MomentKind::Claim, (Some(self.broker_lane()), lane), &[&hit.event], text);
         }
-        if at.held {
-            let words = format!("{} is held at {}", at.process, at.point);
-            self.tell(MomentKind::Seen, (lane, None), &[&at.event], words);
+        if hit.held {
+            let text = format!("{} is held at {}", hit.process, hit.point);
+            self.push(MomentKind::Seen, (lane, None), &[&hit.event], text);
         }
     }
 
-    fn result(&mut self, result: &'a CallResult) {
-        let (does, cannot, to) = match result.operation {
-            Operation::Publish => ("publishes", "publish", self.broker()),
-            Operation::Ack => ("acknowledges", "acknowledge", self.broker()),
-            Operation::Nack => ("nacks it", "nack it", self.broker()),
-            Operation::DeadLetter => {
-                ("publishes a dead letter", "publish a dead letter", self.broker())
-            }
-            Operation::Redrive => ("redrives it", "redrive it", self.broker()),
-            Operation::Effect => ("commits the effect", "handle it", self.database()),
+    fn add_call_result(&mut self, result: &CallResult) {
+        let (action, infinitive) = match result.operation {
+            Operation::Publish => ("publishes", "publish"),
+            Operation::Ack => ("acknowledges", "acknowledge"),
+            Operation::Nack => ("nacks it", "nack it"),
+            Operation::DeadLetter => ("publishes a dead letter", "publish a dead letter"),
+            Operation::Redrive => ("redrives it", "redrive it"),
+            Operation::Effect => ("commits the effect", "handle it"),
         };
         let process = &result.process;
-        let words = match result.outcome {
-            CallOutcome::Ok => format!("{process} {does}"),
+        let error = result.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
+        let text = match result.outcome {
+            CallOutcome::Ok => format!("{process} {action}"),
             CallOutcome::Duplicate => format!("{process} skips it as a duplicate"),
             CallOutcome::Superseded => format!("{process} skips it as superseded"),
             CallOutcome::Rejected => format!("{process} records a rejection"),
             CallOutcome::Conflict => format!("{process} quarantines it as an id conflict"),
-            CallOutcome::Error => format!("{process} fails to {cannot}{}", because(result)),
-            CallOutcome::Unknown => {
-                format!("{process} {does}, outcome unknown{}", because(result))
-            }
+            CallOutcome::Error => format!("{process} fails to {infinitive}{error}"),
+            CallOutcome::Unknown => format!("{process} {action}, outcome unknown{error}"),
         };
-        // A handler that fails has not come as far as the database.
-        let is_failure =
-            (result.operation, result.outcome) == (Operation::Effect, CallOutcome::Error);
-        let lanes = (self.worker(process), (!is_failure).then_some(to));
-        self.tell(MomentKind::Claim, lanes, &[&result.event], words);
+        let to = match (result.operation, result.outcome) {
+            // A handler that fails has not reached the database.
+            (Operation::Effect, CallOutcome::Error) => None,
+            (Operation::Effect, _) => Some(self.database_lane()),
+            _ => Some(self.broker_lane()),
+        };
+        self.push(MomentKind::Claim, (self.worker_lane(process), to), &[&result.event], text);
     }
 
-    fn probe(&mut self, probe: &'a Probe) {
-        let effects = match probe.effects {
-            1 => "1 effect".to_owned(),
-            n => format!("{n} effects"),
-        };
-        let acked = match probe.acked {
+    fn add_probe(&mut self, probe: &Probe) {
+        let ack_state = match probe.acked {
             Some(true) => ", acknowledged",
             Some(false) => ", not acknowledged",
             None => "",
@@ -232,99 +242,100 @@ impl<'a> Teller<'a> {
             ProbeWhen::Before => "before the fault",
             ProbeWhen::After => "after the fault",
         };
-        let words = format!("state {when}: {effects}{acked}");
-        let lanes = (Some(self.database()), Some(self.broker()));
-        self.tell(MomentKind::Seen, lanes, &[&probe.event], words);
+        let text = format!("state {when}: {}{ack_state}", counted(probe.effects, "effect"));
+        let lanes = (Some(self.database_lane()), Some(self.broker_lane()));
+        self.push(MomentKind::Seen, lanes, &[&probe.event], text);
     }
 
-    fn fault(&mut self, fault: &str, stage: &'a FaultStage) {
-        let (mut kind, mut lane, mut events) = (MomentKind::Fault, None, Vec::new());
-        let words = match stage {
-            FaultStage::Triggered { process, point, event } => {
-                lane = process.as_ref().and_then(|process| self.worker(process));
-                events.extend(event.as_deref());
-                let at = point.map(|point| format!(" at {point}"));
-                format!("triggered{}", at.unwrap_or_default())
+    fn add_fault_stage(&mut self, fault_id: &str, stage: &FaultStage) {
+        let (process, events): (Option<&Process>, Vec<&str>) = match stage {
+            FaultStage::Triggered { process, event, .. } => {
+                (process.as_ref(), event.as_deref().into_iter().collect())
             }
-            FaultStage::Killed { process, exit, .. } => {
-                lane = self.worker(process);
-                format!("{process} {}", ended(*exit))
+            FaultStage::FrameStruck { process, events, .. } => {
+                (Some(process), events.iter().map(String::as_str).take(MAX_EVENTS).collect())
             }
-            FaultStage::Signalled { process, signal } => format!("{process} gets signal {signal}"),
-            FaultStage::Frozen { process, proof, .. } => {
-                lane = self.worker(process);
-                format!("{process} is frozen: {proof}")
-            }
-            FaultStage::Held { process, held_us, until, .. } => {
-                lane = self.worker(process);
-                format!("{process} was held for {} ms, until {until}", held_us / 1000)
-            }
-            FaultStage::Gathered { point, held, waiting, held_us, .. } => {
-                let (held, waiting) = (held.len(), waiting.len());
-                let ms = held_us / 1000;
-                format!("{held} at {point}, {waiting} waiting for a lock, released after {ms} ms")
-            }
-            FaultStage::Withheld { piece, proof, .. } => format!("{piece} is withheld: {proof}"),
-            FaultStage::Administered { action, answer, .. } => format!("{action}: {answer}"),
-            FaultStage::FrameStruck { process, frame, events: about, passed, bytes, .. } => {
-                lane = self.worker(process);
-                events.extend(about.iter().map(String::as_str).take(super::TOLD));
-                format!("frame {frame} of {process}, {bytes} bytes, copies forwarded: {passed}")
-            }
-            FaultStage::Cut { connections, lasted_ms } => {
-                format!("{} disrupted for {lasted_ms} ms", counted(*connections, "connection"))
-            }
-            FaultStage::Slowed { connections, bytes, lasted_ms } => {
-                format!(
-                    "{} throttled for {lasted_ms} ms, {bytes} bytes forwarded",
-                    counted(*connections, "connection")
-                )
-            }
-            FaultStage::FollowersFrozen { followers } => {
-                format!("{} frozen", counted(followers.len() as u64, "other broker"))
-            }
-            FaultStage::ServerDown { then, .. } => format!("the {} server is down", then.server),
-            FaultStage::ServerBack { now, down_ms, .. } => {
-                format!("the {} server is back after {down_ms} ms", now.server)
-            }
-            FaultStage::Attested { version, .. } => format!("the server version is {version}"),
-            FaultStage::Restored { bytes } => format!("restored from a dump of {bytes} bytes"),
-            FaultStage::Refused { pin, said, .. } => format!("{pin} rejected the data: {said}"),
-            FaultStage::Healed { proof, .. } => {
-                kind = MomentKind::Heal;
-                format!("healed: {proof}")
-            }
+            FaultStage::Killed { process, .. }
+            | FaultStage::Frozen { process, .. }
+            | FaultStage::Held { process, .. } => (Some(process), Vec::new()),
+            _ => (None, Vec::new()),
         };
-        self.tell(kind, (lane, None), &events, format!("fault `{fault}`: {words}"));
+        let lane = process.and_then(|process| self.worker_lane(process));
+        let is_heal = matches!(stage, FaultStage::Healed { .. });
+        let kind = if is_heal { MomentKind::Heal } else { MomentKind::Fault };
+        let text = format!("fault `{fault_id}`: {}", describe_stage(stage));
+        self.push(kind, (lane, None), &events, text);
     }
 
-    fn end(&mut self) {
+    fn add_final_states(&mut self) {
         let accounts = self.accounts;
         for ((event, destination), account) in accounts {
-            if !self.told.contains(event.as_str()) {
+            if !self.selected.contains(event.as_str()) {
                 continue;
             }
-            let what = match account.fate {
-                Fate::Accounted => places(account),
+            let state = match account.fate {
+                Fate::Accounted => describe_dispositions(account),
                 Fate::MayExist => "possibly never published".to_owned(),
-                Fate::Lost(why) => format!("lost: {why}"),
-                Fate::Undecided(why) => format!("undecided: {why}"),
+                Fate::Lost(reason) => format!("lost: {reason}"),
+                Fate::Undecided(reason) => format!("undecided: {reason}"),
             };
-            let twice = match account.effects {
+            let duplicates = match account.effects {
                 0 | 1 => String::new(),
-                n => format!(", {n} effects"),
+                effects => format!(", {effects} effects"),
             };
-            let words = format!("final state for `{destination}`: {what}{twice}");
-            self.tell(MomentKind::End, (None, None), &[event], words);
+            let text = format!("final state for `{destination}`: {state}{duplicates}");
+            self.push(MomentKind::End, (None, None), &[event], text);
         }
     }
 }
 
-fn because(result: &CallResult) -> String {
-    result.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default()
+fn describe_stage(stage: &FaultStage) -> String {
+    match stage {
+        FaultStage::Triggered { point, .. } => {
+            let at_failpoint = point.map(|point| format!(" at {point}"));
+            format!("triggered{}", at_failpoint.unwrap_or_default())
+        }
+        FaultStage::Killed { process, exit, .. } => format!("{process} {}", describe_exit(*exit)),
+        FaultStage::Signalled { process, signal } => format!("{process} gets signal {signal}"),
+        FaultStage::Frozen { process, proof, .. } => format!("{process} is frozen: {proof}"),
+        FaultStage::Held { process, held_us, until, .. } => {
+            format!("{process} was held for {} ms, until {until}", held_us / 1000)
+        }
+        FaultStage::Gathered { point, held, waiting, held_us, .. } => format!(
+            "{} at {point}, {} waiting for a lock, released after {} ms",
+            held.len(),
+            waiting.len(),
+            held_us / 1000
+        ),
+        FaultStage::Withheld { piece, proof, .. } => format!("{piece} is withheld: {proof}"),
+        FaultStage::Administered { action, answer, .. } => format!("{action}: {answer}"),
+        FaultStage::FrameStruck { process, frame, passed, bytes, .. } => {
+            format!("frame {frame} of {process}, {bytes} bytes, copies forwarded: {passed}")
+        }
+        FaultStage::Cut { connections, lasted_ms } => {
+            format!("{} disrupted for {lasted_ms} ms", counted(*connections, "connection"))
+        }
+        FaultStage::Slowed { connections, bytes, lasted_ms } => {
+            let connections = counted(*connections, "connection");
+            format!("{connections} throttled for {lasted_ms} ms, {bytes} bytes forwarded")
+        }
+        FaultStage::FollowersFrozen { followers } => {
+            format!("{} frozen", counted(followers.len() as u64, "other broker"))
+        }
+        FaultStage::ServerDown { then, .. } => format!("the {} server is down", then.server),
+        FaultStage::ServerBack { now, down_ms, .. } => {
+            format!("the {} server is back after {down_ms} ms", now.server)
+        }
+        FaultStage::Attested { version, .. } => format!("the server version is {version}"),
+        FaultStage::Restored { bytes } => format!("restored from a dump of {bytes} bytes"),
+        FaultStage::Refused { pin, said: message, .. } => {
+            format!("{pin} rejected the data: {message}")
+        }
+        FaultStage::Healed { proof, .. } => format!("healed: {proof}"),
+    }
 }
 
-fn ended(exit: Exit) -> String {
+fn describe_exit(exit: Exit) -> String {
     match exit {
         Exit::Code(code) => format!("exits with code {code}"),
         Exit::Signal(signal) => format!("is killed by signal {signal}"),
