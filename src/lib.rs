@@ -88,6 +88,9 @@ pub mod saved;
 pub mod reports;
 
 #[cfg(feature = "servers")]
+pub(crate) mod drivers;
+
+#[cfg(feature = "servers")]
 #[doc(hidden)]
 pub mod cli;
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use serde::Serialize;
 
 use super::list::{Form, columns};
-use super::select;
+use crate::drivers::planning::worker_dirs;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
 use crate::suite::manifest::Manifest;
@@ -39,7 +39,7 @@ pub struct Client {
 /// # Errors
 /// Every problem of the manifests, or that there is none.
 pub fn clients(workers: &Path) -> Result<Clients, Vec<Problem>> {
-    let manifests = select::manifests(workers, "--workers")?;
+    let manifests = worker_dirs::manifests(workers, "--workers")?;
     let usual = manifests.iter().map(|(manifest, _)| manifest).filter(|one| one.is_usual);
     let mut clients: Vec<Client> = usual.flat_map(of).collect();
     clients.sort_by(|one, other| (one.broker, &one.client).cmp(&(other.broker, &other.client)));

@@ -7,19 +7,22 @@ use std::path::PathBuf;
 use clap::builder::Resettable;
 use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use super::defaults::default_workers;
-use super::diff::Baseline;
+use super::arguments::{WORKERS_VARIABLE, command_line, path_or_built_in};
 use super::explain::Explanations;
 use super::hidden::{RedactedStderr, hide_what_is_asked_for};
-use super::manner::MannerArguments;
-use super::run::Manner;
-use super::selection::{Chance, Selection};
-use super::verbosity::Verbosity;
+use super::output::report_error;
+use super::run_options::{RunArguments, Verbosity};
+use super::selection::{PlanArguments, SelectionArguments};
 use super::{
-    attempt, bisect, chaos, clean, compare, completions, conform, diff, doctor, exit, explain,
-    export, images, init, interrupt, judge, list, lock, man, output,
+    bisect, chaos, clean, compare, completions, conform, diff, doctor, exit, explain, export,
+    images, init, judge, list, man, output,
 };
-use super::{plan, report, rerun, run, schema, select, sweep, validate, verify};
+use super::{plan, report, rerun, run, schema, sweep, try_command, validate, verify};
+use crate::drivers::pipeline::baseline::BaselineReport;
+use crate::drivers::pipeline::options::RunOptions;
+use crate::drivers::pipeline::{interrupt, pins_lock, progress, reaper};
+use crate::drivers::planning::selection::Selection;
+use crate::drivers::planning::{secrets, worker_dirs};
 use crate::env::image::ImageChoice;
 use crate::env::settings::Settings;
 use crate::env::sweep::SweepScope;
@@ -39,9 +42,9 @@ enum Verb {
     /// Run suites on real servers and write reports.
     Run {
         #[command(flatten)]
-        selection: Selection,
+        selection: SelectionArguments,
         #[command(flatten)]
-        chance: Chance,
+        planning: PlanArguments,
         /// Write evidence and reports to this directory.
         #[arg(long, default_value = "ackproof-out")]
         out: PathBuf,
@@ -51,18 +54,18 @@ enum Verb {
         /// Report regressions against the `report.json` of an earlier run with the same suites,
         /// profile and seed. A regression exits with code 1 even if every check passes.
         #[arg(long, value_name = "REPORT")]
-        baseline: Option<Baseline>,
+        baseline: Option<BaselineReport>,
         #[command(flatten)]
-        manner: MannerArguments,
+        running: RunArguments,
         #[command(flatten)]
         verbosity: Verbosity,
     },
     /// Crash-test your consumer and report lost or duplicated writes.
     Try {
         #[command(flatten)]
-        arguments: attempt::Arguments,
+        arguments: try_command::TryArguments,
         #[command(flatten)]
-        service: Box<attempt::ServiceOptions>,
+        service: Box<try_command::ServiceOptions>,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -72,7 +75,7 @@ enum Verb {
     /// the schedule, not the timing of brokers and clients.
     Chaos {
         #[command(flatten)]
-        options: Box<chaos::Options>,
+        options: Box<chaos::ChaosArguments>,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -82,14 +85,14 @@ enum Verb {
         #[arg(default_value = "ackproof-out")]
         dir: PathBuf,
         /// Use a built-in worker, or a directory that has a worker.yaml or subdirectories that do.
-        #[arg(long, env = select::WORKERS_VARIABLE, default_value = select::WORKERS)]
-        #[arg(value_parser = select::in_checkout())]
+        #[arg(long, env = WORKERS_VARIABLE, default_value = worker_dirs::WORKERS_DIR)]
+        #[arg(value_parser = path_or_built_in())]
         workers: PathBuf,
         /// Write evidence and reports to this directory, which must differ from the earlier run's.
         #[arg(long, default_value = "ackproof-rerun")]
         out: PathBuf,
         #[command(flatten)]
-        manner: MannerArguments,
+        running: RunArguments,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -97,7 +100,7 @@ enum Verb {
     /// event.
     Sweep {
         #[command(flatten)]
-        arguments: sweep::Arguments,
+        arguments: sweep::SweepArguments,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -107,7 +110,7 @@ enum Verb {
     /// skipped versions leave a range.
     Bisect {
         #[command(flatten)]
-        arguments: Box<bisect::Arguments>,
+        arguments: Box<bisect::BisectArguments>,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -146,9 +149,9 @@ enum Verb {
     /// Show the cells and units of a run without running it.
     Plan {
         #[command(flatten)]
-        selection: Selection,
+        selection: SelectionArguments,
         #[command(flatten)]
-        chance: Chance,
+        planning: PlanArguments,
         /// Print the whole plan as JSON.
         #[arg(long)]
         json: bool,
@@ -161,7 +164,7 @@ enum Verb {
         word: Option<String>,
         /// Take examples from these suites.
         #[arg(long, default_value = "suites", requires = "word")]
-        #[arg(value_parser = select::in_checkout())]
+        #[arg(value_parser = path_or_built_in())]
         suites: PathBuf,
     },
     /// Print the JSON Schema for a YAML file type, for use in editors.
@@ -200,13 +203,13 @@ enum Verb {
         /// Use a built-in worker (rust, java, python, go, node or all), or a directory that has a
         /// worker.yaml or subdirectories that do. Defaults to rust, or to all in an ackproof
         /// checkout or with ACKPROOF_ROOT.
-        #[arg(long, env = select::WORKERS_VARIABLE, value_parser = select::in_checkout())]
+        #[arg(long, env = WORKERS_VARIABLE, value_parser = path_or_built_in())]
         workers: Option<PathBuf>,
     },
     /// Find, pull or build the images of the pinned servers.
     Images {
         #[command(flatten)]
-        selection: Selection,
+        selection: SelectionArguments,
         /// Choose the source of server images.
         #[arg(long, value_enum, default_value = "auto")]
         images: ImageChoice,
@@ -265,11 +268,9 @@ pub fn definition() -> clap::Command {
 
 /// The arguments as they were typed. An empty variable counts as not set, here as everywhere.
 fn parsed() -> Result<Command, clap::Error> {
-    let is_empty = std::env::var_os(select::WORKERS_VARIABLE).is_some_and(|value| value.is_empty());
+    let is_empty = std::env::var_os(WORKERS_VARIABLE).is_some_and(|value| value.is_empty());
     let without = |argument: Arg| match argument.get_env() {
-        Some(name) if is_empty && name == select::WORKERS_VARIABLE => {
-            argument.env(Resettable::Reset)
-        }
+        Some(name) if is_empty && name == WORKERS_VARIABLE => argument.env(Resettable::Reset),
         _ => argument,
     };
     let command = definition().mut_subcommands(|verb| verb.mut_args(without));
@@ -278,8 +279,8 @@ fn parsed() -> Result<Command, clap::Error> {
 
 /// Parses the arguments, does what they say, and gives the exit code.
 pub fn main() -> u8 {
-    if let Some(code) = super::reaper::intercept() {
-        return code;
+    if let Some(is_clean) = reaper::run_if_reaper() {
+        return if is_clean { exit::OK } else { exit::INCONCLUSIVE };
     }
     let command = match parsed() {
         Ok(command) => command,
@@ -296,12 +297,12 @@ pub fn main() -> u8 {
     | Verb::Chaos { verbosity, .. }
     | Verb::Sweep { verbosity, .. } = &command.verb
     {
-        verbosity.apply();
+        progress::set_verbose(verbosity.verbose);
     }
     match hide_what_is_asked_for() {
         // It names this problem among the others.
         Err(_) if matches!(command.verb, Verb::Doctor { .. }) => {}
-        Err(problems) => return select::refuse(&problems),
+        Err(problems) => return output::report_invalid_variables(&problems),
         Ok(()) => {}
     }
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
@@ -338,21 +339,26 @@ fn told(result: Result<String, Problem>) -> u8 {
 
 async fn dispatch(verb: Verb) -> u8 {
     match verb {
-        Verb::Run { selection, chance, out, manner, locked, baseline, .. } => {
-            let (selected, lock) = match selection.select(&chance) {
-                Ok(found) => found,
-                Err(problems) => return select::report(&problems),
+        Verb::Run { selection, planning, out, running, locked, baseline, .. } => {
+            let (runnable, lock_file) = match selection.with(planning).load_and_plan() {
+                Ok(planned) => planned,
+                Err(problems) => return output::report_problems(&problems),
             };
-            let manner = Manner { lock: locked.then_some(lock), baseline, ..manner.manner(out) };
-            run::run_if_comparable(&manner, select::typed(), &selected).await
+            let lock = locked.then_some(lock_file);
+            let options = RunOptions { lock, baseline, ..running.manner(out) };
+            run::run_if_comparable(&options, command_line(), &runnable).await
         }
-        Verb::Rerun { dir, workers, out, manner, .. } => {
-            rerun::rerun(&dir, &workers, manner.manner(out)).await
+        Verb::Rerun { dir, workers, out, running, .. } => {
+            rerun::rerun(&dir, &workers, running.manner(out)).await
         }
-        Verb::Try { arguments, service, .. } => attempt::attempt_with(&arguments, &service).await,
-        Verb::Sweep { arguments, .. } => sweep::sweep(arguments, select::typed()).await,
-        Verb::Bisect { arguments, .. } => bisect::bisect(&arguments).await,
-        Verb::Chaos { options, .. } => chaos::chaos(&options).await,
+        Verb::Try { arguments, service, .. } => {
+            try_command::run_with(&arguments, &service).await.unwrap_or_else(report_error)
+        }
+        Verb::Sweep { arguments, .. } => sweep::sweep(arguments, command_line()).await,
+        Verb::Bisect { arguments, .. } => {
+            bisect::run(*arguments).await.unwrap_or_else(report_error)
+        }
+        Verb::Chaos { options, .. } => chaos::run(&options).await.unwrap_or_else(report_error),
         Verb::Judge { dir } => judge::judge(&dir),
         Verb::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
         Verb::List(arguments) => list::run(&arguments),
@@ -366,18 +372,7 @@ async fn dispatch(verb: Verb) -> u8 {
             told(init::init(&dir, init::Choice { broker: broker.into(), partitions }))
         }
         Verb::Export(arguments) => told(export::export(&arguments)),
-        Verb::Plan { selection, chance, json } => {
-            let suites = selection.suites();
-            let selected = match selection.plan(&suites, &chance) {
-                Ok(selected) => selected,
-                Err(problems) => return select::report(&problems),
-            };
-            match super::plan_secrets::redacted(selected.plan) {
-                Ok(shown) if json => output::document("plan", plan::json(&shown)),
-                Ok(shown) => output::result(&plan::with_defaults(&shown, &suites.loaded), exit::OK),
-                Err(why) => select::refuse(&[why]),
-            }
-        }
+        Verb::Plan { selection, planning, json } => print_plan(&selection.with(planning), json),
         Verb::Explain { word, suites } => told(match word {
             Some(word) => Explanations::open(&suites).of(&word),
             None => Ok(explain::list()),
@@ -388,35 +383,48 @@ async fn dispatch(verb: Verb) -> u8 {
             compare::compare(&dirs, if json { compare::Form::Json } else { compare::Form::here() })
         }
         Verb::Report { wanted } => report::report(&wanted),
-        Verb::Doctor { workers } => doctor::doctor(&workers.unwrap_or_else(default_workers)).await,
-        Verb::Images { selection, images, doing } => get_images(&selection, images, &doing).await,
+        Verb::Doctor { workers } => {
+            doctor::doctor(&workers.unwrap_or_else(worker_dirs::default_dir)).await
+        }
+        Verb::Images { selection, images, doing } => get_images(selection, images, &doing).await,
         Verb::Clean { all } => {
             clean::clean(if all { SweepScope::DeadAndKeptRuns } else { SweepScope::DeadRuns }).await
         }
     }
 }
 
-async fn get_images(selection: &Selection, choice: ImageChoice, doing: &Doing) -> u8 {
-    if let Err(problems) = Settings::from_environment() {
-        return select::refuse(&problems);
+fn print_plan(selection: &Selection, json: bool) -> u8 {
+    let suites = selection.load_suites();
+    let planned = match selection.plan(&suites) {
+        Ok(runnable) => runnable.plan,
+        Err(problems) => return output::report_problems(&problems),
+    };
+    match secrets::redact(&planned).map(|redacted| redacted.unwrap_or(planned)) {
+        Ok(shown) if json => output::document("plan", plan::json(&shown)),
+        Ok(shown) => output::result(&plan::with_defaults(&shown, &suites.loaded), exit::OK),
+        Err(problem) => output::report_invalid_variables(&[problem]),
     }
-    match selection.select(&Chance::NONE) {
-        Ok((_, place)) if doing.lock && lock::is_built_in(&place) => {
-            output::message(&format!(
-                "the built-in pins.lock is read-only; {}",
-                lock::next(&place)
-            ));
+}
+
+async fn get_images(selection: SelectionArguments, choice: ImageChoice, doing: &Doing) -> u8 {
+    if let Err(problems) = Settings::from_environment() {
+        return output::report_invalid_variables(&problems);
+    }
+    match selection.with(PlanArguments::DEFAULT).load_and_plan() {
+        Ok((_, lock_file)) if doing.lock && pins_lock::is_built_in(&lock_file) => {
+            let hint = pins_lock::relock_hint(&lock_file);
+            output::message(&format!("the built-in pins.lock is read-only; {hint}"));
             exit::USAGE
         }
-        Ok((selected, place)) if doing.lock => {
-            let locked = images::lock(&selected, choice, &place);
+        Ok((runnable, lock_file)) if doing.lock => {
+            let locked = images::lock(&runnable, choice, &lock_file);
             interrupt::unless_interrupted(locked).await.unwrap_or(exit::INTERRUPTED)
         }
-        Ok((selected, _)) if doing.boot => images::boot(&selected.plan, choice).await,
-        Ok((selected, _)) => {
-            let images = images::images(&selected.plan, choice);
+        Ok((runnable, _)) if doing.boot => images::boot(&runnable.plan, choice).await,
+        Ok((runnable, _)) => {
+            let images = images::images(&runnable.plan, choice);
             interrupt::unless_interrupted(images).await.unwrap_or(exit::INTERRUPTED)
         }
-        Err(problems) => select::report(&problems),
+        Err(problems) => output::report_problems(&problems),
     }
 }

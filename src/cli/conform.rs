@@ -6,11 +6,13 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::run::{Known, Manner, OnFailure, Shown};
-use super::{exit, interrupt, output, run, select};
+use super::arguments::command_line;
+use super::{exit, output, run};
 use crate::checks::counted;
+use crate::drivers::pipeline::interrupt;
+use crate::drivers::pipeline::options::RunOptions;
+use crate::drivers::planning::worker_dirs;
 use crate::env::EnvError;
-use crate::env::image::ImageChoice;
 use crate::env::process::Spawner;
 use crate::env::run_lock::{Keep, RunLock, state_folder};
 use crate::plan::Request;
@@ -44,9 +46,9 @@ pub struct Candidate {
 
 /// Probes the worker, and runs its stories if it kept the protocol so far.
 pub async fn conform(candidate: &Candidate) -> u8 {
-    let mut manifests = match select::manifests(&candidate.worker, "--worker") {
+    let mut manifests = match worker_dirs::manifests(&candidate.worker, "--worker") {
         Ok(manifests) => manifests,
-        Err(problems) => return select::report(&problems),
+        Err(problems) => return output::report_problems(&problems),
     };
     // Other versions are other programs; whoever pins one runs the stories of the suites with it.
     manifests.retain(|(manifest, _)| manifest.is_usual);
@@ -120,7 +122,7 @@ fn told(manifest: &Manifest, answers: &[Answer]) -> usize {
 
 /// The stories that need servers, to be run like any suite. They stay where they are written, so
 /// that the commands in the report find them.
-fn stories(candidate: &Candidate, own: &[(Manifest, PathBuf)]) -> io::Result<run::Options> {
+fn stories(candidate: &Candidate, own: &[(Manifest, PathBuf)]) -> io::Result<run::RunRequest> {
     let folder = state_folder().join("conformance");
     std::fs::create_dir_all(&folder)?;
     let has = |library| own.iter().any(|(manifest, _)| manifest.libraries().any(|l| l == library));
@@ -139,19 +141,9 @@ fn stories(candidate: &Candidate, own: &[(Manifest, PathBuf)]) -> io::Result<run
         }
         Some(producer) => with_producer(&folder, own, producer)?,
     };
-    let manner = Manner {
-        out: candidate.out.clone(),
-        images: ImageChoice::Auto,
-        keep: Keep::Nothing,
-        jobs: None,
-        on_failure: OnFailure::GoOn,
-        known: Known::Tolerated,
-        progress: Shown::Everything,
-        lock: None,
-        baseline: None,
-    };
+    let manner = RunOptions::new(candidate.out.clone());
     let command = command(&paths, &workers, &request);
-    Ok(run::Options { paths, workers, request, manner, command })
+    Ok(run::RunRequest { paths, workers, request, manner, command })
 }
 
 /// The brokers that a worker has a client for: nobody asks it for another one.
@@ -174,7 +166,7 @@ fn with_producer(
     let [(broker, client)] = clients.as_slice() else {
         return Err(wrong("--producer requires a worker that supports exactly one broker"));
     };
-    let found = select::manifests(producer, "--producer").unwrap_or_default();
+    let found = worker_dirs::manifests(producer, "--producer").unwrap_or_default();
     let publisher = found.into_iter().next();
     let library =
         publisher.and_then(|(manifest, _)| Some(manifest.clients.get(*broker)?.library.clone()));
@@ -198,7 +190,7 @@ fn with_producer(
 
 /// The command that runs the same stories: reports name it.
 fn command(stories: &[PathBuf], workers: &Path, request: &Request) -> Vec<String> {
-    let program = select::typed().into_iter().next().unwrap_or_else(|| "ackproof".into());
+    let program = command_line().into_iter().next().unwrap_or_else(|| "ackproof".into());
     let mut words = vec![program, "run".into()];
     words.extend(stories.iter().map(|path| path.display().to_string()));
     words.extend(["--workers".into(), workers.display().to_string()]);

@@ -4,23 +4,17 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
-use std::path::{Path, PathBuf};
-use std::str::FromStr;
+use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::{evidence, exit, output};
+use super::{exit, output};
+use crate::drivers::pipeline::baseline::{BaselineReport, ComparedRun};
 use crate::plan::Plan;
-use crate::plan::fingerprint::{Fingerprints, Key};
 use crate::reports::console::Style;
-use crate::reports::diff::{Aspect, Budget, Budgets, Diff, Report, Terms, Verdict};
-use crate::reports::{self, json};
-use crate::saved::limit::Limit;
-use crate::saved::parts;
+use crate::reports::diff::{Aspect, Budget, Budgets, Report, Terms, Verdict};
+use crate::reports::json;
 use crate::verdict::RunReport;
-
-const NEEDS_PLAN: &str =
-    "to compare edited suites scenario by scenario, keep plan.json next to each report.json";
 
 #[derive(Debug, Args)]
 pub struct Arguments {
@@ -58,7 +52,7 @@ pub enum Format {
 
 /// Holds the later run against the earlier one.
 pub fn diff(arguments: &Arguments) -> u8 {
-    let (old, new) = match (read(&arguments.old), read(&arguments.new)) {
+    let (old, new) = match (ComparedRun::read(&arguments.old), ComparedRun::read(&arguments.new)) {
         (Ok(old), Ok(new)) => (old, new),
         (old, new) => {
             let problems = [old.err(), new.err()].into_iter().flatten();
@@ -99,52 +93,6 @@ fn code(verdict: Verdict) -> u8 {
     }
 }
 
-/// One side of a comparison.
-#[derive(Debug, Clone)]
-struct Compared {
-    report: Report,
-    fingerprints: Option<Fingerprints>,
-}
-
-impl Compared {
-    fn new(report: Report, plans: &[Plan]) -> Self {
-        let hash = &report.run.suite_hash;
-        // A copied report can lie next to the plan of another run.
-        let cells = plans.iter().filter(|plan| plan.suite_hash == *hash).flat_map(|p| &p.cells);
-        let planned: BTreeSet<&String> = cells.map(|cell| &cell.id).collect();
-        let fits = !planned.is_empty() && report.cells.iter().all(|c| planned.contains(&c.id));
-        let fingerprints =
-            if fits { Some(parts::fingerprints(plans)) } else { Fingerprints::of_suites(hash) };
-        Self { report, fingerprints }
-    }
-
-    fn diff(&self, new: &Self, terms: &Terms) -> Diff {
-        let fingerprints = self.fingerprints.as_ref().zip(new.fingerprints.as_ref());
-        if fingerprints.is_none() && self.report.run.suite_hash != new.report.run.suite_hash {
-            output::message(NEEDS_PLAN);
-        }
-        Diff::with_fingerprints(&self.report, &new.report, terms, fingerprints)
-    }
-
-    fn shares_a_scenario(&self, plan: &Plan) -> bool {
-        let Some(before) = &self.fingerprints else { return false };
-        let now = Fingerprints::of(plan);
-        let cells = self.report.cells.iter();
-        let old = cells.map(|c| Key::of(&c.id, &c.broker.name, &c.client.family));
-        let new =
-            plan.cells.iter().map(|c| Key::of(&c.id, &c.broker.to_string(), &c.client.library));
-        old.chain(new).any(|key| before.agree(&now, &key))
-    }
-}
-
-fn read(path: &Path) -> Result<Compared, String> {
-    let path = if path.is_dir() { path.join(reports::JSON) } else { path.to_owned() };
-    let named = |why: String| format!("{}: {why}", path.display());
-    let text = Limit::REPORT.text(&path).map_err(|error| error.to_string())?;
-    let report = text.parse::<Report>().map_err(named)?;
-    Ok(Compared::new(report, &parts::plans(evidence::directory_of(&path)).unwrap_or_default()))
-}
-
 /// A budget for a number that no report has would never be exceeded.
 fn refuse_unknown(budgets: &[Budget], reports: &[&Report]) -> Result<(), String> {
     let cells = reports.iter().flat_map(|report| &report.cells);
@@ -158,45 +106,7 @@ fn refuse_unknown(budgets: &[Budget], reports: &[&Report]) -> Result<(), String>
     }
 }
 
-/// The earlier run that a new one is held against: read as soon as it is named, for the new one may
-/// write to the same folder.
-#[derive(Debug, Clone)]
-pub struct Baseline(Box<Compared>);
-
-impl FromStr for Baseline {
-    type Err = String;
-
-    fn from_str(path: &str) -> Result<Self, String> {
-        read(Path::new(path)).map(|report| Self(Box::new(report)))
-    }
-}
-
-impl Baseline {
-    /// Whether a plan tells the stories of the baseline.
-    ///
-    /// # Errors
-    /// When it does not: nothing that it runs could be compared.
-    pub fn fits(&self, plan: &Plan) -> Result<(), String> {
-        let basis = [
-            (Aspect::Suites, plan.suite_hash.clone()),
-            (Aspect::Profile, plan.profile.clone()),
-            (Aspect::Seed, plan.seed.to_string()),
-        ];
-        let mut differences = self.0.report.run.differs_from(basis, &BTreeSet::new());
-        differences.retain(|own| own.what != Aspect::Suites || !self.0.shares_a_scenario(plan));
-        if differences.is_empty() {
-            return Ok(());
-        }
-        let mut lines: Vec<_> = differences.iter().map(|d| d.sentence()).collect();
-        if self.0.fingerprints.is_none() && self.0.report.run.suite_hash != plan.suite_hash {
-            lines.push(NEEDS_PLAN.to_owned());
-        }
-        lines.push(String::from(
-            "nothing was run; run without --baseline, then use `ackproof diff --accept`",
-        ));
-        Err(lines.join("\n"))
-    }
-
+impl BaselineReport {
     /// Shows how a run that has ended differs, and gives the worse of both exit codes. Cells that
     /// the run was not asked for are not missing.
     pub fn compare(&self, report: &RunReport, ended: u8) -> u8 {
@@ -217,7 +127,7 @@ impl Baseline {
         let accepted = BTreeSet::from([Aspect::Missing]);
         let diff = self
             .0
-            .diff(&Compared::new(new, plans), &Terms { budgets: Budgets::with(&[]), accepted });
+            .diff(&ComparedRun::new(new, plans), &Terms { budgets: Budgets::with(&[]), accepted });
         let text = format!("\n{}", diff.text(Style::of(&io::stdout())));
         output::result(&text, worse(ended, code(diff.verdict)))
     }

@@ -6,9 +6,9 @@ use std::path::Path;
 use nix::unistd::{AccessFlags, access};
 
 use super::hidden::hide_what_is_asked_for;
-use super::select::manifest_paths;
 use super::{exit, output};
 use crate::checks::counted;
+use crate::drivers::planning::worker_dirs::manifest_paths;
 use crate::env::engine::Engine;
 use crate::env::image::recipes_folder;
 use crate::env::run_lock::state_folder;

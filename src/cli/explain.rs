@@ -10,8 +10,9 @@ use std::fmt::Write as _;
 use std::ops::Range;
 use std::path::Path;
 
+use super::command;
 use super::report_words::{ProtocolWords, ReportWords, Texts};
-use super::{command, select};
+use crate::drivers::planning::{self, worker_dirs};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{FileKind, schema_of};
 use crate::suite::source::{At, Source};
@@ -225,7 +226,7 @@ impl Library {
     /// Suites that cannot be read are left out: `validate` tells of them.
     fn open(suites: &Path) -> Self {
         let path = suites.exists().then_some(suites);
-        let loaded = select::load(path.as_slice(), &select::usual_workers());
+        let loaded = planning::load(path.as_slice(), &worker_dirs::all());
         let source = |(kind, text): (&'static str, &str)| {
             let source = Source::new("sample".into(), String::new(), text.to_owned());
             Some((kind, source.ok()?))

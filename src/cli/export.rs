@@ -8,7 +8,7 @@ use clap::builder::PossibleValuesParser;
 
 use super::init::{is_occupied, occupied, unwritable};
 use super::schema;
-use super::select::{WORKERS, worker_names};
+use crate::drivers::planning::worker_dirs::{WORKERS_DIR, built_in_names};
 use crate::env::checkout::embedded;
 use crate::suite::Problem;
 use crate::suite::schema::FileKind;
@@ -25,7 +25,7 @@ pub(super) struct Arguments {
 }
 
 fn choices() -> PossibleValuesParser {
-    PossibleValuesParser::new(["suites", "pins", "example"].into_iter().chain(worker_names()))
+    PossibleValuesParser::new(["suites", "pins", "example"].into_iter().chain(built_in_names()))
 }
 
 /// Writes the files and returns a summary with the command that uses them.
@@ -39,7 +39,9 @@ pub(super) fn export(arguments: &Arguments) -> Result<String, Problem> {
             dir_or("workers/example"),
             "validate --producer rust --worker",
         ),
-        name => (format!("{WORKERS}/{name}"), dir_or(&format!("workers/{name}")), "run --workers"),
+        name => {
+            (format!("{WORKERS_DIR}/{name}"), dir_or(&format!("workers/{name}")), "run --workers")
+        }
     };
     let shown = destination.display().to_string();
     if is_occupied(&destination) {

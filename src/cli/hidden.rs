@@ -4,19 +4,19 @@
 
 use std::io::{self, Write};
 
+use crate::drivers::planning::secrets::REDACTION_VARIABLE;
 use crate::evidence::secrets;
 use crate::names::encoding::decode;
-
-/// Variable with a file of patterns, a regular expression a line.
-pub const HIDE: &str = "ACKPROOF_HIDE";
 
 /// Hides what fits the patterns of the user from now on.
 ///
 /// # Errors
 /// What is wrong with the variable, its file or the patterns.
 pub fn hide_what_is_asked_for() -> Result<(), Vec<String>> {
-    let Some(file) = std::env::var_os(HIDE).filter(|file| !file.is_empty()) else { return Ok(()) };
-    let named = |why: String| format!("{HIDE}={}: {why}", file.display());
+    let Some(file) = std::env::var_os(REDACTION_VARIABLE).filter(|file| !file.is_empty()) else {
+        return Ok(());
+    };
+    let named = |why: String| format!("{REDACTION_VARIABLE}={}: {why}", file.display());
     let bytes = std::fs::read(&file).map_err(|error| vec![named(error.to_string())])?;
     let text = decode(&bytes).map_err(|why| vec![named(why)])?;
     let patterns = secrets::patterns(&text);

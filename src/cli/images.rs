@@ -8,8 +8,9 @@ use std::time::Instant;
 
 use tokio::sync::mpsc;
 
-use super::select::Selected;
-use super::{exit, interrupt, lock, output, select};
+use super::{exit, output};
+use crate::drivers::pipeline::{interrupt, pins_lock};
+use crate::drivers::planning::RunnablePlan;
 use crate::env::engine::Engine;
 use crate::env::image::{self, ImageChoice, ResolvedImage};
 use crate::env::ports::Ports;
@@ -60,11 +61,11 @@ pub async fn images(plan: &Plan, choice: ImageChoice) -> u8 {
 }
 
 /// Writes what the images and workers hold beside `pins.yaml`.
-pub async fn lock(selected: &Selected, choice: ImageChoice, path: &Path) -> u8 {
+pub async fn lock(runnable: &RunnablePlan, choice: ImageChoice, path: &Path) -> u8 {
     let written = async {
         let run = RunLock::take(Keep::Nothing).map_err(|e| e.to_string())?;
         let engine = Engine::connect().await.map_err(|e| e.to_string())?;
-        let found = lock::found(&engine, selected, choice, &run.labels()).await;
+        let found = pins_lock::inspect(&engine, runnable, choice, &run.labels()).await;
         let found = found.map_err(|e| e.to_string())?;
         let said = found.servers.iter().map(|(pin, hash)| format!("{pin}: sha256 {hash}\n"));
         let said: String = said.collect();
@@ -83,7 +84,7 @@ pub async fn lock(selected: &Selected, choice: ImageChoice, path: &Path) -> u8 {
 pub async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
     let settings = match Settings::from_environment() {
         Ok(settings) => settings,
-        Err(problems) => return select::refuse(&problems),
+        Err(problems) => return output::report_invalid_variables(&problems),
     };
     let lock = match RunLock::take(Keep::Nothing) {
         Ok(lock) => lock,

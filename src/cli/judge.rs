@@ -7,6 +7,7 @@ use std::path::Path;
 use super::verify::audit::Audit;
 use super::verify::{Stored, listed};
 use super::{exit, merge, output};
+use crate::drivers::pipeline::output_dir;
 use crate::reports;
 use crate::saved::limit::Limit;
 
@@ -41,7 +42,7 @@ pub fn judge(dir: &Path) -> u8 {
         }
         Some(before) => superseded(dir, &audit, &before),
     };
-    if let Err(error) = output::write_reports(dir, report) {
+    if let Err(error) = output_dir::write_reports(dir, report) {
         output::message(&format!("the verdicts above are valid, but a report is missing: {error}"));
         return if code == exit::OK { exit::INCONCLUSIVE } else { code };
     }

@@ -8,10 +8,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 
+use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
 use super::clients::clients;
-use super::defaults::Suites;
 use super::output;
-use super::select::{self, WORKERS, WORKERS_VARIABLE, load};
+use crate::drivers::planning::defaults::Suites;
+use crate::drivers::planning::load;
+use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR};
 use crate::names::{BrokerKind, Level};
 use crate::plan;
 use crate::suite::problem::refuse_errors;
@@ -35,8 +37,8 @@ pub struct Arguments {
     clients: bool,
     /// List the --clients of a built-in worker, or of a directory that has a worker.yaml or
     /// subdirectories that do.
-    #[arg(long, env = WORKERS_VARIABLE, default_value = WORKERS)]
-    #[arg(value_parser = select::in_checkout())]
+    #[arg(long, env = WORKERS_VARIABLE, default_value = WORKERS_DIR)]
+    #[arg(value_parser = path_or_built_in())]
     workers: PathBuf,
     /// Print the list as JSON.
     #[arg(long)]
@@ -57,7 +59,7 @@ pub fn run(arguments: &Arguments) -> u8 {
     };
     match text {
         Ok(text) => output::document("list", text),
-        Err(problems) => select::report(&problems),
+        Err(problems) => output::report_problems(&problems),
     }
 }
 
@@ -107,7 +109,7 @@ pub enum Form {
 /// # Errors
 /// Every problem of the files, or of the profile.
 pub fn list<P: AsRef<Path>>(paths: &[P], profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
-    let loaded = load(paths, &select::usual_workers());
+    let loaded = load(paths, &worker_dirs::all());
     refuse_errors(suite::validate(&loaded))?;
     list_valid(&loaded, profile)
 }

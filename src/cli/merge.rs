@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::verify::listed;
-use super::{evidence, exit, output, owned};
+use super::{exit, output};
+use crate::drivers::pipeline::{output_dir, output_files};
 use crate::names::Outcome;
 use crate::plan::Cell;
 use crate::reports::{self, json};
-use crate::saved::combine;
 use crate::saved::parts::{Index, MERGED, MERGED_VERSION, PARTS, Part, SavedRun, is_merged};
+use crate::saved::{PLAN, combine};
 use crate::verdict::REVISION;
 
 /// Holds a file until its copy is complete.
@@ -48,7 +49,7 @@ pub(super) fn require_complete(dir: &Path, run: &SavedRun, code: u8) -> u8 {
 }
 
 fn merged(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
-    if out.join(evidence::PLAN).exists() {
+    if out.join(PLAN).exists() {
         let out = out.display();
         return Err(format!("{out} already contains a run; use a different --out").into());
     }
@@ -59,26 +60,26 @@ fn merged(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
     combine::of_one_run(&parts)?;
     combine::sort(&mut parts);
     without_overlap(&parts)?;
-    reports::files().try_for_each(|name| owned::may_write(out, name))?;
+    reports::files().try_for_each(|name| output_files::check_writable(out, name))?;
     let earlier = match out.join(MERGED).symlink_metadata() {
         Ok(_) => Index::read(out).map_err(|e| format!("{e}; use a different --out"))?.parts,
         Err(_) => BTreeSet::new(),
     };
     fs::create_dir_all(out).map_err(|e| format!("{}: {e}", out.display()))?;
-    let _lock = evidence::lock(out.to_owned())?;
+    let _lock = output_dir::lock(out.to_owned())?;
     let mut index = Index { version: MERGED_VERSION, revision: REVISION, parts: BTreeSet::new() };
     for part in parts {
         copy(&part, out).map_err(|e| format!("cannot copy {}: {e}", part.dir.display()))?;
         index.parts.insert(part.name);
     }
-    owned::remove(out, &owned::documents(out))?;
+    output_files::remove(out, &output_files::documents(out))?;
     reports::write_atomically(out, MERGED, &json::text(&index)?)?;
     let run = SavedRun::load(out)?;
-    output::write_reports(out, &run.report)?;
+    output_dir::write_reports(out, &run.report)?;
     for name in earlier.difference(&index.parts) {
         let dir = out.join(PARTS).join(name);
         if !dir.is_symlink() {
-            owned::remove(&dir, &owned::all(&dir))?;
+            output_files::remove(&dir, &output_files::all(&dir))?;
             let _ = fs::remove_dir(dir);
         }
     }
@@ -88,7 +89,7 @@ fn merged(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
 /// Copies through a staging file, because the source can be the target of an earlier merge.
 fn copy(part: &Part, out: &Path) -> io::Result<()> {
     let (staging, target) = (out.join(STAGING), out.join(part.folder()));
-    for file in owned::evidence(&part.dir) {
+    for file in output_files::evidence(&part.dir) {
         let path = target.join(&file);
         fs::create_dir_all(path.parent().unwrap_or(&target))?;
         fs::copy(part.dir.join(file), &staging)?;

@@ -1,21 +1,16 @@
 //! What the program prints: results to stdout, everything else to stderr.
 //! Text and the exit code so far come in; the text is written and the code comes out again.
-//! It must never be called from a module below `cli`, nor lose a result without a word.
+//! A result that cannot be written is reported, and is never a success.
 
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
 use super::exit;
-use crate::env::settings::{JUNIT_NAMES, junit_names};
-use crate::evidence::secrets::hide;
+use crate::drivers::Error;
+pub use crate::drivers::stderr::message;
 use crate::reports::console::{self, Style};
+use crate::suite::Problem;
 use crate::verdict::RunReport;
-
-/// Writes the report files, with the JUnit test names that the environment selects.
-pub(super) fn write_reports(dir: &Path, report: &RunReport) -> io::Result<()> {
-    let names = junit_names(std::env::var(JUNIT_NAMES).ok()).map_err(io::Error::other)?;
-    crate::reports::write_named(dir, report, names, super::owned::may_write)
-}
 
 /// Prints a result and gives the exit code: `code`, or 3 in the place of 0 when the result could
 /// not be written. A reader that has seen enough (`| head`) is nobody's failure.
@@ -55,7 +50,27 @@ pub fn after(written: io::Result<()>, code: u8) -> u8 {
     }
 }
 
-/// Prints a message for a person.
-pub fn message(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "{}", hide(text.trim_end_matches('\n')));
+/// Prints a driver's error and returns its exit code.
+pub(super) fn report_error(error: Error) -> u8 {
+    error.print();
+    match error {
+        Error::Problems(_) | Error::Environment(_) | Error::Usage(_) => exit::USAGE,
+        Error::Inconclusive(_) => exit::INCONCLUSIVE,
+        Error::Interrupted => exit::INTERRUPTED,
+    }
+}
+
+/// Prints the problems of suites, manifests or a selection, and returns their exit code.
+pub fn report_problems(problems: &[Problem]) -> u8 {
+    report_error(Error::Problems(problems.to_vec()))
+}
+
+/// Prints the problems of environment variables, and returns their exit code.
+pub fn report_invalid_variables(problems: &[String]) -> u8 {
+    report_error(Error::Environment(problems.to_vec()))
+}
+
+/// Replaces control characters other than newlines with spaces.
+pub(super) fn printable(text: &str) -> String {
+    text.replace(|c: char| c.is_control() && c != '\n', " ")
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use super::select::{load, usual_workers};
+use crate::drivers::planning::{load, worker_dirs};
 use crate::plan::{self, Plan, Request, Unit, UnitKind};
 use crate::suite::{Loaded, Problem, scenario_id};
 
@@ -16,7 +16,7 @@ use crate::suite::{Loaded, Problem, scenario_id};
 /// # Errors
 /// Every problem of the files, or else of the request.
 pub fn plan<P: AsRef<Path>>(paths: &[P], mut request: Request) -> Result<Plan, Vec<Problem>> {
-    let loaded = load(paths, &usual_workers());
+    let loaded = load(paths, &worker_dirs::all());
     for read in &loaded.manifests {
         if !request.manifests.contains(&read.file) {
             request.manifests.push(read.file.clone());

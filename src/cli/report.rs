@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 
-use super::{exit, merge, output, owned};
+use super::{exit, merge, output};
 use crate::checks::counted;
+use crate::drivers::pipeline::output_files;
 use crate::names::wire_name;
 use crate::reports::conformance::coverage::Coverage;
 use crate::reports::conformance::file::ConformanceFile;
@@ -73,7 +74,7 @@ fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
     let run = SavedRun::load(dir).map_err(|e| format!("cannot judge: {e}"))?;
     let file = measured(&run, &run.report, own);
     let (shown, text) = (&file.results, file.text()?);
-    owned::may_write(dir, CONFORMANCE)
+    output_files::check_writable(dir, CONFORMANCE)
         .and_then(|()| write_atomically(dir, CONFORMANCE, &text))
         .map_err(|e| format!("cannot write {CONFORMANCE}: {e}"))?;
     let levels = shown.levels.iter().map(|(level, own)| {

@@ -1,14 +1,15 @@
-//! `ackproof rerun`: what failed or was inconclusive in an earlier run, once more.
-//! An earlier output directory comes in; its plan, cut down to those cells, is run to a new one.
-//! It must never plan anew: versions, seeds and stories are the ones of the earlier run.
+//! `ackproof rerun`: runs the failed and inconclusive cells of an earlier run again. It reuses that
+//! run's plan, so the versions, seeds and scenarios are the same.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::run::{Known, Manner, run_selected};
-use super::select::{self, Selected};
-use super::{client_pins, exit, merge, output};
+use super::run::run_plan;
+use super::{exit, merge, output};
 use crate::checks::counted;
+use crate::drivers::pipeline::options::{KnownDeviations, RunOptions};
+use crate::drivers::planning::worker_dirs::{self, WorkerManifests};
+use crate::drivers::planning::{RunnablePlan, client_pins, secrets};
 use crate::names::Outcome;
 use crate::plan::{Plan, Unit, ignored_options};
 use crate::saved::parts::SavedRun;
@@ -16,69 +17,66 @@ use crate::suite::Problem;
 use crate::suite::manifest::Manifest;
 use crate::suite::problem::Words;
 use crate::suite::rule::Rule;
-use crate::verdict::command::{quoted, unchosen};
+use crate::verdict::command::{quoted, shell_line, unchosen};
 
-/// Runs again what is not decided or broken in `dir`.
-pub async fn rerun(dir: &Path, workers: &Path, manner: Manner) -> u8 {
-    if same(dir, &manner.out) {
+/// Reruns cells of the run in `dir`, prints the results and returns the exit code.
+pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
+    if real_path(dir) == real_path(&options.out) {
         output::message("--out would overwrite the earlier run; use a different directory");
         return exit::USAGE;
     }
     let earlier = match SavedRun::load(dir) {
         Ok(earlier) => earlier,
-        Err(error) => return refuse(&error.to_string()),
+        Err(error) => return cannot_rerun(&error.to_string()),
     };
     let report = &earlier.report;
-    let wanted: BTreeSet<String> = report
+    let cells: BTreeSet<String> = report
         .cells
         .iter()
         .filter(|cell| matches!(cell.outcome, Outcome::Fail | Outcome::Inconclusive))
         .map(|cell| cell.id.clone())
         .collect();
-    if wanted.is_empty() {
-        let all = counted(report.cells.len() as u64, "cell");
-        let shown = dir.display();
-        output::message(&format!("nothing failed or was inconclusive in {shown} ({all})"));
+    let total = counted(report.cells.len() as u64, "cell");
+    if cells.is_empty() {
+        let path = dir.display();
+        output::message(&format!("nothing failed or was inconclusive in {path} ({total})"));
         return merge::require_complete(dir, &earlier, exit::OK);
     }
-    let mut plan = match earlier.plan_for(&wanted) {
-        Ok(plan) => super::plan_secrets::externalized(plan),
-        Err(why) => return refuse(&why),
+    let mut plan = match earlier.plan_for(&cells) {
+        Ok(plan) => secrets::externalize(plan),
+        Err(reason) => return cannot_rerun(&reason),
     };
-    let mut manifests = match select::manifests(workers, "--workers") {
+    let manifests = match manifests_for(&plan, workers, &report.run.command) {
         Ok(manifests) => manifests,
-        Err(problems) => return select::report(&problems),
+        Err(problems) => return output::report_problems(&problems),
     };
-    if let Err(problems) = client_pins::for_rerun(&plan, &report.run.command, &mut manifests) {
-        return select::report(&problems);
-    }
-    let problems = add_producers(&plan, &mut manifests);
-    if !problems.is_empty() {
-        return select::report(&problems);
-    }
     let available: Vec<&Manifest> = manifests.iter().map(|(manifest, _)| manifest).collect();
     for warning in ignored_options::remove(&mut plan, &available) {
         output::message(&warning);
     }
-    let command = command(&report.run.command, &wanted, &manner);
-    let words: Vec<String> = command.iter().map(|word| quoted(word)).collect();
+    let command = equivalent_command(&report.run.command, &cells, &options);
     output::message(&format!(
-        "rerunning {} of {}; equivalent command: {}",
-        wanted.len(),
-        counted(report.cells.len() as u64, "cell"),
-        words.join(" ")
+        "rerunning {} of {total}; equivalent command: {}",
+        cells.len(),
+        shell_line(&command)
     ));
     drop(earlier);
-    let code = run_selected(&manner, command, &Selected { plan, manifests }, None).await;
+    let code = run_plan(&options, command, &RunnablePlan { plan, manifests }, None).await;
     if matches!(code, exit::OK | exit::BROKEN) {
-        let dirs = [dir, manner.out.as_path()].map(|dir| quoted(&dir.to_string_lossy())).join(" ");
+        let dirs = [dir, options.out.as_path()].map(|dir| quoted(&dir.to_string_lossy())).join(" ");
         output::message(&format!("for one result of all cells: ackproof report merge {dirs}"));
     }
     code
 }
 
-/// Adds the built-in workers that only publish. Returns a problem for each other missing worker.
-fn add_producers(plan: &Plan, manifests: &mut Vec<(Manifest, PathBuf)>) -> Vec<Problem> {
+/// The manifest of every worker in the plan, with the client versions of the earlier run.
+fn manifests_for(
+    plan: &Plan,
+    workers: &Path,
+    earlier_command: &[String],
+) -> Result<WorkerManifests, Vec<Problem>> {
+    let mut manifests = worker_dirs::manifests(workers, "--workers")?;
+    client_pins::add_for_rerun(plan, earlier_command, &mut manifests)?;
     let mut problems = Vec::new();
     let needed: BTreeSet<&String> = plan.units.iter().flat_map(Unit::manifests).collect();
     for worker in needed {
@@ -86,39 +84,42 @@ fn add_producers(plan: &Plan, manifests: &mut Vec<(Manifest, PathBuf)>) -> Vec<P
             continue;
         }
         // The earlier run added its producer without --workers, so this one does too.
-        let publishes = plan.units.iter().all(|unit| unit.worker_manifest != *worker);
-        let is_hired = |manifest: &Manifest| publishes && manifest.name == *worker;
-        if let Some(found) = select::of_this_project(is_hired) {
-            manifests.push(found);
+        let only_publishes = plan.units.iter().all(|unit| unit.worker_manifest != *worker);
+        let is_producer = |manifest: &Manifest| only_publishes && manifest.name == *worker;
+        if let Some(producer) = worker_dirs::find_built_in(is_producer) {
+            manifests.push(producer);
         } else {
             let message = format!("worker `{worker}` from the earlier run was not found");
             let help = "specify its directory with --workers".to_owned();
             problems.push(Problem::of_request(Rule::NoWorker, Words::new(message).help(help)));
         }
     }
-    problems
+    if problems.is_empty() { Ok(manifests) } else { Err(problems) }
 }
 
-fn refuse(why: &str) -> u8 {
-    output::message(&format!("cannot rerun: {why}"));
+fn cannot_rerun(reason: &str) -> u8 {
+    output::message(&format!("cannot rerun: {reason}"));
     exit::USAGE
 }
 
-/// The command that plans exactly these cells: reports name it, so that each can be repeated.
-fn command(earlier: &[String], cells: &BTreeSet<String>, manner: &Manner) -> Vec<String> {
+/// The command that plans exactly these cells. Reports show it, so that each cell can be repeated.
+fn equivalent_command(
+    earlier: &[String],
+    cells: &BTreeSet<String>,
+    options: &RunOptions,
+) -> Vec<String> {
     const STRICT: &str = "--strict";
-    let ids: Vec<String> = cells.iter().map(|cell| format!("id({cell})")).collect();
+    let filters: Vec<String> = cells.iter().map(|cell| format!("id({cell})")).collect();
     let mut words: Vec<String> = earlier.iter().take(1).cloned().collect();
     words.extend(unchosen(earlier).into_iter().filter(|word| word != STRICT));
-    if manner.known == Known::Failure {
+    if options.known == KnownDeviations::Failure {
         words.push(STRICT.to_owned());
     }
-    words.extend(["--filter".to_owned(), ids.join(" or ")]);
-    words.extend(["--out".to_owned(), manner.out.display().to_string()]);
+    words.extend(["--filter".to_owned(), filters.join(" or ")]);
+    words.extend(["--out".to_owned(), options.out.display().to_string()]);
     words
 }
 
-fn same(one: &Path, other: &Path) -> bool {
-    let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| PathBuf::from(path));
-    real(one) == real(other)
+fn real_path(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
 }

@@ -1,28 +1,24 @@
 //! The options that choose cells, shared by the subcommands that plan suites.
 
-use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 
-use super::defaults::Suites;
-use super::manner::one_or_more;
-use super::select::{self, Selected};
-use crate::env::image::ImageChoice;
+use super::arguments::{WORKERS_VARIABLE, one_or_more, path_or_built_in};
+use crate::drivers::planning::selection::Selection;
 use crate::plan::{Request, Subjects};
-use crate::suite::Problem;
 
-#[derive(Debug, Clone, Args)]
-pub(super) struct Selection {
+#[derive(Debug, Args)]
+pub(super) struct SelectionArguments {
     /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml, then
     /// the built-in suites. Pins without any suite apply to the built-in suites.
     paths: Vec<PathBuf>,
     /// Use a built-in worker (rust, java, python, go, node or all), or a directory that has a
     /// worker.yaml or subdirectories that do. Defaults to rust, or to all in an ackproof
     /// checkout or with ACKPROOF_ROOT.
-    #[arg(long, env = select::WORKERS_VARIABLE, value_parser = select::in_checkout())]
-    pub(super) workers: Option<PathBuf>,
+    #[arg(long, env = WORKERS_VARIABLE, value_parser = path_or_built_in())]
+    workers: Option<PathBuf>,
     /// Select the scenarios of this profile.
     #[arg(long)]
     profile: Option<String>,
@@ -39,7 +35,7 @@ pub(super) struct Selection {
     /// Override a server or client library version in every set, for example `kafka=4.4.0`. Can be
     /// repeated for different names.
     #[arg(long = "pin", value_name = "NAME=VERSION", value_delimiter = ',')]
-    pub(super) pins: Vec<String>,
+    pins: Vec<String>,
     /// Select cells that match an expression. Combine `id(GLOB)`, `property(GLOB)`, `clause(GLOB)`,
     /// `broker(GLOB)`, `client(GLOB)`, `level(GLOB)`, `all()` and `none()` with `and`, `or`, `not`
     /// and parentheses. If repeated, a cell must match at least one expression.
@@ -59,7 +55,7 @@ pub(super) struct Selection {
 
 /// Planning options that `images` does not take.
 #[derive(Debug, Args)]
-pub(super) struct Chance {
+pub(super) struct PlanArguments {
     /// Set the seed for payloads and all other generated values.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -71,89 +67,26 @@ pub(super) struct Chance {
     cluster: Option<String>,
 }
 
-impl Chance {
-    pub(super) const NONE: Self = Self { seed: 1, repeat: NonZeroU32::MIN, cluster: None };
+impl PlanArguments {
+    pub(super) const DEFAULT: Self = Self { seed: 1, repeat: NonZeroU32::MIN, cluster: None };
 }
 
-impl Selection {
-    /// The plan, and the path of its `pins.lock`.
-    pub(super) fn select(&self, chance: &Chance) -> Result<(Selected, PathBuf), Vec<Problem>> {
-        let suites = self.suites();
-        Ok((self.plan(&suites, chance)?, suites.lock_file()))
-    }
-
-    pub(super) fn suites(&self) -> Suites {
-        Suites::load(&self.paths, self.workers.as_deref())
-    }
-
-    pub(super) fn plan(&self, suites: &Suites, chance: &Chance) -> Result<Selected, Vec<Problem>> {
-        let selected = self.plan_unchecked(suites, chance)?;
-        self.check_pins(suites, chance, &selected)?;
-        Ok(selected)
-    }
-
-    /// Reports the pins that the final selection does not use.
-    pub(super) fn check_pins(
-        &self,
-        suites: &Suites,
-        chance: &Chance,
-        selected: &Selected,
-    ) -> Result<(), Vec<Problem>> {
-        super::unused_pins::check(&suites.loaded, &self.request(chance), selected)
-    }
-
-    /// For callers that narrow the plan further, and then call [`Self::check_pins`].
-    pub(super) fn plan_unchecked(
-        &self,
-        suites: &Suites,
-        chance: &Chance,
-    ) -> Result<Selected, Vec<Problem>> {
-        let (file, request) = (chance.cluster.as_deref(), self.request(chance));
-        super::cluster::select(file, request, |own| suites.select(self.workers.as_deref(), own))
-    }
-
-    /// The `run` command for these cells of the selection.
-    pub(super) fn run_command(&self, chance: &Chance, cells: &BTreeSet<String>) -> Vec<String> {
-        let mut words = vec![String::from("ackproof"), String::from("run")];
-        words.extend(self.paths.iter().map(|path| path.display().to_string()));
-        for (option, values) in [
-            ("--workers", Vec::from_iter(self.workers.as_deref().map(select::worker_argument))),
-            ("--profile", Vec::from_iter(self.profile.clone())),
-            ("--set", self.sets.clone()),
-            ("--clients", self.clients.clone()),
-            ("--producer", Vec::from_iter(self.producer.clone())),
-            ("--pin", self.pins.clone()),
-            ("--cluster", Vec::from_iter(chance.cluster.clone())),
-            ("--seed", vec![chance.seed.to_string()]),
-            ("--repeat", vec![chance.repeat.to_string()]),
-            ("--filter", cells.iter().map(|id| format!("id({id})")).collect()),
-        ] {
-            words.extend(values.into_iter().flat_map(|value| [option.to_owned(), value]));
-        }
-        words.extend(self.only_controls.then(|| String::from("--only-controls")));
-        words
-    }
-
-    fn request(&self, chance: &Chance) -> Request {
-        Request {
-            profile: self.profile.clone(),
-            sets: self.sets.clone(),
-            clients: self.clients.clone(),
-            producer: self.producer.clone(),
-            overrides: self.pins.clone(),
-            filters: self.filters.clone(),
+impl SelectionArguments {
+    pub(super) fn with(self, planning: PlanArguments) -> Selection {
+        let request = Request {
+            profile: self.profile,
+            sets: self.sets,
+            clients: self.clients,
+            producer: self.producer,
+            overrides: self.pins,
+            filters: self.filters,
             subjects: if self.only_controls { Subjects::OnlyControls } else { Subjects::Scenarios },
-            seed: chance.seed,
-            repeat: chance.repeat,
-            shard: self.shard.clone(),
-            without: self.without.clone(),
+            seed: planning.seed,
+            repeat: planning.repeat,
+            shard: self.shard,
+            without: self.without,
             ..Request::default()
-        }
+        };
+        Selection { paths: self.paths, workers: self.workers, cluster: planning.cluster, request }
     }
-}
-
-/// `--images` for a recorded command, unless it has its default.
-pub(super) fn image_words(images: ImageChoice) -> Vec<String> {
-    let value = images.to_possible_value().filter(|_| images != ImageChoice::Auto);
-    value.iter().flat_map(|value| ["--images", value.get_name()]).map(str::to_owned).collect()
 }

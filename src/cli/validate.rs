@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
+use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
 use super::conform::Candidate;
-use super::select::{WORKERS, WORKERS_VARIABLE, in_checkout, load, manifest_paths, usual_workers};
-use super::{defaults, exit, output};
+use super::{exit, output};
+use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR, manifest_paths};
+use crate::drivers::planning::{defaults, load};
 use crate::names::ServerKind;
 use crate::plan;
 use crate::suite::problem::Words;
@@ -23,7 +25,7 @@ pub struct Arguments {
     paths: Vec<PathBuf>,
     /// Check a built-in worker or the manifests in this directory. Defaults to ./fixtures/workers,
     /// then all built-in workers.
-    #[arg(long, env = WORKERS_VARIABLE, value_parser = in_checkout())]
+    #[arg(long, env = WORKERS_VARIABLE, value_parser = path_or_built_in())]
     workers: Option<PathBuf>,
     /// Set the diagnostic format. Defaults to `human`, plus `github` if GITHUB_ACTIONS is true.
     #[arg(long, value_enum)]
@@ -33,12 +35,12 @@ pub struct Arguments {
     deny_warnings: bool,
     /// Test the worker in this directory instead of suites: run protocol probes, then scenarios on
     /// real servers.
-    #[arg(long, value_name = "DIR", value_parser = in_checkout())]
+    #[arg(long, value_name = "DIR", value_parser = path_or_built_in())]
     #[arg(conflicts_with_all = ["paths", "message_format", "deny_warnings", "rules"])]
     worker: Option<PathBuf>,
     /// Publish with the worker in this directory if --worker has no producer. The two must use
     /// different client libraries.
-    #[arg(long, value_name = "DIR", requires = "worker", value_parser = in_checkout())]
+    #[arg(long, value_name = "DIR", requires = "worker", value_parser = path_or_built_in())]
     producer: Option<PathBuf>,
     /// Write the evidence and reports of --worker to this directory.
     #[arg(long, default_value = "ackproof-conformance", requires = "worker")]
@@ -86,9 +88,10 @@ pub fn run(arguments: &Arguments, surroundings: Surroundings) -> u8 {
         paths.push(defaults::local_path().unwrap_or_else(|| PathBuf::from(defaults::SUITES)));
     }
     let validation = with_workers(&paths, arguments.workers.as_deref());
-    if arguments.workers.is_none() && manifest_paths(&usual_workers()).is_empty() {
+    if arguments.workers.is_none() && manifest_paths(&worker_dirs::all()).is_empty() {
         output::message(&format!(
-            "no workers were validated: none found in {WORKERS}; pass a directory with --workers"
+            "no workers were validated: none found in {WORKERS_DIR}; pass a directory with \
+             --workers"
         ));
     }
     let formats = match (arguments.message_format, surroundings) {
@@ -127,13 +130,13 @@ impl Surroundings {
 
 /// Reads and examines everything under the paths.
 pub fn validate<P: AsRef<Path>>(paths: &[P]) -> Validation {
-    examine(paths, &usual_workers())
+    examine(paths, &worker_dirs::all())
 }
 
 /// The same with the problems of the workers' manifests: in the folder, or where workers are unless
 /// one is named. What was read already is not told twice.
 fn with_workers<P: AsRef<Path>>(paths: &[P], named: Option<&Path>) -> Validation {
-    let folder = named.map_or_else(usual_workers, Path::to_path_buf);
+    let folder = named.map_or_else(worker_dirs::all, Path::to_path_buf);
     let mut validation = examine(paths, &folder);
     let problems = &mut validation.problems;
     let manifests = manifest_paths(&folder);

@@ -9,7 +9,8 @@ mod fields;
 use std::path::Path;
 
 use self::audit::{Audit, Differences};
-use super::{evidence, exit, output};
+use super::{exit, output};
+use crate::drivers::pipeline::output_dir;
 use crate::names::Cause;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::{self, Document};
@@ -34,7 +35,7 @@ pub fn verify(report: &Path, expect: Option<&RootHash>) -> u8 {
             return exit::USAGE;
         }
     };
-    let dir = evidence::directory_of(report);
+    let dir = output_dir::directory_of(report);
     let mut audit = match Audit::of(dir) {
         Ok(audit) => audit,
         Err(error) => {

@@ -403,7 +403,7 @@ fn every_pair_of_the_table_differs() {
 #[test]
 fn every_test_that_the_table_relies_on_is_there_and_names_the_option() {
     let mut files = Vec::new();
-    for folder in ["tests", "tests/runs", "tests/commands", "src/cli/attempt"] {
+    for folder in ["tests", "tests/runs", "tests/commands", "src/cli/try_command"] {
         for entry in std::fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
             if path.is_file() {

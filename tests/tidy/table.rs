@@ -3,7 +3,7 @@
 /// Top-level modules, lowest first. A module may depend only on those before it.
 pub const LAYERS: &[&str] = &[
     "names", "wait", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict",
-    "reports", "saved", "env", "brokers", "workers", "effects", "faults", "run", "cli", "lib",
+    "reports", "saved", "env", "brokers", "workers", "effects", "faults", "run", "drivers", "cli", "lib",
     "main",
 ];
 

@@ -1,70 +1,81 @@
-//! The options of `ackproof chaos`. Those that describe a service are shared with `try`.
+//! The options of `ackproof chaos`, with their defaults and conflicts. Those that describe a
+//! service are shared with `try`.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
+use std::path::PathBuf;
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Arg, Args, value_parser};
 
-use crate::cli::attempt::{Arguments, ServiceOptions};
-use crate::cli::manner::one_or_more;
-use crate::names::wire_name;
+use crate::cli::arguments::one_or_more;
+use crate::cli::try_command::{ServiceOptions, TryArguments};
+use crate::drivers::chaos::ChaosTest;
+use crate::drivers::chaos::reference::ReferenceWorkers;
+use crate::drivers::chaos::suite::{ChaosSuite, Subject};
+use crate::drivers::service::description::Service;
+use crate::names::{BrokerKind, wire_name};
 use crate::spec::chaos::{Kind, MOST_STEPS};
 use crate::spec::time::Time;
 use crate::suite::handler::MOST_EVENTS;
+use crate::suite::manifest::Manifest;
+use crate::suite::model::SubscriptionType;
 
 /// Keeps the generated suite within the size limits of one file.
-const MOST_SEEDS: usize = 100;
+const SEEDS_MAX: usize = 100;
+const DEFAULT_DURATION_MS: u64 = 30_000;
+const DEFAULT_INTERVAL_MS: u64 = 50;
 
 #[derive(Debug, Args)]
-#[command(mut_args = adapt)]
-pub(crate) struct Options {
+#[command(mut_args = adapt_try_option)]
+pub(crate) struct ChaosArguments {
     /// Run one schedule for each of these seeds, such as `7`, `1,5,9` or `1..10` (at most 100).
     #[arg(long = "seed", visible_alias = "seeds", default_value = "1", value_parser = parse_seeds)]
-    pub(super) seeds: BTreeSet<u64>,
+    seeds: BTreeSet<u64>,
     /// Spread the events over this time, up to 1h. Defaults to 30s, or to full speed with --events.
-    #[arg(long, value_name = "TIME", value_parser = milliseconds)]
-    pub(super) duration: Option<u64>,
+    #[arg(long, value_name = "TIME", value_parser = parse_milliseconds)]
+    duration: Option<u64>,
     /// Publish this many events. Defaults to 20 for each second of the duration.
     #[arg(long, value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MOST_EVENTS)))]
-    pub(super) events: Option<u32>,
+    events: Option<u32>,
     /// Inject only these kinds of fault, separated by commas. Defaults to all that apply.
-    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = kind())]
-    pub(super) faults: Vec<Kind>,
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = fault_kind_parser())]
+    faults: Vec<Kind>,
     /// Schedule this many faults. Defaults to 24, or to more in a long run.
     #[arg(long, value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MOST_STEPS)))]
-    pub(super) fault_count: Option<u32>,
+    fault_count: Option<u32>,
     /// Start this many Kafka brokers. `leader_loss` and `partition` need 3.
     #[arg(long, value_name = "N", default_value_t = 1)]
-    pub(super) nodes: u32,
+    nodes: u32,
     /// Set the topic's partition count.
     #[arg(long, value_name = "N", default_value_t = 4)]
-    pub(super) partitions: u32,
+    partitions: u32,
     /// Start this many consumer processes. Defaults to 2, or to 1 with --single-instance.
     #[arg(long, value_name = "N", conflicts_with = "single_instance")]
-    pub(super) consumers: Option<u32>,
+    consumers: Option<u32>,
     /// Use this many message keys, but at most one for every four events. Defaults to 1024, or to
     /// fewer so that keys repeat within 8 s.
     #[arg(long, value_name = "N")]
-    pub(super) keys: Option<u32>,
+    keys: Option<u32>,
     /// Make this many events fail, and expect them in a DLQ. A service also needs --poison.
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=100))]
-    pub(super) poison_events: Option<u32>,
+    poison_events: Option<u32>,
     /// Fail unless acknowledgments resume within this time after each fault.
-    #[arg(long, value_name = "TIME", value_parser = milliseconds)]
-    pub(super) recover_within: Option<u64>,
+    #[arg(long, value_name = "TIME", value_parser = parse_milliseconds)]
+    recover_within: Option<u64>,
     /// Run every Nth seed, starting with seed I. Combine the results with `report merge`.
     #[arg(long, value_name = "I/N")]
-    pub(super) shard: Option<String>,
+    shard: Option<String>,
     /// Search this long for a smaller scenario with the same violation.
-    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = milliseconds)]
-    pub(super) shrink_for: u64,
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_milliseconds)]
+    shrink_for: u64,
     /// Run the shrunk scenario this many times to measure its reproduction rate.
     #[arg(long, value_name = "N", default_value = "5", value_parser = one_or_more::<NonZeroU32>)]
-    pub(super) replays: NonZeroU32,
+    replays: NonZeroU32,
     /// Report failures without shrinking them.
     #[arg(long, conflicts_with_all = ["shrink_for", "replays"])]
     pub(super) no_shrink: bool,
@@ -72,44 +83,155 @@ pub(crate) struct Options {
     #[arg(long, conflicts_with = "shard")]
     pub(super) print: bool,
     #[command(flatten)]
-    pub(super) worker: WorkerOptions,
+    worker: WorkerOptions,
     #[command(flatten)]
-    pub(super) shared: Arguments,
+    pub(super) shared: TryArguments,
     #[command(flatten)]
-    pub(super) service: ServiceOptions,
+    service: ServiceOptions,
 }
 
 #[derive(Debug, Args)]
 #[group(conflicts_with_all = ["command", "image"])]
-pub(super) struct WorkerOptions {
+struct WorkerOptions {
     /// Give the reference consumer this pattern [default: inbox].
     #[arg(long)]
-    pub(super) pattern: Option<String>,
+    pattern: Option<String>,
     /// Let the Rust reference consumer handle up to this many events in one transaction.
     #[arg(long, value_name = "N")]
-    pub(super) batch: Option<u32>,
+    batch: Option<u32>,
     /// Set the size of the reference producer's payloads [default: 128].
     #[arg(long, value_name = "N")]
-    pub(super) payload_bytes: Option<u32>,
+    payload_bytes: Option<u32>,
     /// Give the reference consumer this Pulsar subscription type [default: failover].
     #[arg(long, value_name = "TYPE", value_parser = ["failover", "shared", "key_shared"])]
-    pub(super) subscription: Option<String>,
+    subscription: Option<String>,
     /// Set an option of the reference consumer or its client (repeatable).
-    #[arg(long = "option", value_name = "NAME=VALUE", value_parser = pair)]
-    pub(super) consumer_options: Vec<(String, String)>,
+    #[arg(long = "option", value_name = "NAME=VALUE", value_parser = parse_pair)]
+    consumer_options: Vec<(String, String)>,
     /// Set an option of the reference producer or its client (repeatable).
-    #[arg(long = "producer-option", value_name = "NAME=VALUE", value_parser = pair)]
-    pub(super) producer_options: Vec<(String, String)>,
+    #[arg(long = "producer-option", value_name = "NAME=VALUE", value_parser = parse_pair)]
+    producer_options: Vec<(String, String)>,
+}
+
+impl ChaosArguments {
+    pub(super) fn to_test(&self, manifests: &[(Manifest, PathBuf)]) -> Result<ChaosTest, String> {
+        let Self { shared, service: service_options, .. } = self;
+        if let Some(option) = service_options.first_only_for_try() {
+            return Err(format!("`chaos` does not support {option}: remove it, or use `try`"));
+        }
+        let broker = shared.broker_kind()?;
+        let describe = || service_options.to_service(shared, broker, shared.message.clone());
+        let service = service_options.describes_service(shared).then(describe).transpose()?;
+        let duration_ms = self.duration.unwrap_or(DEFAULT_DURATION_MS);
+        let paced_events = duration_ms.div_ceil(DEFAULT_INTERVAL_MS) as u32;
+        let events = self.events.or(fixed_samples(service.as_ref())).unwrap_or(paced_events);
+        let reference = self.reference_workers(broker, manifests);
+        self.check_conflicts(events, service.as_ref(), &reference)?;
+        self.worker.check_required_option()?;
+        let is_paced = self.duration.is_some() || self.events.is_none();
+        let suite = ChaosSuite {
+            subject: match service {
+                Some(service) => Subject::Service(Box::new(service)),
+                None => Subject::Reference(Box::new(reference)),
+            },
+            seeds: self.seeds.clone(),
+            events,
+            duration_ms: is_paced.then_some(duration_ms),
+            faults: self.faults.clone(),
+            fault_count: self.fault_count,
+            nodes: self.nodes,
+            partitions: self.partitions,
+            consumers: self.consumers,
+            keys: self.keys,
+            poison_events: self.poison_events,
+            recover_within_ms: self.recover_within,
+            deadline_s: service_options.timeout,
+        };
+        Ok(ChaosTest {
+            suite,
+            workspace: shared.workspace(service_options),
+            shard: self.shard.clone(),
+            shrink_for: Duration::from_millis(self.shrink_for),
+            replays: self.replays,
+        })
+    }
+
+    fn reference_workers(
+        &self,
+        broker: BrokerKind,
+        manifests: &[(Manifest, PathBuf)],
+    ) -> ReferenceWorkers {
+        let worker = &self.worker;
+        let mut clients =
+            manifests.iter().filter_map(|(manifest, _)| manifest.clients.get(&broker));
+        let can_batch =
+            clients.all(|client| client.capabilities.iter().any(|name| name == "batched_handling"));
+        ReferenceWorkers {
+            broker,
+            pattern: worker.pattern.clone().unwrap_or_else(|| String::from("inbox")),
+            subscription: match (worker.subscription.as_deref(), broker) {
+                (Some("key_shared"), _) => SubscriptionType::KeyShared,
+                (Some("failover"), _) | (None, BrokerKind::Pulsar) => SubscriptionType::Failover,
+                _ => SubscriptionType::Shared,
+            },
+            payload_bytes: worker.payload_bytes.unwrap_or(128),
+            batch: worker.batch,
+            consumer_options: worker.consumer_options.iter().cloned().collect(),
+            producer_options: worker.producer_options.iter().cloned().collect(),
+            has_poison: self.poison_events.is_some(),
+            can_batch,
+        }
+    }
+
+    fn check_conflicts(
+        &self,
+        events: u32,
+        service: Option<&Service>,
+        reference: &ReferenceWorkers,
+    ) -> Result<(), String> {
+        let lacks_poison = service.is_some_and(|service| service.consumer.poison.is_none());
+        let conflicts = [
+            (
+                fixed_samples(service).is_some_and(|samples| events > samples),
+                "--events exceeds the number of --samples: add an {event} placeholder to them",
+            ),
+            (
+                self.poison_events.is_some() && lacks_poison,
+                "--poison-events needs --poison and --dlq for a service",
+            ),
+            (
+                self.poison_events.is_some_and(|poison| poison > events / 2),
+                "--poison-events exceeds half of the events: lower it, or raise --events",
+            ),
+            (
+                self.poison_events.is_some() && self.worker.has_option("stock"),
+                "--poison-events cannot be used with a `stock`: every request must be answered",
+            ),
+            (reference.batch.is_some() && !reference.can_batch, "--batch needs `--workers rust`"),
+            (
+                self.worker.subscription.is_some() && reference.broker != BrokerKind::Pulsar,
+                "--subscription needs `--broker pulsar`",
+            ),
+        ];
+        match conflicts.into_iter().find(|(applies, _)| *applies) {
+            Some((_, message)) => Err(message.to_owned()),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The number of samples, if they have no id placeholder and so limit the number of events.
+fn fixed_samples(service: Option<&Service>) -> Option<u32> {
+    service.filter(|service| !service.is_template).map(|service| service.events)
 }
 
 impl WorkerOptions {
-    /// The last value that `--option` gives this name.
-    pub(super) fn option(&self, name: &str) -> Option<&str> {
-        self.consumer_options.iter().rfind(|own| own.0 == name).map(|own| own.1.as_str())
+    fn has_option(&self, name: &str) -> bool {
+        self.consumer_options.iter().any(|(given, _)| given == name)
     }
 
     /// Otherwise the worker would refuse to start, after the servers have booted.
-    pub(super) fn has_required_option(&self) -> Result<(), String> {
+    fn check_required_option(&self) -> Result<(), String> {
         let pattern = self.pattern.as_deref().unwrap_or_default();
         let (name, example) = match pattern {
             "limited-issue" | "read-then-issue" | "issue-without-inbox" => ("stock", 3),
@@ -122,14 +244,15 @@ impl WorkerOptions {
             }
             _ => return Ok(()),
         };
-        let missing =
-            || format!("--pattern {pattern} needs `{name}`: add `--option {name}={example}`");
-        self.option(name).map(drop).ok_or_else(missing)
+        if self.has_option(name) {
+            return Ok(());
+        }
+        Err(format!("--pattern {pattern} needs `{name}`: add `--option {name}={example}`"))
     }
 }
 
 /// Changes the options of `try` where they differ here.
-fn adapt(argument: Arg) -> Arg {
+fn adapt_try_option(argument: Arg) -> Arg {
     match argument.get_id().as_str() {
         "dir" => argument.default_value("ackproof-chaos"),
         "workers" => argument.help("Test this built-in worker or worker directory"),
@@ -142,21 +265,21 @@ fn adapt(argument: Arg) -> Arg {
     }
 }
 
-fn kind() -> impl TypedValueParser<Value = Kind> {
+fn fault_kind_parser() -> impl TypedValueParser<Value = Kind> {
     static NAMES: LazyLock<Vec<String>> =
         LazyLock::new(|| Kind::ALL.iter().map(wire_name).collect());
     PossibleValuesParser::new(NAMES.iter().map(String::as_str))
         .try_map(|name: String| serde_json::from_value::<Kind>(name.into()))
 }
 
-fn milliseconds(text: &str) -> Result<u64, &'static str> {
+fn parse_milliseconds(text: &str) -> Result<u64, &'static str> {
     match text.parse() {
         Ok(Time::Ms(ms)) if ms > 0 => Ok(ms),
         _ => Err("expected a time such as `90s` or `5m`, up to `1h`"),
     }
 }
 
-fn pair(text: &str) -> Result<(String, String), &'static str> {
+fn parse_pair(text: &str) -> Result<(String, String), &'static str> {
     let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
     Ok((name.to_owned(), value.to_owned()))
 }
@@ -164,11 +287,11 @@ fn pair(text: &str) -> Result<(String, String), &'static str> {
 fn parse_seeds(text: &str) -> Result<BTreeSet<u64>, String> {
     let mut seeds = BTreeSet::new();
     for part in text.split(',') {
-        let ends = ["..=", "..", "-"].into_iter().find_map(|between| part.split_once(between));
+        let ends = ["..=", "..", "-"].into_iter().find_map(|separator| part.split_once(separator));
         let (first, last) = ends.unwrap_or((part, part));
         match (first.trim().parse::<u64>(), last.trim().parse::<u64>()) {
             (Ok(first), Ok(last)) if first <= last => {
-                seeds.extend((first..=last).take(MOST_SEEDS + 1));
+                seeds.extend((first..=last).take(SEEDS_MAX + 1));
             }
             _ => {
                 let expected = "expected numbers or ascending ranges, such as `1,5` or `1..10`";
@@ -176,8 +299,8 @@ fn parse_seeds(text: &str) -> Result<BTreeSet<u64>, String> {
             }
         }
     }
-    if seeds.len() > MOST_SEEDS {
-        return Err(format!("expected at most {MOST_SEEDS} seeds: start several runs"));
+    if seeds.len() > SEEDS_MAX {
+        return Err(format!("expected at most {SEEDS_MAX} seeds: start several runs"));
     }
     Ok(seeds)
 }

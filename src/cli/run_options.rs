@@ -1,0 +1,73 @@
+//! The options that control how units run, shared by several subcommands.
+
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::arguments::one_or_more;
+use crate::drivers::pipeline::options::{KnownDeviations, OnFailure, ProgressOutput, RunOptions};
+use crate::env::image::ImageChoice;
+use crate::env::run_lock::Keep;
+
+/// The options that `run` and `rerun` share.
+#[derive(Debug, Args)]
+pub struct RunArguments {
+    #[command(flatten)]
+    execution: ExecutionArguments,
+    /// Stop starting units after the first failed cell. Unfinished cells are inconclusive.
+    #[arg(long)]
+    fail_fast: bool,
+    /// Treat an observed known deviation as a failure.
+    #[arg(long)]
+    strict: bool,
+}
+
+/// The options that do not depend on the outcomes of cells.
+#[derive(Debug, Clone, Args)]
+pub struct ExecutionArguments {
+    /// Choose the source of server images.
+    #[arg(long, value_enum, default_value = "auto")]
+    images: ImageChoice,
+    /// Keep containers and volumes after the run. Remove them with `ackproof clean --all`.
+    #[arg(long)]
+    keep: bool,
+    /// Run this many units in parallel. Defaults to 4 per CPU core.
+    #[arg(long, value_parser = one_or_more::<NonZeroUsize>)]
+    jobs: Option<NonZeroUsize>,
+    /// Print only the result, without progress.
+    #[arg(long)]
+    quiet: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Verbosity {
+    /// Print a line for every build, server, unit, phase and fault. By default, piped progress has
+    /// one line per finished cell.
+    #[arg(long, conflicts_with = "quiet")]
+    pub(super) verbose: bool,
+}
+
+impl RunArguments {
+    /// The options of a run that writes to `out`.
+    pub fn manner(self, out: PathBuf) -> RunOptions {
+        RunOptions {
+            on_failure: if self.fail_fast { OnFailure::StartNoMore } else { OnFailure::GoOn },
+            known: if self.strict { KnownDeviations::Failure } else { KnownDeviations::Tolerated },
+            ..self.execution.manner(out)
+        }
+    }
+}
+
+impl ExecutionArguments {
+    /// The options of a run that writes to `out`.
+    pub fn manner(self, out: PathBuf) -> RunOptions {
+        RunOptions {
+            images: self.images,
+            keep: if self.keep { Keep::Everything } else { Keep::Nothing },
+            jobs: self.jobs.map(NonZeroUsize::get),
+            progress: if self.quiet { ProgressOutput::Nothing } else { ProgressOutput::Everything },
+            ..RunOptions::new(out)
+        }
+    }
+}

@@ -1,0 +1,303 @@
+//! The options of `try` and `chaos` that describe the service, and their validation.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::{NonZeroU16, NonZeroUsize};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde_json::Value;
+
+use super::TryArguments;
+use crate::checks::state::StateSpec;
+use crate::drivers::pipeline::programs;
+use crate::drivers::service::description::Service;
+use crate::evidence::secrets::externalize;
+use crate::names::BrokerKind;
+use crate::names::encoding::decode;
+use crate::suite::program::{IDS, ProgramSpec, Sample, placeholders};
+
+const SAMPLES_MAX: usize = 500;
+
+#[derive(Debug, Default, PartialEq, Eq, Args)]
+pub(crate) struct ServiceOptions {
+    /// Migrate the database with this command before the service starts.
+    #[arg(long, value_name = "COMMAND")]
+    migrate: Option<String>,
+    /// Leave these tables, columns or JSON fields out of the comparison.
+    #[arg(long, value_name = "TABLE[.COLUMN]", value_delimiter = ',')]
+    ignore: Vec<String>,
+    /// Create topics with these fixed names, and publish to the first (repeatable).
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    topic: Vec<String>,
+    /// Expect this fixed consumer group or subscription.
+    #[arg(long, value_name = "NAME")]
+    group: Option<String>,
+    /// Serve the broker on this fixed port of localhost.
+    #[arg(long, value_name = "PORT")]
+    broker_port: Option<NonZeroU16>,
+    /// Serve PostgreSQL on this fixed port of localhost.
+    #[arg(long, value_name = "PORT")]
+    database_port: Option<NonZeroU16>,
+    /// Give the database this fixed name.
+    #[arg(long, value_name = "NAME")]
+    database_name: Option<String>,
+    /// Create this database user, with the password from `--env PGPASSWORD=…`.
+    #[arg(long, value_name = "NAME")]
+    database_user: Option<String>,
+    /// Build message keys from this template.
+    #[arg(long, value_name = "TEXT")]
+    key: Option<String>,
+    /// Add a header or property from this template (repeatable).
+    #[arg(long, value_name = "NAME=TEXT")]
+    header: Vec<String>,
+    /// Publish the messages in this JSON Lines file: `key`, `headers`, and `value` or `base64`.
+    #[arg(long, value_name = "FILE")]
+    samples: Option<PathBuf>,
+    /// Run the service from this container image. Commands become arguments of its entrypoint.
+    #[arg(long, value_name = "IMAGE")]
+    image: Option<String>,
+    /// Create this DLQ topic. `{topic}` and `{group}` are substituted.
+    #[arg(long, value_name = "NAME")]
+    dlq: Option<String>,
+    /// Create this retry topic, and wait until the service's group has drained it.
+    #[arg(long, value_name = "NAME")]
+    retry_topic: Option<String>,
+    /// Test a missing DLQ with a message from this template, which the service must dead-letter.
+    #[arg(long, value_name = "TEXT", requires = "dlq")]
+    poison: Option<String>,
+    /// Keep a Kafka DLQ missing this long, to outlast the service's publish timeout [default: 70].
+    #[arg(long, value_name = "SECONDS", requires = "poison")]
+    publish_timeout: Option<NonZeroU16>,
+    /// Interrupt this command while it moves messages from the DLQ to the topic.
+    #[arg(long, value_name = "COMMAND", requires = "dlq")]
+    redrive: Option<String>,
+    /// Compare the events that the service publishes to this topic (repeatable).
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    output: Vec<String>,
+    /// Run and crash-test this outbox relay beside the consumer.
+    #[arg(long, value_name = "COMMAND", requires = "output")]
+    relay: Option<String>,
+    /// Publish with this command, which reads one message per line from stdin and then exits.
+    #[arg(long, value_name = "COMMAND")]
+    producer: Option<String>,
+    /// Never run two instances of the service at once.
+    #[arg(long)]
+    single_instance: bool,
+    /// Count background work as finished after this long without a write [default: 6].
+    #[arg(long, value_name = "SECONDS")]
+    settle: Option<NonZeroU16>,
+    /// Allow this long for each scenario, including start-up [default: 180].
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(10..=3600))]
+    pub(crate) timeout: Option<u32>,
+    /// Run only the scenarios whose names start with these.
+    #[arg(long, value_name = "SCENARIO", value_delimiter = ',')]
+    pub(super) only: Vec<String>,
+    /// Override a server version, such as `kafka=4.1.2` (repeatable).
+    #[arg(long = "pin", value_name = "NAME=VERSION", value_delimiter = ',')]
+    pub(super) pins: Vec<String>,
+    /// Run this many units in parallel. Defaults to 4 per CPU core.
+    #[arg(long)]
+    pub(super) jobs: Option<NonZeroUsize>,
+}
+
+impl ServiceOptions {
+    pub(super) fn has_samples(&self) -> bool {
+        self.samples.is_some()
+    }
+
+    /// Whether any option describes a service, as opposed to how it is run.
+    pub(crate) fn describes_service(&self, arguments: &TryArguments) -> bool {
+        let without_service = Self {
+            pins: self.pins.clone(),
+            jobs: self.jobs,
+            timeout: self.timeout,
+            ..Self::default()
+        };
+        let TryArguments { schema, effects, message, env, command, .. } = arguments;
+        *self != without_service
+            || [schema, effects, message].into_iter().any(Option::is_some)
+            || !env.is_empty()
+            || !command.is_empty()
+    }
+
+    /// The first given option that only the scenarios of `try` use.
+    pub(crate) fn first_only_for_try(&self) -> Option<&'static str> {
+        let options = [
+            ("--only", !self.only.is_empty()),
+            ("--redrive", self.redrive.is_some()),
+            ("--producer", self.producer.is_some()),
+            ("--publish-timeout", self.publish_timeout.is_some()),
+        ];
+        options.into_iter().find_map(|(option, is_given)| is_given.then_some(option))
+    }
+
+    /// Builds the service's description, and finds mistakes before any server is started.
+    pub(crate) fn to_service(
+        &self,
+        arguments: &TryArguments,
+        broker: BrokerKind,
+        message: Option<String>,
+    ) -> Result<Service, String> {
+        let mut env = parse_pairs("--env", &arguments.env)?;
+        let mut commands = [
+            arguments.command.clone(),
+            split_command("--migrate", self.migrate.as_deref())?,
+            split_command("--redrive", self.redrive.as_deref())?,
+            split_command("--relay", self.relay.as_deref())?,
+            split_command("--producer", self.producer.as_deref())?,
+        ];
+        let mut secrets = BTreeSet::new();
+        for command in &mut commands {
+            secrets.extend(externalize(command, &mut env));
+        }
+        let [command, migrate, other_commands @ ..] = commands;
+        if command.is_empty() && self.image.is_none() {
+            return Err(String::from("no service given: add `-- COMMAND` or `--image IMAGE`"));
+        }
+        let shared = ProgramSpec {
+            env,
+            image: self.image.clone(),
+            database_user: self.database_user.clone(),
+            ..ProgramSpec::default()
+        };
+        let [redriver, relay, producer] = other_commands.map(|command| {
+            (!command.is_empty()).then(|| ProgramSpec { command, ..shared.clone() })
+        });
+        let (samples, is_template) = self.sample_messages(message.as_ref())?;
+        let events = samples.len().max(if is_template { 10 } else { 1 }) as u32;
+        let schema = arguments.schema.clone().unwrap_or_default();
+        let program = ProgramSpec { command, migrate, schema, message, samples, ..shared };
+        let consumer = self.with_consumer_settings(program);
+        let tables = arguments.effects.iter().flat_map(|list| list.split(','));
+        let state = StateSpec {
+            tables: tables.map(|table| table.trim().to_owned()).collect(),
+            ignore: self.ignore.clone(),
+            settle_s: self.settle.map(Into::into),
+            ..StateSpec::default()
+        };
+        for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
+            check_program(program, &state.tables)?;
+        }
+        let longest_wait_s = u32::from(consumer.publish_timeout_s.max(state.settle_s).unwrap_or(0));
+        Ok(Service {
+            broker,
+            consumer,
+            redriver,
+            relay,
+            producer,
+            state,
+            events,
+            is_template,
+            deadline_s: self.timeout.unwrap_or((longest_wait_s * 3).clamp(180, 3600)),
+            secrets: secrets.into_iter().collect(),
+        })
+    }
+
+    /// The sample messages, and whether they are templates.
+    fn sample_messages(&self, message: Option<&String>) -> Result<(Vec<Sample>, bool), String> {
+        let mut samples = match &self.samples {
+            Some(path) => read_samples(path)?,
+            None => vec![Sample::default()],
+        };
+        for sample in &mut samples {
+            sample.key = sample.key.take().or_else(|| self.key.clone());
+            sample.headers.extend(parse_pairs("--header", &self.header)?);
+        }
+        let has_id = |sample: &Sample| {
+            let lacks_value = sample.value.is_none() && sample.base64.is_none();
+            let has_default_value = lacks_value && message.is_none();
+            let templates = sample.templates().chain(message.filter(|_| lacks_value));
+            let mut names = templates.flat_map(|template| placeholders(template));
+            has_default_value || names.any(|name| IDS.contains(&name))
+        };
+        let is_template = samples.iter().all(has_id);
+        if !is_template && !self.has_samples() {
+            return Err(String::from(
+                "--message has no event id placeholder: add {event}, {integer} or {uuid} to it, \
+                 to --key or to a --header",
+            ));
+        }
+        if samples == [Sample::default()] {
+            samples.clear();
+        }
+        Ok((samples, is_template))
+    }
+
+    fn with_consumer_settings(&self, program: ProgramSpec) -> ProgramSpec {
+        ProgramSpec {
+            poison: self.poison.clone(),
+            topics: self.topic.clone(),
+            group: self.group.clone(),
+            dlq: self.dlq.clone(),
+            retry_topic: self.retry_topic.clone(),
+            outputs: self.output.clone(),
+            broker_port: self.broker_port.map(Into::into),
+            database_port: self.database_port.map(Into::into),
+            database_name: self.database_name.clone(),
+            single_instance: self.single_instance,
+            publish_timeout_s: self.publish_timeout.map(Into::into),
+            ..program
+        }
+    }
+}
+
+/// The schema must define every table and column that `--effects` names.
+fn check_program(program: &ProgramSpec, effects: &[String]) -> Result<(), String> {
+    if let Some(problem) = program.problem(true) {
+        return Err(problem);
+    }
+    let names = effects.iter().flat_map(|name| name.split('.')).filter(|name| *name != "public");
+    programs::check(program, &names.map(|name| (name.to_owned(), String::new())).collect())
+}
+
+fn parse_pairs(option: &str, pairs: &[String]) -> Result<BTreeMap<String, String>, String> {
+    let parse = |text: &String| match text.split_once('=') {
+        Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
+        _ => Err(format!("invalid {option} `{text}`: expected NAME=VALUE")),
+    };
+    pairs.iter().map(parse).collect()
+}
+
+fn split_command(option: &str, command: Option<&str>) -> Result<Vec<String>, String> {
+    let Some(command) = command else { return Ok(Vec::new()) };
+    let words = shlex::split(command).filter(|words| !words.is_empty());
+    words.ok_or_else(|| format!("invalid {option}: the command is empty or has an unclosed quote"))
+}
+
+/// Reads a sequence of JSON documents, each a message or an array of messages.
+fn read_samples(path: &Path) -> Result<Vec<Sample>, String> {
+    let file = path.display();
+    let text = std::fs::read(path).map_err(|e| e.to_string()).and_then(|bytes| decode(&bytes));
+    let text = text.map_err(|e| format!("cannot read --samples `{file}`: {e}"))?;
+    let mut samples = Vec::new();
+    for document in serde_json::Deserializer::from_str(&text).into_iter::<Value>() {
+        let document = document.map_err(|e| format!("{file}: invalid JSON: {e}"))?;
+        for message in document.as_array().cloned().unwrap_or_else(|| vec![document]) {
+            let number = samples.len() + 1;
+            let sample = parse_sample(message);
+            samples.push(sample.map_err(|e| format!("{file}: message {number}: {e}"))?);
+        }
+    }
+    match samples.len() {
+        1..=SAMPLES_MAX => Ok(samples),
+        count => Err(format!("{file} has {count} messages: expected 1 to {SAMPLES_MAX}")),
+    }
+}
+
+/// A key, value or header that is not a string is published as its JSON text.
+fn parse_sample(mut message: Value) -> Result<Sample, String> {
+    for (name, field) in message.as_object_mut().into_iter().flatten() {
+        let values: Vec<&mut Value> = match field {
+            Value::Object(headers) if name == "headers" => headers.values_mut().collect(),
+            _ => vec![field],
+        };
+        for value in values.into_iter().filter(|value| !value.is_string() && !value.is_null()) {
+            *value = value.to_string().into();
+        }
+    }
+    let sample: Sample = serde_json::from_value(message).map_err(|e| e.to_string())?;
+    match sample.problem() {
+        Some(problem) => Err(problem),
+        None => Ok(sample),
+    }
+}

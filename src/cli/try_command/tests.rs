@@ -1,0 +1,86 @@
+//! Plans that `try` generates, and the options that it refuses.
+
+use std::path::Path;
+
+use clap::{Command, FromArgMatches};
+
+use super::*;
+use crate::plan::Plan;
+
+fn parse(dir: &Path, line: &str) -> Result<ServiceTest, String> {
+    let parser = ServiceOptions::augment_args(TryArguments::augment_args(Command::new("try")));
+    let line = format!("try --dir DIR/try {line}").replace("DIR", &dir.to_string_lossy());
+    let matches = parser.try_get_matches_from(shlex::split(&line).expect("words")).expect("valid");
+    let options = ServiceOptions::from_arg_matches(&matches).expect("valid");
+    TryArguments::from_arg_matches(&matches).expect("valid").to_test(&options)
+}
+
+fn draft_plan(dir: &Path, line: &str) -> Result<Plan, String> {
+    Ok(parse(dir, line)?.plan_draft()?.plan)
+}
+
+#[test]
+fn every_service_option_reaches_the_plan() {
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::write(dir.path().join("s"), r#"{"value": {"a": 1}} {"base64": "AP8="}"#)
+        .expect("a file");
+    let line = "--migrate mig --ignore t.c --topic in,more --group g --broker-port 1234 \
+        --database-port 4321 --database-name shop --database-user app --key k{uuid} --header h=no \
+        --samples DIR/s --image i --dlq {topic}.dead --retry-topic later --poison bad \
+        --publish-timeout 9 --redrive 'red rive' --output out --relay rel --producer pro \
+        --single-instance --settle 11 --timeout 77 --pin postgres=15 --env 'V=${x}: y'";
+    let expected = r#"["mig"] ["t.c"] ["in","more"] "group":"g" :1234 :4321 "shop" "app" "k{uuid}"
+        {"h":"no"} "AP8=" "{\"a\":1}" "image":"i" {topic}.dead "later" "bad" timeout_s":9
+        ["red","rive"] ["out"] ["rel"] ["pro"] "settle_s":11 "deadline_s":77 "pin":"15" "${x}:"#;
+    for broker in BrokerKind::ALL {
+        let plan = draft_plan(dir.path(), &format!("--broker {broker} {line}")).expect("a plan");
+        let json = serde_json::to_string(&plan).expect("JSON");
+        expected.split_whitespace().for_each(|part| assert!(json.contains(part), "{part}"));
+        let skipped = plan.cells.iter().filter(|cell| cell.unsupported.is_some());
+        assert_eq!(skipped.map(|cell| &cell.scenario).collect::<Vec<_>>(), ["try/ack-timeout"]);
+        // Two fault-free runs and a control, with and without the poison message.
+        let cells = if broker == BrokerKind::Kafka { 19 } else { 18 };
+        assert_eq!((plan.cells.len(), plan.units.len()), (cells, cells - 1 + 6));
+    }
+}
+
+#[test]
+fn mistakes_are_refused_before_anything_is_written() {
+    let dir = tempfile::tempdir().expect("a directory");
+    for (line, expected) in [
+        ("--env URL={jdbc} -- true", "unknown placeholder `{jdbc}`"),
+        ("--header id={id} -- true", "unknown placeholder `{id}`"),
+        ("--only nothing -- true", "unknown scenario `nothing`"),
+        ("--topic 'a b' -- true", "invalid topic name `a b`"),
+        ("--database-name ackproof -- true", "is reserved"),
+        ("--schema DIR -- true", "has no .sql files"),
+        ("--migrate no-such-program -- true", "not found"),
+        ("", "no service given"),
+    ] {
+        let line = format!("--broker kafka --message {{event}} {line}");
+        let error = draft_plan(dir.path(), &line).expect_err("refused");
+        assert!(error.contains(expected) && !dir.path().join("try").exists(), "{error}");
+    }
+}
+
+#[test]
+fn the_rerun_command_names_the_worker_and_keeps_the_image_source() {
+    let rerun = |images: &str| {
+        let line = format!("--broker kafka --message {{event}} --images {images} -- true");
+        parse(Path::new("a"), &line).expect("a service").run_command().join(" ")
+    };
+    assert_eq!(rerun("auto"), "ackproof run a/try --workers rust");
+    for images in ["local", "upstream"] {
+        assert_eq!(rerun(images), format!("{} --images {images}", rerun("auto")));
+    }
+}
+
+#[test]
+fn findings_name_the_group_of_the_service() {
+    let dir = tempfile::tempdir().expect("a directory");
+    for (group, destination) in [("billing", "billing"), ("Shop.Billing", "shop-billing")] {
+        let line = format!("--broker kafka --message {{event}} --group {group} -- true");
+        let plan = draft_plan(dir.path(), &line).expect("a plan");
+        assert!(plan.units.iter().all(|unit| unit.scope.destinations.iter().eq([destination])));
+    }
+}

@@ -1,0 +1,89 @@
+//! `ackproof chaos`: generates a suite of seeded fault schedules, runs it and shrinks failures.
+
+pub(crate) mod reference;
+mod rounds;
+mod shrink;
+pub(crate) mod suite;
+mod violation;
+
+use std::collections::BTreeSet;
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use self::rounds::FailedSeed;
+use self::shrink::Case;
+use self::suite::ChaosSuite;
+use self::violation::Violation;
+use super::generated::{self, Workspace};
+use super::pipeline::{FinishedRun, Pipeline};
+use super::run_command::RunCommand;
+use super::{Error, planning};
+use crate::plan::{Plan, Request};
+use crate::verdict::CellReport;
+
+pub(crate) struct ChaosTest {
+    pub(crate) suite: ChaosSuite,
+    pub(crate) workspace: Workspace,
+    pub(crate) shard: Option<String>,
+    /// How long to search for a smaller scenario, for each failure.
+    pub(crate) shrink_for: Duration,
+    /// How often to run a shrunk scenario, to measure its reproduction rate.
+    pub(crate) replays: NonZeroU32,
+}
+
+impl ChaosTest {
+    /// The suite's YAML, validated but not saved.
+    pub(crate) fn preview(&self) -> Result<String, Error> {
+        let text = self.suite.seeded();
+        let files = [("chaos.yaml", text.as_str()), ("pins.yaml", generated::PINS)];
+        planning::validate_texts(&files, &self.workspace.workers)?;
+        Ok(text)
+    }
+
+    /// Saves the suite and runs it. Shrinking needs the plan, which has the schedules.
+    pub(crate) async fn run(&self) -> Result<(Plan, FinishedRun), Error> {
+        let Workspace { dir, workers, options, .. } = &self.workspace;
+        let files = generated::write(dir, "chaos", &self.suite.seeded()).map_err(Error::Usage)?;
+        let request = Request { shard: self.shard.clone(), ..self.workspace.request() };
+        let command = self.run_command(&files, &request);
+        let runnable = planning::plan_files(&files, workers, request)?;
+        let run = Pipeline::new(&runnable, options, command).run().await?;
+        Ok((runnable.plan, run))
+    }
+
+    /// The first failed seed for each kind of violation.
+    pub(crate) fn failed_seeds<'a>(
+        &'a self,
+        plan: &Plan,
+        cells: &'a [CellReport],
+    ) -> Vec<FailedSeed<'a>> {
+        let mut seen = BTreeSet::new();
+        let mut failed = Vec::new();
+        for cell in cells {
+            if let Some(violation) = Violation::of(cell)
+                && let Some(original) = planned_case(plan, cell)
+                && seen.insert(violation.clone())
+            {
+                failed.push(FailedSeed { test: self, cell, violation, original });
+            }
+        }
+        failed
+    }
+
+    fn run_command(&self, files: &[PathBuf], request: &Request) -> Vec<String> {
+        RunCommand::new(files, Some(self.workspace.workers.as_path()))
+            .option("--pin", &request.overrides)
+            .option("--filter", &request.filters)
+            .option("--shard", &request.shard)
+            .option("--repeat", (request.repeat.get() > 1).then_some(request.repeat))
+            .images(self.workspace.options.images)
+            .into_words()
+    }
+}
+
+fn planned_case(plan: &Plan, report: &CellReport) -> Option<Case> {
+    let cell = plan.cells.iter().find(|cell| cell.id == report.id)?;
+    let unit = plan.units.iter().find(|unit| unit.id == cell.subject)?;
+    Some(Case { events: unit.workload.events, steps: unit.chaos()?.steps.clone() })
+}

@@ -1,0 +1,206 @@
+//! Shrinks a failed seed: runs the shrinker's candidates in rounds, replays the smallest failure
+//! and saves it as a suite. This cannot change a verdict.
+
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use super::ChaosTest;
+use super::shrink::{Case, Failure, Shrinker};
+use super::violation::Violation;
+use crate::checks::counted;
+use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
+use crate::drivers::pipeline::{Pipeline, interrupt};
+use crate::drivers::{generated, planning, stderr};
+use crate::names::{Cause, Outcome};
+use crate::plan::Request;
+use crate::verdict::CellReport;
+use crate::verdict::command::shell_line;
+
+/// Replays get the shrinking budget again, and at least this long.
+const REPLAY_LIMIT: Duration = Duration::from_secs(300);
+
+pub(crate) struct FailedSeed<'a> {
+    pub(super) test: &'a ChaosTest,
+    pub(crate) cell: &'a CellReport,
+    pub(super) violation: Violation,
+    pub(super) original: Case,
+}
+
+fn describe(Case { events, steps }: &Case) -> String {
+    format!("{} and {}", counted(steps.len() as u64, "fault"), counted((*events).into(), "event"))
+}
+
+impl FailedSeed<'_> {
+    /// Returns the summary for the user.
+    pub(crate) async fn shrink(&self) -> Result<String, String> {
+        let started = Instant::now();
+        let budget = self.test.shrink_for;
+        let time_left =
+            || budget.checked_sub(started.elapsed()).filter(|_| !interrupt::is_interrupted());
+        let affected = self.violation.events_in(self.cell).unwrap_or_default();
+        let mut shrinker = Shrinker::new(Failure { case: self.original.clone(), affected });
+        let mut round = 0;
+        loop {
+            round += 1;
+            let best = shrinker.best().case.clone();
+            let limit = time_left();
+            let candidates = shrinker.next_round();
+            if let Some(limit) = limit.filter(|_| !candidates.is_empty()) {
+                let count = counted(candidates.len() as u64, "candidate");
+                let seconds = limit.as_secs();
+                self.note(&format!("{}; trying {count}, {seconds} s left", describe(&best)));
+                for failure in self.run_candidates(round, &candidates, limit).await? {
+                    shrinker.add_failure(failure);
+                }
+                continue;
+            }
+            let replays = self.replay(round, &best, budget.max(REPLAY_LIMIT)).await?;
+            let is_reproduced = self.reproductions(&replays) > 0;
+            if is_reproduced || time_left().is_none() || !shrinker.reject(&best) {
+                return self.save(&best, &replays, limit.is_some());
+            }
+        }
+    }
+
+    /// Saves the case as a suite, with the summary as its header, and returns the summary.
+    fn save(
+        &self,
+        best: &Case,
+        replays: &[CellReport],
+        is_search_complete: bool,
+    ) -> Result<String, String> {
+        let file = self.test.workspace.dir.join(format!("shrunk-{}.yaml", self.file_stem()));
+        let command = self.test.run_command(&self.with_pins(file.clone()), &self.request());
+        let mut lines = vec![format!("{}: {}", self.cell.id, self.violation)];
+        if *best == self.original {
+            lines.push(format!("no scenario smaller than {} was found", describe(best)));
+        } else {
+            lines.push(format!("shrunk from {} to {}", describe(&self.original), describe(best)));
+        }
+        if !is_search_complete {
+            lines.push(String::from("the search ended early; --shrink-for sets its time limit"));
+        }
+        lines.push(self.reproduction_rate(replays));
+        lines.push(format!("run it with: {}", shell_line(&command)));
+        let comment = lines.join("\n").replace('\n', "\n# ");
+        generated::write_file(&file, "chaos", &format!("# {comment}\n{}", self.suite_of(best)))?;
+        Ok(lines.join("\n  "))
+    }
+
+    /// Returns the candidates that showed the violation.
+    async fn run_candidates(
+        &self,
+        round: u32,
+        candidates: &[Case],
+        limit: Duration,
+    ) -> Result<Vec<Failure>, String> {
+        let ids = (1..).map(|index| format!("candidate-{index}"));
+        let cases: Vec<(String, &Case)> = ids.zip(candidates).collect();
+        let suite = self.test.suite.explicit(&cases);
+        let name = format!("{round}-candidates");
+        let cells = self.run_suite(&name, &suite, NonZeroU32::MIN, limit).await?;
+        let failures = cases.into_iter().filter_map(|(id, case)| {
+            let cell = cells.iter().find(|cell| cell.scenario.ends_with(&id))?;
+            Some(Failure { case: case.clone(), affected: self.violation.events_in(cell)? })
+        });
+        Ok(failures.collect())
+    }
+
+    /// The run that selected a case is biased towards failure, so it is not counted.
+    async fn replay(
+        &self,
+        round: u32,
+        case: &Case,
+        limit: Duration,
+    ) -> Result<Vec<CellReport>, String> {
+        if interrupt::is_interrupted() {
+            return Ok(Vec::new());
+        }
+        self.note(&format!("{}; measuring the reproduction rate", describe(case)));
+        let name = format!("{round}-replays");
+        let mut cells =
+            self.run_suite(&name, &self.suite_of(case), self.test.replays, limit).await?;
+        cells.retain(|cell| cell.cause != Some(Cause::Cancelled));
+        Ok(cells)
+    }
+
+    async fn run_suite(
+        &self,
+        name: &str,
+        suite: &str,
+        repeat: NonZeroU32,
+        limit: Duration,
+    ) -> Result<Vec<CellReport>, String> {
+        let workspace = &self.test.workspace;
+        let out = workspace.dir.join("shrink").join(self.file_stem()).join(name);
+        let files = self.with_pins(out.with_extension("yaml"));
+        generated::write_file(&files[0], "chaos", suite)?;
+        let request = Request { repeat, ..self.request() };
+        let command = self.test.run_command(&files, &request);
+        // Skips validation, because a candidate without a fault always gets lint warnings.
+        let loaded = planning::load(&files, &workspace.workers);
+        let planned = planning::plan_validated(&loaded, &workspace.workers, request);
+        let runnable = planned.map_err(|problems| {
+            let messages: Vec<&str> = problems.iter().map(|problem| &*problem.rendered).collect();
+            messages.join("\n")
+        })?;
+        let progress = ProgressOutput::Nothing;
+        let options = RunOptions { out, progress, ..workspace.options.clone() };
+        let mut pipeline = Pipeline::new(&runnable, &options, command);
+        pipeline.time_limit = Some(limit);
+        let run = pipeline.run().await.map_err(|error| {
+            error.print();
+            format!("the run in {} has no result", options.out.display())
+        })?;
+        Ok(run.report.cells)
+    }
+
+    fn reproductions(&self, replays: &[CellReport]) -> usize {
+        replays.iter().filter_map(|cell| self.violation.events_in(cell)).count()
+    }
+
+    fn reproduction_rate(&self, replays: &[CellReport]) -> String {
+        if replays.is_empty() {
+            return String::from("the reproduction rate was not measured: no replay finished");
+        }
+        let runs = counted(replays.len() as u64, "fresh run");
+        let rate = format!("reproduced in {} of {runs}", self.reproductions(replays));
+        match replays.iter().filter(|cell| cell.outcome == Outcome::Inconclusive).count() {
+            0 => rate,
+            inconclusive => format!("{rate} ({inconclusive} inconclusive)"),
+        }
+    }
+
+    /// The scenario's id, such as `seed-7`.
+    fn seed(&self) -> &str {
+        self.cell.scenario.trim_start_matches("chaos/")
+    }
+
+    fn file_stem(&self) -> String {
+        match self.test.suite.service() {
+            Some(_) => self.seed().to_owned(),
+            None => format!("{}-{}", self.seed(), self.cell.client.library.replace('/', "-")),
+        }
+    }
+
+    fn suite_of(&self, case: &Case) -> String {
+        self.test.suite.explicit(&[(self.seed().to_owned(), case)])
+    }
+
+    fn with_pins(&self, suite: PathBuf) -> [PathBuf; 2] {
+        [suite, self.test.workspace.dir.join("pins.yaml")]
+    }
+
+    /// Selects the client that failed, because `--workers` can name several.
+    fn request(&self) -> Request {
+        let filters = vec![format!("client({})", self.cell.client.library)];
+        Request { filters, ..self.test.workspace.request() }
+    }
+
+    fn note(&self, text: &str) {
+        if self.test.workspace.options.progress == ProgressOutput::Everything {
+            stderr::message(&format!("shrinking {} ({}): {text}", self.seed(), self.violation));
+        }
+    }
+}

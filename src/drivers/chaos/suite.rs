@@ -1,0 +1,141 @@
+//! Builds the suites of `chaos`: one with a scenario for each seed, and ones with explicit steps
+//! for shrinking.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::reference::ReferenceWorkers;
+use super::shrink::{Case, SMALL_WORKLOAD};
+use crate::checks::CheckSpec;
+use crate::checks::offsets::OffsetsSpec;
+use crate::checks::recovery::RecoverySpec;
+use crate::drivers::generated::scenario::{CONSUMER, FLOW, Limits, Scenario};
+use crate::drivers::generated::yaml;
+use crate::drivers::service::description::Service;
+use crate::spec::FaultSpec;
+use crate::spec::chaos::{COVERING_STEPS, ChaosSpec, Kind, MOST_STEPS};
+use crate::spec::time::Time;
+
+const DEFAULT_KEYS: u32 = 1024;
+/// The `order` check needs two events of a key, also in a run that is interrupted early.
+const KEYS_REPEAT_MS: u64 = 8000;
+/// Keeps a small workload running until a step with a `delay` is due.
+const TIMED_STEP_MS: u64 = 5000;
+
+pub(crate) enum Subject {
+    Service(Box<Service>),
+    Reference(Box<ReferenceWorkers>),
+}
+
+/// The settings of the seeded scenarios. A field that is `None` gets a default that fits the rest.
+pub(crate) struct ChaosSuite {
+    pub subject: Subject,
+    pub seeds: BTreeSet<u64>,
+    pub events: u32,
+    /// `None` publishes at full speed.
+    pub duration_ms: Option<u64>,
+    /// Empty allows every kind that applies.
+    pub faults: Vec<Kind>,
+    pub fault_count: Option<u32>,
+    pub nodes: u32,
+    pub partitions: u32,
+    pub consumers: Option<u32>,
+    pub keys: Option<u32>,
+    pub poison_events: Option<u32>,
+    pub recover_within_ms: Option<u64>,
+    pub deadline_s: Option<u32>,
+}
+
+impl ChaosSuite {
+    pub(crate) fn service(&self) -> Option<&Service> {
+        match &self.subject {
+            Subject::Service(service) => Some(service.as_ref()),
+            Subject::Reference(_) => None,
+        }
+    }
+
+    /// The YAML of one scenario for each seed.
+    pub(super) fn seeded(&self) -> String {
+        let scaled = self.duration_ms.map_or(self.events / 16_000, |ms| (ms / 4000) as u32);
+        let count = self.fault_count.unwrap_or(scaled.clamp(COVERING_STEPS, MOST_STEPS));
+        let mut scenarios = Vec::new();
+        for seed in &self.seeds {
+            let schedule = ChaosSpec {
+                seed: Some(*seed),
+                count: Some(count),
+                faults: self.faults.clone(),
+                ..empty_schedule(self.duration_ms)
+            };
+            scenarios.push(self.scenario(&format!("seed-{seed}"), self.events, Some(schedule)));
+        }
+        yaml::suite("chaos", &scenarios)
+    }
+
+    /// The YAML of one scenario for each id and case, published at the rate of the seeded run.
+    pub(super) fn explicit(&self, cases: &[(String, &Case)]) -> String {
+        let mut scenarios = Vec::new();
+        for (id, Case { events, steps }) in cases {
+            let scale = |ms: u64| (ms * u64::from(*events)).div_ceil(self.events.into());
+            let is_timed = *events <= SMALL_WORKLOAD && steps.iter().any(|step| step.at.is_none());
+            let duration_ms = self.duration_ms.map(scale).max(is_timed.then_some(TIMED_STEP_MS));
+            let schedule = ChaosSpec { steps: steps.clone(), ..empty_schedule(duration_ms) };
+            scenarios.push(self.scenario(id, *events, (!steps.is_empty()).then_some(schedule)));
+        }
+        yaml::suite("shrunk", &scenarios)
+    }
+
+    fn scenario(&self, id: &str, events: u32, schedule: Option<ChaosSpec>) -> Scenario {
+        let mut scenario = match &self.subject {
+            Subject::Service(service) => service.base_scenario(id),
+            Subject::Reference(workers) => workers.base_scenario(id, events, schedule.is_some()),
+        };
+        if let Some(schedule) = schedule {
+            scenario.faults.push(FaultSpec::Chaos(schedule));
+            scenario.checks.push(CheckSpec::Offsets(OffsetsSpec::default()));
+            if let Some(ms) = self.recover_within_ms {
+                scenario.checks.push(CheckSpec::Recovery(RecoverySpec { within: Time::Ms(ms) }));
+            }
+        }
+        scenario.topology.partitions = self.partitions;
+        scenario.topology.nodes = self.nodes;
+        scenario.workload.events = events;
+        scenario.workload.keys = (events / 4).max(1).min(self.max_keys());
+        scenario.workload.poison = self.poison(events);
+        scenario.limits = self.deadline_s.map(|deadline_s| Limits { deadline_s, deliveries: None });
+        let is_single = self.service().is_some_and(|service| service.consumer.single_instance);
+        if let Some(consumer) = scenario.workers.get_mut(CONSUMER) {
+            consumer.count = self.consumers.unwrap_or(if is_single { 1 } else { 2 });
+        }
+        // Otherwise a restart or unload deletes messages before they are read back.
+        for broker in scenario.brokers.iter().filter(|kind| !kind.semantics().keeps_acknowledged) {
+            let forever = r#"{"retentionTimeInMinutes": -1, "retentionSizeInMB": -1}"#;
+            let settings = BTreeMap::from([(String::from("retention"), forever.to_owned())]);
+            scenario.topology.settings.insert(*broker, settings);
+        }
+        scenario
+    }
+
+    fn max_keys(&self) -> u32 {
+        let repeating = self.duration_ms.map(|ms| u64::from(self.events) * KEYS_REPEAT_MS / ms);
+        let default =
+            repeating.map_or(DEFAULT_KEYS, |keys| keys.clamp(1, DEFAULT_KEYS.into()) as u32);
+        self.keys.unwrap_or(default)
+    }
+
+    /// Evenly spaced poison events, in the proportion that the seeded run has.
+    fn poison(&self, events: u32) -> Vec<u32> {
+        let has_template = self.service().is_some_and(|service| service.consumer.poison.is_some());
+        let seeded_count = self.poison_events.unwrap_or(u32::from(has_template));
+        let count = (seeded_count * events).div_ceil(self.events);
+        (0..count).map(|index| 1 + (index * events + events / 2) / count).collect()
+    }
+}
+
+fn empty_schedule(duration_ms: Option<u64>) -> ChaosSpec {
+    ChaosSpec {
+        id: String::from("chaos"),
+        worker: CONSUMER.to_owned(),
+        in_phase: FLOW.to_owned(),
+        duration: duration_ms.map(Time::Ms),
+        ..ChaosSpec::default()
+    }
+}

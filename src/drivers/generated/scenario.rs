@@ -1,0 +1,175 @@
+//! A generated scenario, built from the types of the suite language.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::checks::CheckSpec;
+use crate::names::{BrokerKind, EventSet, Level, Role};
+use crate::spec::FaultSpec;
+use crate::spec::swap::End;
+use crate::suite::change::{Change, ControlSpec, Defect};
+use crate::suite::handler::{Behaviour, HandlerRule, Selection};
+use crate::suite::model::{
+    DeadLetterMode, DeadLetterSpec, DeadLetterTopology, Destination, OnDeadLetterFailure, Phase,
+    Presence, SubscriptionType, Topology, Until, WorkerSpec, Workload,
+};
+
+pub(crate) const CONSUMER: &str = "consumer";
+pub(crate) const PRODUCER: &str = "producer";
+/// The name of the first phase.
+pub(crate) const FLOW: &str = "flow";
+
+/// The writable counterpart of `suite::model::Scenario`, which needs source positions. A field that
+/// is `None` or empty is not written, so it gets the loader's default.
+#[derive(Debug, Serialize)]
+pub(crate) struct Scenario {
+    pub id: String,
+    pub title: Option<String>,
+    pub about: Option<&'static str>,
+    pub clauses: Vec<&'static str>,
+    pub level: Option<Level>,
+    pub brokers: Vec<BrokerKind>,
+    pub topology: Topology,
+    pub workload: Workload,
+    pub workers: BTreeMap<&'static str, WorkerSpec>,
+    pub phases: Vec<Phase>,
+    pub faults: Vec<FaultSpec>,
+    pub checks: Vec<CheckSpec>,
+    pub limits: Option<Limits>,
+    pub controls: Vec<ControlSpec>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Limits {
+    pub deadline_s: u32,
+    pub deliveries: Option<u64>,
+}
+
+impl Scenario {
+    /// One partition and one consumer group or subscription, without workers or checks.
+    pub(crate) fn new(
+        id: &str,
+        broker: BrokerKind,
+        destination: &str,
+        subscription: SubscriptionType,
+        events: u32,
+    ) -> Self {
+        let settings = Destination { subscription, group: BTreeMap::new() };
+        Self {
+            id: id.to_owned(),
+            title: None,
+            about: None,
+            clauses: Vec::new(),
+            level: None,
+            brokers: vec![broker],
+            topology: Topology {
+                partitions: 1,
+                nodes: 1,
+                destinations: BTreeMap::from([(destination.to_owned(), settings)]),
+                dead_letter: None,
+                provider: None,
+                server: BTreeMap::new(),
+                database: BTreeMap::new(),
+                settings: BTreeMap::new(),
+            },
+            workload: Workload {
+                events,
+                keys: events.min(5),
+                payload_bytes: 0,
+                amounts: Vec::new(),
+                poison: Vec::new(),
+                marked: Vec::new(),
+                bytes: Vec::new(),
+                again: Vec::new(),
+                attributes: Vec::new(),
+            },
+            workers: BTreeMap::new(),
+            phases: Vec::new(),
+            faults: Vec::new(),
+            checks: Vec::new(),
+            limits: None,
+            controls: Vec::new(),
+        }
+    }
+
+    pub(crate) fn set_dlq(&mut self, topic: Presence, subscription: Presence) {
+        self.topology.dead_letter =
+            Some(DeadLetterTopology { topic, subscription, partitions: None });
+    }
+
+    /// Adds a negative control, and returns its change for the caller to fill in.
+    pub(crate) fn add_control(
+        &mut self,
+        id: &str,
+        defect: Defect,
+        caught_by: &str,
+        affected: EventSet,
+    ) -> &mut Change {
+        let index = self.controls.len();
+        self.controls.push(ControlSpec {
+            id: id.to_owned(),
+            defect,
+            caught_by: caught_by.to_owned(),
+            strikes: affected,
+            brokers: Vec::new(),
+            change: Change {
+                workers: BTreeMap::new(),
+                faults: BTreeMap::new(),
+                lies: Vec::new(),
+                settings: BTreeMap::new(),
+                database: BTreeMap::new(),
+                subscriptions: BTreeMap::new(),
+                dead_letter: None,
+                checks: Vec::new(),
+                withhold_event: None,
+            },
+        });
+        &mut self.controls[index].change
+    }
+}
+
+/// One process with this role, and no other settings.
+pub(crate) fn worker(role: Role) -> WorkerSpec {
+    WorkerSpec {
+        role,
+        pattern: None,
+        program: None,
+        client: End::New,
+        destination: None,
+        count: 1,
+        options: BTreeMap::new(),
+        client_options: BTreeMap::new(),
+        handler: Vec::new(),
+        publishes: None,
+        outbox: None,
+        dead_letter: None,
+        redrive: None,
+    }
+}
+
+/// A reference consumer that fails on these events, and then publishes them to the DLQ.
+pub(crate) fn failing_consumer(
+    events: Selection,
+    failure: Behaviour,
+    max_deliveries: u32,
+) -> WorkerSpec {
+    WorkerSpec {
+        handler: vec![HandlerRule { of: events, does: failure, times: None }],
+        dead_letter: Some(DeadLetterSpec {
+            mode: DeadLetterMode::Application,
+            max_deliveries,
+            on_failure: OnDeadLetterFailure::Retry,
+        }),
+        ..worker(Role::Consumer)
+    }
+}
+
+pub(crate) fn phase(name: &str, start: &[&str], until: Until, stop: &[&str]) -> Phase {
+    Phase {
+        name: name.to_owned(),
+        start: start.iter().copied().map(str::to_owned).collect(),
+        until,
+        stop: stop.iter().copied().map(str::to_owned).collect(),
+    }
+}

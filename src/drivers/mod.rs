@@ -1,0 +1,57 @@
+//! The logic behind `try` (`service`), `chaos`, `sweep` and `bisect`. Each driver chooses what to
+//! run, plans it with `planning` and runs it with `pipeline`, as `ackproof run` does.
+
+pub(crate) mod bisect;
+pub(crate) mod chaos;
+pub(crate) mod generated;
+pub(crate) mod pipeline;
+pub(crate) mod planning;
+mod run_command;
+pub(crate) mod service;
+pub(crate) mod stderr;
+pub(crate) mod sweep;
+
+use crate::checks::counted;
+use crate::suite::Problem;
+
+/// Why a driver has no result. `cli` chooses the exit code.
+#[derive(Debug)]
+pub(crate) enum Error {
+    /// Problems in the suites, the worker manifests or the selection.
+    Problems(Vec<Problem>),
+    /// Invalid environment variables.
+    Environment(Vec<String>),
+    /// Any other mistake that the user must correct before a run.
+    Usage(String),
+    /// The run could not start or finish, or its results decide nothing.
+    Inconclusive(String),
+    Interrupted,
+}
+
+impl From<Vec<Problem>> for Error {
+    fn from(problems: Vec<Problem>) -> Self {
+        Self::Problems(problems)
+    }
+}
+
+impl Error {
+    /// Explains the error on standard error.
+    pub(crate) fn print(&self) {
+        match self {
+            Self::Problems(problems) => {
+                stderr::problems(problems);
+                let count = counted(problems.len() as u64, "problem");
+                stderr::message(&format!("{count}; nothing was run"));
+            }
+            Self::Environment(problems) => {
+                for problem in problems {
+                    stderr::message(problem);
+                }
+                stderr::message("nothing was run; see docs/cli.md for the environment variables");
+            }
+            Self::Usage(message) | Self::Inconclusive(message) => stderr::message(message),
+            // The signal handler has printed a message.
+            Self::Interrupted => {}
+        }
+    }
+}

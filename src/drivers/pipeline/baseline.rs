@@ -1,0 +1,109 @@
+//! Reads the report of an earlier run, for `run --baseline` and `ackproof diff`.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::str::FromStr;
+
+use super::output_dir;
+use crate::drivers::stderr;
+use crate::plan::Plan;
+use crate::plan::fingerprint::{Fingerprints, Key};
+use crate::reports;
+use crate::reports::diff::{Aspect, Diff, Report, Terms};
+use crate::saved::limit::Limit;
+use crate::saved::parts;
+
+const NEEDS_PLAN: &str =
+    "to compare edited suites scenario by scenario, keep plan.json next to each report.json";
+
+/// One side of a comparison.
+#[derive(Debug, Clone)]
+pub(crate) struct ComparedRun {
+    pub(crate) report: Report,
+    fingerprints: Option<Fingerprints>,
+}
+
+impl ComparedRun {
+    pub(crate) fn new(report: Report, plans: &[Plan]) -> Self {
+        let hash = &report.run.suite_hash;
+        // A copied report can lie next to the plan of another run.
+        let matching = plans.iter().filter(|plan| plan.suite_hash == *hash);
+        let planned: BTreeSet<&String> =
+            matching.flat_map(|plan| &plan.cells).map(|cell| &cell.id).collect();
+        let has_plan =
+            !planned.is_empty() && report.cells.iter().all(|cell| planned.contains(&cell.id));
+        let fingerprints =
+            if has_plan { Some(parts::fingerprints(plans)) } else { Fingerprints::of_suites(hash) };
+        Self { report, fingerprints }
+    }
+
+    /// Reads a `report.json`, or the one in an output directory.
+    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+        let path = if path.is_dir() { path.join(reports::JSON) } else { path.to_owned() };
+        let text = Limit::REPORT.text(&path).map_err(|e| e.to_string())?;
+        let report = text.parse::<Report>().map_err(|e| format!("{}: {e}", path.display()))?;
+        let plans = parts::plans(output_dir::directory_of(&path)).unwrap_or_default();
+        Ok(Self::new(report, &plans))
+    }
+
+    pub(crate) fn diff(&self, new: &Self, terms: &Terms) -> Diff {
+        let fingerprints = self.fingerprints.as_ref().zip(new.fingerprints.as_ref());
+        if fingerprints.is_none() && self.report.run.suite_hash != new.report.run.suite_hash {
+            stderr::message(NEEDS_PLAN);
+        }
+        Diff::with_fingerprints(&self.report, &new.report, terms, fingerprints)
+    }
+
+    fn shares_a_scenario(&self, plan: &Plan) -> bool {
+        let Some(before) = &self.fingerprints else { return false };
+        let now = Fingerprints::of(plan);
+        let reported = self.report.cells.iter();
+        let reported =
+            reported.map(|cell| Key::of(&cell.id, &cell.broker.name, &cell.client.family));
+        let planned = plan.cells.iter();
+        let planned =
+            planned.map(|cell| Key::of(&cell.id, &cell.broker.to_string(), &cell.client.library));
+        reported.chain(planned).any(|key| before.agree(&now, &key))
+    }
+}
+
+/// The report given to `--baseline`. It is read while the command line is parsed, because the new
+/// run may overwrite it.
+#[derive(Debug, Clone)]
+pub struct BaselineReport(pub(crate) Box<ComparedRun>);
+
+impl FromStr for BaselineReport {
+    type Err = String;
+
+    fn from_str(path: &str) -> Result<Self, String> {
+        ComparedRun::read(Path::new(path)).map(|run| Self(Box::new(run)))
+    }
+}
+
+impl BaselineReport {
+    /// Fails unless the plan has the baseline's profile and seed, and one of its scenarios.
+    pub fn fits(&self, plan: &Plan) -> Result<(), String> {
+        let baseline = &self.0;
+        let planned = [
+            (Aspect::Suites, plan.suite_hash.clone()),
+            (Aspect::Profile, plan.profile.clone()),
+            (Aspect::Seed, plan.seed.to_string()),
+        ];
+        let mut differences = baseline.report.run.differs_from(planned, &BTreeSet::new());
+        differences.retain(|difference| {
+            difference.what != Aspect::Suites || !baseline.shares_a_scenario(plan)
+        });
+        if differences.is_empty() {
+            return Ok(());
+        }
+        let mut lines: Vec<_> =
+            differences.iter().map(|difference| difference.sentence()).collect();
+        if baseline.fingerprints.is_none() && baseline.report.run.suite_hash != plan.suite_hash {
+            lines.push(NEEDS_PLAN.to_owned());
+        }
+        lines.push(String::from(
+            "nothing was run; run without --baseline, then use `ackproof diff --accept`",
+        ));
+        Err(lines.join("\n"))
+    }
+}

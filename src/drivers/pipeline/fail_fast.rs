@@ -1,0 +1,75 @@
+//! `--fail-fast`: judges cells as their units end, and starts no more units after the first
+//! failure. The final verdicts are still computed afterwards, from all the evidence.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::options::OnFailure;
+use crate::evidence::source::{Files, Source};
+use crate::evidence::store::history_path;
+use crate::plan::Plan;
+use crate::run::execute::{AfterUnit, Onward};
+use crate::verdict::{self, RunRecord};
+
+/// Watches for the first failed cell of a run.
+#[derive(Debug)]
+pub struct FirstFailure {
+    plan: Plan,
+    histories: Files,
+    /// The run record from before the first unit.
+    run: RunRecord,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    ended_units: BTreeSet<String>,
+    failed_cell: Option<String>,
+}
+
+/// The callback that decides, after each unit, whether to start more units.
+pub fn after_unit(first_failure: &Arc<FirstFailure>, on_failure: OnFailure) -> AfterUnit {
+    let first_failure = Arc::clone(first_failure);
+    match on_failure {
+        OnFailure::GoOn => Box::new(|_| Onward::Continue),
+        OnFailure::StartNoMore => Box::new(move |unit| first_failure.unit_ended(unit)),
+    }
+}
+
+impl FirstFailure {
+    /// `out` is the run's output directory.
+    pub fn of(plan: &Plan, out: &Path, run: RunRecord) -> Self {
+        let histories = plan.units.iter().map(|unit| {
+            (unit.id.clone(), Ok(out.join(history_path(&unit.id, unit.workload.events))))
+        });
+        Self { plan: plan.clone(), histories: histories.collect(), run, state: Mutex::default() }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The id of the cell that failed first.
+    pub fn cell(&self) -> Option<String> {
+        self.state().failed_cell.clone()
+    }
+
+    /// Judges the cells that were waiting only for this unit.
+    pub fn unit_ended(&self, unit: &str) -> Onward {
+        let mut state = self.state();
+        state.ended_units.insert(unit.to_owned());
+        if state.failed_cell.is_none() {
+            let mut complete = self.plan.cells.iter().filter(|cell| {
+                let mut needed = cell.subjects().cloned().chain(cell.baselines());
+                needed.clone().any(|id| id == unit)
+                    && needed.all(|id| state.ended_units.contains(&id))
+            });
+            let source = Source::Disk(&self.histories);
+            let failed =
+                complete.find(|cell| verdict::fails_from(&self.plan, cell, &self.run, source));
+            state.failed_cell = failed.map(|cell| cell.id.clone());
+        }
+        if state.failed_cell.is_some() { Onward::StartNoMore } else { Onward::Continue }
+    }
+}

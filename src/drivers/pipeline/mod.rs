@@ -1,0 +1,217 @@
+//! Runs a plan from start to finish: checks its prerequisites, locks the output directory, executes
+//! the units, judges them and writes the reports.
+
+pub(crate) mod baseline;
+pub(crate) mod fail_fast;
+pub(crate) mod interrupt;
+pub(crate) mod options;
+pub(crate) mod output_dir;
+pub(crate) mod output_files;
+pub(crate) mod pins_lock;
+mod previous_run;
+pub(crate) mod programs;
+pub(crate) mod progress;
+pub(crate) mod reaper;
+pub(crate) mod record;
+pub(crate) mod second_stage;
+mod worker_builds;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+
+use self::fail_fast::FirstFailure;
+use self::options::RunOptions;
+use self::reaper::Reaper;
+use self::record::RecordWriter;
+use self::second_stage::SecondStage;
+use super::planning::{RunnablePlan, secrets};
+use super::{Error, stderr};
+use crate::checks::counted;
+use crate::env::EnvError;
+use crate::env::engine::Engine;
+use crate::env::image::recipes_folder;
+use crate::env::ports::Ports;
+use crate::env::run_lock::RunLock;
+use crate::env::settings::Settings;
+use crate::env::sweep::{SweepScope, sweep};
+use crate::run::ProgressSender;
+use crate::run::execute::checkpoint::Checkpoint;
+use crate::run::execute::{Setup, execute_saving};
+use crate::run::servers::BootSetup;
+use crate::saved::{self, PLAN};
+use crate::verdict::RunReport;
+
+/// One run of a plan.
+pub(crate) struct Pipeline<'a> {
+    pub(crate) runnable: &'a RunnablePlan,
+    pub(crate) options: &'a RunOptions,
+    /// The command line that the reports give for repeating the run.
+    pub(crate) command: Vec<String>,
+    pub(crate) second_stage: Option<SecondStage>,
+    /// Cancels the run after this long.
+    pub(crate) time_limit: Option<Duration>,
+}
+
+/// A run whose reports are written.
+pub(crate) struct FinishedRun {
+    pub(crate) report: RunReport,
+    pub(crate) dir: PathBuf,
+}
+
+impl<'a> Pipeline<'a> {
+    pub(crate) fn new(
+        runnable: &'a RunnablePlan,
+        options: &'a RunOptions,
+        command: Vec<String>,
+    ) -> Self {
+        Self { runnable, options, command, second_stage: None, time_limit: None }
+    }
+
+    pub(crate) async fn run(self) -> Result<FinishedRun, Error> {
+        let epoch = Instant::now();
+        let plan = &self.runnable.plan;
+        let settings = Settings::from_environment().map_err(Error::Environment)?;
+        let missing = secrets::missing_variables(plan);
+        if !missing.is_empty() {
+            return Err(Error::Usage(format!("{}\nnothing was run", missing.join("\n"))));
+        }
+        programs::check_plan(plan)
+            .map_err(|missing| Error::Usage(format!("{missing}; nothing was run")))?;
+        let out = output_dir::claim(&self.options.out)
+            .and_then(|out| out.check_writable(plan))
+            .map_err(|error| Error::Usage(format!("cannot use --out: {error}")))?;
+        self.execute_and_judge(settings, &out.path, epoch).await.map_err(Error::Inconclusive)
+    }
+
+    async fn execute_and_judge(
+        mut self,
+        settings: Settings,
+        out: &Path,
+        epoch: Instant,
+    ) -> Result<FinishedRun, String> {
+        let Self { runnable, options, .. } = self;
+        let plan = &runnable.plan;
+        let run_lock = RunLock::take(options.keep).map_err(|e| e.to_string())?;
+        let _reaper = Reaper::start(run_lock.id(), out);
+        let mut record = record::start(&run_lock, self.command.clone(), options.known);
+        let (notices, progress_task) = progress::start(options.progress, plan);
+        let mut cancel = self.cancellation();
+        let engine = connect_and_clean_up(&notices, &mut cancel).await;
+        if let Some(path) = &options.lock {
+            let engine = engine.as_ref().map_err(ToString::to_string)?;
+            pins_lock::verify(engine, runnable, options.images, &run_lock.labels(), path).await?;
+        }
+        let boot_setup = || BootSetup {
+            engine: engine.clone(),
+            images: options.images,
+            recipes: recipes_folder(),
+            run: run_lock.id().to_owned(),
+            labels: run_lock.labels(),
+            keep: options.keep,
+            ports: Ports::new(settings.ports.clone()),
+            settings: settings.clone(),
+            cancel: cancel.clone(),
+        };
+        let cluster_access = boot_setup();
+        crate::run::external::check(plan, &cluster_access).await?;
+
+        previous_run::set_aside(out)
+            .map_err(|e| format!("cannot set the previous run aside: {e}"))?;
+        record.plan_sha256 = output_dir::write(out, PLAN, plan).map_err(|e| e.to_string())?;
+        record.host = record::host(engine.as_ref().ok());
+        let first_failure = Arc::new(FirstFailure::of(plan, out, record.clone()));
+        let (next, extended_plan_sha256) =
+            self.second_stage.take().map(|stage| (stage.next, stage.plan_sha256)).unzip();
+        let record_writer = RecordWriter { out, initial: record, extended_plan_sha256, epoch };
+        let save = |checkpoint| record_writer.save_checkpoint(checkpoint);
+        save(Checkpoint::default());
+
+        let setup = Setup {
+            boot: boot_setup(),
+            out: out.to_owned(),
+            jobs: options.jobs.unwrap_or_else(|| record::cpu_count() * 4),
+            // Without an engine nothing can run, and a build would only delay that error.
+            workers: match &engine {
+                Ok(_) => worker_builds::build_all(runnable, &notices, cancel.clone()).await,
+                Err(_) => BTreeMap::new(),
+            },
+            cancel,
+            after_unit: fail_fast::after_unit(&first_failure, options.on_failure),
+            next,
+            epoch,
+        };
+        let executed =
+            execute_saving(plan, setup, notices, &save).await.map_err(|e| e.to_string())?;
+        progress_task.await.map_err(|e| e.to_string())?;
+        record_writer.save_final(executed, first_failure.cell())?;
+        drop(run_lock);
+        judge_and_report(out)
+    }
+
+    /// Becomes true at a signal or at the time limit.
+    fn cancellation(&self) -> watch::Receiver<bool> {
+        let has_chaos = self.runnable.plan.units.iter().any(|unit| unit.chaos().is_some());
+        let signal = interrupt::on_signal(if has_chaos && self.time_limit.is_none() {
+            "healing faults and judging what ran (a second interrupt stops at once)"
+        } else {
+            "stopping units, removing servers, writing reports"
+        });
+        match self.time_limit {
+            Some(limit) => interrupt::with_time_limit(signal, limit),
+            None => signal,
+        }
+    }
+}
+
+/// Connects to the container engine, and removes what dead runs have left there.
+async fn connect_and_clean_up(
+    notices: &ProgressSender,
+    cancel: &mut watch::Receiver<bool>,
+) -> Result<Engine, EnvError> {
+    let engine = Engine::connect_for_servers().await;
+    match &engine {
+        Ok(engine) => tokio::select! {
+            () = clean_up_dead_runs(engine, notices) => {}
+            _ = cancel.wait_for(|cancelled| *cancelled) => {}
+        },
+        // Every server and unit will fail for this reason, so it is shown once, here.
+        Err(error) => progress::note(notices, error),
+    }
+    engine
+}
+
+async fn clean_up_dead_runs(engine: &Engine, notices: &ProgressSender) {
+    match sweep(engine, SweepScope::DeadRuns).await {
+        Ok(removed) if removed.runs.is_empty() => {}
+        Ok(removed) => {
+            let text = format!(
+                "cleaned up after {} ({}, {})",
+                counted(removed.runs.len() as u64, "earlier run"),
+                counted(removed.containers as u64, "container"),
+                counted(removed.volumes as u64, "volume")
+            );
+            progress::note(notices, &text);
+        }
+        Err(error) => progress::note(notices, &error),
+    }
+}
+
+/// Judges only the evidence on disk, so that `ackproof judge` later gives the same verdicts.
+fn judge_and_report(out: &Path) -> Result<FinishedRun, String> {
+    let dir =
+        previous_run::restore(out).map_err(|e| format!("cannot restore the previous run: {e}"))?;
+    if dir != out {
+        stderr::message(&format!(
+            "no result: {} keeps the previous run; this run is in {}",
+            out.display(),
+            dir.display()
+        ));
+    }
+    let report = saved::judge(&dir).map_err(|e| format!("cannot judge: {e}"))?;
+    output_dir::write_reports(&dir, &report).map_err(|e| format!("cannot write reports: {e}"))?;
+    Ok(FinishedRun { report, dir })
+}

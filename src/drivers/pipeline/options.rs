@@ -1,0 +1,63 @@
+//! The options that control how a plan runs, whatever cells it has.
+
+use std::path::PathBuf;
+
+use super::baseline::BaselineReport;
+use crate::env::image::ImageChoice;
+use crate::env::run_lock::Keep;
+
+#[derive(Debug, Clone)]
+pub struct RunOptions {
+    pub out: PathBuf,
+    pub images: ImageChoice,
+    pub keep: Keep,
+    pub jobs: Option<usize>,
+    pub on_failure: OnFailure,
+    /// Whether a known deviation counts as a failure.
+    pub known: KnownDeviations,
+    pub progress: ProgressOutput,
+    /// `--locked`: the `pins.lock` that images and workers must match.
+    pub lock: Option<PathBuf>,
+    /// `--baseline`: the earlier run to compare with.
+    pub baseline: Option<BaselineReport>,
+}
+
+impl RunOptions {
+    /// The defaults, with this output directory.
+    pub(crate) fn new(out: PathBuf) -> Self {
+        Self {
+            out,
+            images: ImageChoice::Auto,
+            keep: Keep::Nothing,
+            jobs: None,
+            on_failure: OnFailure::GoOn,
+            known: KnownDeviations::Tolerated,
+            progress: ProgressOutput::Everything,
+            lock: None,
+            baseline: None,
+        }
+    }
+}
+
+/// What a run does after a cell has failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OnFailure {
+    /// Runs the remaining units.
+    GoOn,
+    /// `--fail-fast`: lets the running units finish, and starts no others.
+    StartNoMore,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProgressOutput {
+    Everything,
+    /// `--quiet`.
+    Nothing,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KnownDeviations {
+    Tolerated,
+    /// `--strict`.
+    Failure,
+}

@@ -1,0 +1,137 @@
+//! Locks the output directory of a run, and writes the plan, the run record and the reports to it.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use nix::fcntl::{Flock, FlockArg};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::{output_files, previous_run};
+use crate::drivers::planning::secrets::redact;
+use crate::drivers::stderr;
+use crate::env::settings::{JUNIT_NAMES, junit_names};
+use crate::evidence::seal::sha256_of;
+use crate::plan::Plan;
+use crate::reports;
+use crate::saved::{EvidenceError, REVISION_KEY, RUN, UNFINISHED_KEY, error};
+use crate::verdict::{REVISION, RunRecord, RunReport};
+
+/// Locked while a run writes into the directory.
+const LOCK: &str = ".ackproof.lock";
+
+/// Redacts a value, writes it atomically as JSON and returns the file's SHA-256.
+pub fn write<T: Serialize + DeserializeOwned>(
+    dir: &Path,
+    name: &str,
+    value: &T,
+) -> Result<String, EvidenceError> {
+    let redacted = redact(value).map_err(|e| error(&dir.join(name), e))?;
+    write_json(dir, name, redacted.as_ref().unwrap_or(value))
+}
+
+/// Writes `run.json` with the current report revision.
+pub(super) fn write_record(
+    dir: &Path,
+    run: &RunRecord,
+    is_final: bool,
+) -> Result<String, EvidenceError> {
+    let path = dir.join(RUN);
+    let redacted = redact(run).map_err(|e| error(&path, e))?;
+    let mut value =
+        serde_json::to_value(redacted.as_ref().unwrap_or(run)).map_err(|e| error(&path, e))?;
+    value[REVISION_KEY] = REVISION.into();
+    if !is_final {
+        value[UNFINISHED_KEY] = true.into();
+    }
+    write_json(dir, RUN, &value)
+}
+
+fn write_json(dir: &Path, name: &str, value: &impl Serialize) -> Result<String, EvidenceError> {
+    let path = dir.join(name);
+    let text = serde_json::to_string_pretty(value).map_err(|e| error(&path, e))? + "\n";
+    reports::write_atomically(dir, name, &text).map_err(|e| error(&path, e))?;
+    Ok(sha256_of(text.as_bytes()))
+}
+
+/// Writes the report files, with the JUnit test names that the environment selects.
+pub(crate) fn write_reports(dir: &Path, report: &RunReport) -> io::Result<()> {
+    let names = junit_names(std::env::var(JUNIT_NAMES).ok()).map_err(io::Error::other)?;
+    reports::write_named(dir, report, names, output_files::check_writable)
+}
+
+/// An output directory that is locked until this value is dropped.
+#[derive(Debug)]
+pub struct OutputDirectory {
+    pub path: PathBuf,
+    _lock: Flock<File>,
+}
+
+/// Creates and locks the output directory, and leaves the files of an earlier run in place. Fails
+/// if the directory is in use, or has other files and no run.
+pub fn claim(dir: &Path) -> Result<OutputDirectory, EvidenceError> {
+    if dir.exists() && !dir.is_dir() {
+        return Err(error(dir, "it is a file; specify a directory"));
+    }
+    fs::create_dir_all(dir).map_err(|e| error(dir, e))?;
+    let dir = dir.canonicalize().map_err(|e| error(dir, e))?;
+    let is_empty = is_empty_except_for_lock(&dir).map_err(|e| error(&dir, e))?;
+    if !is_empty && !output_files::has_run(&dir) && !previous_run::is_pending(&dir) {
+        let reason = "it contains a merged run or files that are not ackproof output; use a new or \
+                      empty directory";
+        return Err(error(&dir, reason));
+    }
+    lock(dir)
+}
+
+/// Locks an existing directory, and restores the output that a killed run had set aside.
+pub(crate) fn lock(dir: PathBuf) -> Result<OutputDirectory, EvidenceError> {
+    let lock = File::create(dir.join(LOCK)).map_err(|e| error(&dir, e))?;
+    let lock = Flock::lock(lock, FlockArg::LockExclusiveNonblock)
+        .map_err(|_| error(&dir, "it is in use by another run; use a different directory"))?;
+    previous_run::restore(&dir).map_err(|e| error(&dir, e))?;
+    Ok(OutputDirectory { path: dir, _lock: lock })
+}
+
+impl OutputDirectory {
+    /// Removes the files of an earlier run, and no others.
+    pub fn clear(&self) -> Result<(), EvidenceError> {
+        let files = output_files::all(&self.path);
+        output_files::remove(&self.path, &files).map_err(|e| error(&self.path, e))
+    }
+
+    /// Fails if a run of this plan would overwrite a file that ackproof did not write.
+    pub(super) fn check_writable(self, plan: &Plan) -> Result<Self, EvidenceError> {
+        let plan = serde_json::to_value(plan).map_err(|e| error(&self.path, e))?;
+        for dir in [&self.path, &self.path.join(previous_run::FAILED_ATTEMPT)] {
+            if dir.is_file() {
+                return Err(error(dir, "it is not ackproof output; move it"));
+            }
+            output_files::check_run_writable(dir, &plan).map_err(|e| error(dir, e))?;
+        }
+        Ok(self)
+    }
+}
+
+impl Drop for OutputDirectory {
+    /// Removes the directory if the run was refused before it wrote anything.
+    fn drop(&mut self) {
+        if let Err(error) = previous_run::restore(&self.path) {
+            stderr::message(&format!("cannot restore the previous run: {error}"));
+        }
+        if is_empty_except_for_lock(&self.path).unwrap_or(false) {
+            let _ = fs::remove_file(self.path.join(LOCK));
+            let _ = fs::remove_dir(&self.path);
+        }
+    }
+}
+
+fn is_empty_except_for_lock(dir: &Path) -> io::Result<bool> {
+    Ok(fs::read_dir(dir)?.filter_map(Result::ok).all(|entry| entry.file_name() == LOCK))
+}
+
+/// The output directory that contains a report.
+pub(crate) fn directory_of(report: &Path) -> &Path {
+    report.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}

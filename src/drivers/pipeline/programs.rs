@@ -1,0 +1,88 @@
+//! Checks that the commands and schema files of a service exist, without starting anything.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::env::ledger::script;
+use crate::plan::Plan;
+use crate::suite::program::ProgramSpec;
+
+/// Checks every `program` of a plan. The error names the worker and the first missing file or name.
+pub fn check_plan(plan: &Plan) -> Result<(), String> {
+    let mut checked: Vec<&ProgramSpec> = Vec::new();
+    for (name, worker) in plan.units.iter().flat_map(|unit| &unit.workers) {
+        // Most units have the same program.
+        if let Some(program) = &worker.program
+            && !checked.contains(&program)
+        {
+            check(program, &program.effects).map_err(|e| format!("worker `{name}`: {e}"))?;
+            checked.push(program);
+        }
+    }
+    Ok(())
+}
+
+/// `effects` maps the tables that the schema must define to their id columns.
+pub(crate) fn check(
+    program: &ProgramSpec,
+    effects: &BTreeMap<String, String>,
+) -> Result<(), String> {
+    // A migration can create tables that the schema file does not name.
+    let none = BTreeMap::new();
+    check_schema(&program.schema, if program.migrate.is_empty() { effects } else { &none })?;
+    if program.image.is_none() {
+        check_command(&program.command)?;
+        check_command(&program.migrate)?;
+    }
+    Ok(())
+}
+
+/// Checks one command, and then the schema file. Either can be empty.
+pub fn check_command_and_schema(
+    command: &[String],
+    schema: &str,
+    effects: &BTreeMap<String, String>,
+) -> Result<(), String> {
+    check_command(command)?;
+    check_schema(schema, effects)
+}
+
+fn check_command(command: &[String]) -> Result<(), String> {
+    match command.first() {
+        Some(program) if !can_be_found(program) => Err(format!(
+            "program `{program}` not found: check PATH, or give its path relative to the current \
+             directory"
+        )),
+        _ => Ok(()),
+    }
+}
+
+fn check_schema(schema: &str, effects: &BTreeMap<String, String>) -> Result<(), String> {
+    if schema.is_empty() {
+        return Ok(());
+    }
+    let statements = script::read(schema)?.into_iter().flat_map(|file| file.statements);
+    let sql: String = statements.map(|statement| statement.sql.to_lowercase()).collect();
+    for name in effects.iter().flat_map(|(table, column)| [table, column]) {
+        let unqualified = name.rsplit('.').next().unwrap_or(name).trim_matches('"');
+        if !sql.contains(&unqualified.to_lowercase()) {
+            return Err(format!(
+                "schema file `{schema}` does not define `{name}`: check the effects table and \
+                 column"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Searches as a shell does. A name with a placeholder passes, because its value is not known yet.
+fn can_be_found(program: &str) -> bool {
+    if program.contains('{') {
+        return true;
+    }
+    if program.contains('/') {
+        return Path::new(program).is_file();
+    }
+    let search_path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&search_path).any(|dir| dir.join(program).is_file())
+}

@@ -1,0 +1,104 @@
+//! Builds the run record (`run.json`), and saves it while the run is in progress.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
+
+use super::options::KnownDeviations;
+use super::{output_dir, previous_run};
+use crate::env::engine::Engine;
+use crate::env::run_lock::RunLock;
+use crate::evidence::secrets::hide;
+use crate::run::execute::Executed;
+use crate::run::execute::checkpoint::Checkpoint;
+use crate::saved::RUN_VERSION;
+use crate::verdict::{Host, RunRecord};
+use crate::wait::millis;
+
+/// The record of a run that starts now.
+pub fn start(lock: &RunLock, command: Vec<String>, known: KnownDeviations) -> RunRecord {
+    RunRecord {
+        version: RUN_VERSION,
+        id: lock.id().to_owned(),
+        started: jiff::Timestamp::now().to_string(),
+        ackproof: env!("CARGO_PKG_VERSION").to_owned(),
+        command: command.iter().map(|word| hide(word).into_owned()).collect(),
+        host: host(None),
+        duration_ms: 0,
+        cancelled: false,
+        stopped_after: None,
+        strict: known == KnownDeviations::Failure,
+        servers: Vec::new(),
+        workers: Vec::new(),
+        plan_sha256: String::new(),
+        units: BTreeMap::new(),
+    }
+}
+
+/// Describes this machine and its container engine.
+pub fn host(engine: Option<&Engine>) -> Host {
+    let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
+    let memory_kib: u64 = read("/proc/meminfo")
+        .lines()
+        .find_map(|line| line.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse().ok())
+        .unwrap_or(0);
+    let os = read("/etc/os-release")
+        .lines()
+        .find_map(|line| Some(line.strip_prefix("PRETTY_NAME=")?.trim_matches('"').to_owned()))
+        .unwrap_or_else(|| std::env::consts::OS.to_owned());
+    Host {
+        os,
+        kernel: read("/proc/sys/kernel/osrelease").trim().to_owned(),
+        cpus: u32::try_from(cpu_count()).unwrap_or(u32::MAX),
+        memory_mb: memory_kib / 1024,
+        engine: engine.map_or_else(|| String::from("none"), |engine| engine.version().to_owned()),
+    }
+}
+
+/// The number of cores that this process may use, or 1 if that is unknown.
+pub fn cpu_count() -> usize {
+    std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
+}
+
+/// Keeps `run.json` current, so that a killed run can be judged.
+pub(super) struct RecordWriter<'a> {
+    pub(super) out: &'a Path,
+    pub(super) initial: RunRecord,
+    /// Set when a second stage has replaced the plan.
+    pub(super) extended_plan_sha256: Option<Arc<OnceLock<String>>>,
+    pub(super) epoch: Instant,
+}
+
+impl RecordWriter<'_> {
+    fn current(&self) -> RunRecord {
+        let extended = self.extended_plan_sha256.as_ref().and_then(|sha256| sha256.get());
+        let plan_sha256 = extended.unwrap_or(&self.initial.plan_sha256).clone();
+        RunRecord { plan_sha256, duration_ms: millis(self.epoch.elapsed()), ..self.initial.clone() }
+    }
+
+    /// A failure is only a warning, because the final record can still succeed.
+    pub(super) fn save_checkpoint(&self, Checkpoint { servers, units, has_result }: Checkpoint) {
+        let record = RunRecord { cancelled: true, servers, units, ..self.current() };
+        if let Err(error) = output_dir::write_record(self.out, &record, false) {
+            tracing::warn!(%error, "cannot save the progress of the run");
+        } else if has_result && let Err(error) = previous_run::discard(self.out) {
+            tracing::warn!(%error, "cannot remove the previous run");
+        }
+    }
+
+    /// `stopped_after` is the cell at which `--fail-fast` stopped the run.
+    pub(super) fn save_final(
+        &self,
+        Executed { servers, workers, units, cancelled }: Executed,
+        stopped_after: Option<String>,
+    ) -> Result<(), String> {
+        let record =
+            RunRecord { cancelled, stopped_after, servers, workers, units, ..self.current() };
+        output_dir::write_record(self.out, &record, true).map(drop).map_err(|e| {
+            format!(
+                "cannot save the run record, so there is no verdict: {e}; fix this and run again"
+            )
+        })
+    }
+}

@@ -1,0 +1,161 @@
+//! Loads suites and worker manifests from disk, fills in the defaults and builds the plan.
+//! Nothing here starts a server or a worker.
+
+pub(crate) mod client_pins;
+pub(crate) mod defaults;
+pub(crate) mod secrets;
+pub(crate) mod selection;
+mod unused_pins;
+pub(crate) mod worker_dirs;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use self::worker_dirs::{WORKERS_DIR, WorkerManifests, manifest_paths};
+use super::stderr;
+use crate::env::checkout;
+use crate::plan::{self, Plan, Request, Unit};
+use crate::suite::library::Libraries;
+use crate::suite::manifest::{self, Manifest};
+use crate::suite::problem::refuse_errors;
+use crate::suite::{self, Loaded, Problem};
+
+/// Applies if the request has neither a profile nor a filter.
+const DEFAULT_PROFILE: &str = "quick";
+
+/// A plan and the manifests of its workers.
+#[derive(Debug)]
+pub struct RunnablePlan {
+    pub plan: Plan,
+    /// Each manifest with its worker's directory.
+    pub manifests: Vec<(Manifest, PathBuf)>,
+}
+
+impl RunnablePlan {
+    /// The manifests of the workers that some unit starts.
+    pub(super) fn needed_manifests(&self) -> Vec<&(Manifest, PathBuf)> {
+        let needed: BTreeSet<&String> = self.plan.units.iter().flat_map(Unit::manifests).collect();
+        self.manifests.iter().filter(|(manifest, _)| needed.contains(&manifest.name)).collect()
+    }
+}
+
+/// Loads suites, and supplies what the pure loader cannot know: the default pins, the workers'
+/// client libraries, and today's date for expiry dates.
+pub fn load<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Loaded {
+    let (mut loaded, notes) = suite::load_with_notes(paths);
+    for note in notes {
+        stderr::message(&note);
+    }
+    defaults::add_pin_sets(&mut loaded, paths);
+    defaults::add_upgrade_paths(&mut loaded);
+    add_libraries(&mut loaded.libraries, paths, workers);
+    suite::respell_options(&mut loaded);
+    let today = TimeZone::UTC.to_datetime(Timestamp::now()).date();
+    loaded.problems.extend(suite::endless(&loaded, today));
+    loaded
+}
+
+/// Prints the warnings, or returns the problems if there is an error.
+fn validate(loaded: &Loaded) -> Result<(), Vec<Problem>> {
+    stderr::problems(&refuse_errors(suite::validate(loaded))?);
+    Ok(())
+}
+
+/// Validates generated files, given as name and text, without writing them.
+pub(super) fn validate_texts(files: &[(&str, &str)], workers: &Path) -> Result<(), Vec<Problem>> {
+    let mut loaded = suite::load_texts(files);
+    add_libraries(&mut loaded.libraries, &[workers], workers);
+    suite::respell_options(&mut loaded);
+    validate(&loaded)
+}
+
+/// Adds the client libraries of the selected workers, and of all workers in a checkout that
+/// contains them or the suites. A suite can have options for workers that are not selected.
+fn add_libraries<P: AsRef<Path>>(libraries: &mut Libraries, paths: &[P], workers: &Path) {
+    let mut dirs = BTreeSet::from_iter(workers.canonicalize().ok());
+    for path in paths.iter().map(AsRef::as_ref).chain([workers]) {
+        let Ok(path) = path.canonicalize() else { continue };
+        dirs.extend(path.ancestors().map(|dir| dir.join(WORKERS_DIR)));
+    }
+    let nearby: BTreeSet<PathBuf> = dirs.iter().flat_map(|dir| manifest_paths(dir)).collect();
+    let selected = workers.canonicalize().map(|dir| manifest_paths(&dir)).unwrap_or_default();
+    for path in &nearby {
+        // An invalid manifest is reported when its worker is used.
+        let Ok(manifest) = manifest::load(path) else { continue };
+        libraries.learn(&manifest);
+        if selected.contains(path) {
+            libraries.select(&manifest);
+        }
+    }
+    // Exported suites name the libraries of every built-in worker.
+    let parsed: Vec<Vec<u8>> = nearby.iter().filter_map(|path| std::fs::read(path).ok()).collect();
+    let built_in = checkout::root().map(|root| manifest_paths(&root.join(WORKERS_DIR)));
+    for path in built_in.unwrap_or_default() {
+        if std::fs::read(&path).is_ok_and(|bytes| !parsed.contains(&bytes))
+            && let Ok(manifest) = manifest::load(&path)
+        {
+            libraries.learn_fallback(manifest);
+        }
+    }
+}
+
+/// Loads the files, then does the same as [`plan_loaded`].
+pub fn plan_files(
+    paths: &[PathBuf],
+    workers: &Path,
+    request: Request,
+) -> Result<RunnablePlan, Vec<Problem>> {
+    plan_loaded(&load(paths, workers), workers, request)
+}
+
+/// Validates and plans the files. Fails with all their problems, or else with the request's.
+pub fn plan_loaded(
+    loaded: &Loaded,
+    workers: &Path,
+    request: Request,
+) -> Result<RunnablePlan, Vec<Problem>> {
+    validate(loaded)?;
+    let runnable = plan_validated(loaded, workers, request.clone())?;
+    unused_pins::check(loaded, &request, &runnable)?;
+    Ok(runnable)
+}
+
+/// Plans files that are known to be valid.
+pub(super) fn plan_validated(
+    loaded: &Loaded,
+    workers: &Path,
+    request: Request,
+) -> Result<RunnablePlan, Vec<Problem>> {
+    plan_with_manifests(loaded, worker_dirs::manifests(workers, "--workers")?, request)
+}
+
+fn plan_with_manifests(
+    loaded: &Loaded,
+    mut manifests: WorkerManifests,
+    mut request: Request,
+) -> Result<RunnablePlan, Vec<Problem>> {
+    defaults::complete_versions(loaded, &mut request);
+    let has_default = loaded.profiles.iter().any(|read| read.file.name.value == DEFAULT_PROFILE);
+    if request.profile.is_none() && request.filters.is_empty() && has_default {
+        request.profile = Some(DEFAULT_PROFILE.to_owned());
+    }
+    client_pins::add_for_request(loaded, &mut request, &mut manifests)?;
+    let has_producer_library = |manifest: &Manifest| {
+        manifest.libraries().any(|library| Some(library) == request.producer.as_deref())
+    };
+    if request.producer.is_some()
+        && !request.manifests.iter().any(has_producer_library)
+        && let Some((manifest, dir)) = worker_dirs::find_built_in(has_producer_library)
+    {
+        request.publisher = Some(manifest.clone());
+        manifests.push((manifest, dir));
+    }
+    let (plan, warnings) = plan::build_with_warnings(loaded, &request)?;
+    for warning in warnings {
+        stderr::message(&warning);
+    }
+    Ok(RunnablePlan { plan: secrets::externalize(plan), manifests })
+}

@@ -1,0 +1,98 @@
+//! Plans the cells that the user selects for `run`, `plan`, `images` or `bisect`.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use super::defaults::Suites;
+use super::{RunnablePlan, unused_pins};
+use crate::brokers::external::file::ClusterFile;
+use crate::drivers::run_command::RunCommand;
+use crate::plan::{Request, Subjects, external};
+use crate::suite::Problem;
+use crate::suite::problem::Words;
+use crate::suite::rule::Rule;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Selection {
+    /// Suite files and directories. Empty selects the default suites.
+    pub(crate) paths: Vec<PathBuf>,
+    pub(crate) workers: Option<PathBuf>,
+    /// The file that describes an existing cluster.
+    pub(crate) cluster: Option<String>,
+    pub(crate) request: Request,
+}
+
+impl Selection {
+    pub(crate) fn load_suites(&self) -> Suites {
+        Suites::load(&self.paths, self.workers.as_deref())
+    }
+
+    /// The plan, and the path of its `pins.lock`.
+    pub(crate) fn load_and_plan(&self) -> Result<(RunnablePlan, PathBuf), Vec<Problem>> {
+        let suites = self.load_suites();
+        Ok((self.plan(&suites)?, suites.lock_file()))
+    }
+
+    pub(crate) fn plan(&self, suites: &Suites) -> Result<RunnablePlan, Vec<Problem>> {
+        let runnable = self.plan_unchecked(suites)?;
+        self.check_pins(suites, &runnable)?;
+        Ok(runnable)
+    }
+
+    /// Reports the pins that the final plan does not use.
+    pub(crate) fn check_pins(
+        &self,
+        suites: &Suites,
+        runnable: &RunnablePlan,
+    ) -> Result<(), Vec<Problem>> {
+        unused_pins::check(&suites.loaded, &self.request, runnable)
+    }
+
+    /// For callers that narrow the plan further, and then call [`Self::check_pins`].
+    pub(crate) fn plan_unchecked(&self, suites: &Suites) -> Result<RunnablePlan, Vec<Problem>> {
+        match &self.cluster {
+            Some(path) => self.plan_for_cluster(suites, path),
+            None => suites.plan(self.workers.as_deref(), &self.request),
+        }
+    }
+
+    /// Pins the cluster's version, and restricts the plan to what the cluster can run.
+    fn plan_for_cluster(&self, suites: &Suites, path: &str) -> Result<RunnablePlan, Vec<Problem>> {
+        let problem = |rule: Rule, message: String| {
+            vec![Problem::of_request(rule, Words::new(format!("--cluster {path}: {message}")))]
+        };
+        let cluster = ClusterFile::read(Path::new(path))
+            .map_err(|message| problem(Rule::BadOption, message))?;
+        let broker = cluster.broker;
+        let prefix = format!("{broker}=");
+        if let Some(pin) = self.request.overrides.iter().find(|pin| pin.starts_with(&prefix)) {
+            let message = format!("the file declares the version; remove --pin {pin}");
+            return Err(problem(Rule::BadPin, message));
+        }
+        let mut request = self.request.clone();
+        request.overrides.push(format!("{prefix}{}", cluster.version));
+        let mut runnable = suites.plan(self.workers.as_deref(), &request)?;
+        runnable.plan = external::restrict(runnable.plan, path, broker, &cluster.settings);
+        if runnable.plan.cells.is_empty() {
+            let message = format!("no selected cell uses {broker}; change the selection");
+            return Err(problem(Rule::NoCell, message));
+        }
+        Ok(runnable)
+    }
+
+    /// The command that runs only these cells of the selection.
+    pub(in crate::drivers) fn run_command(&self, cells: &BTreeSet<String>) -> RunCommand {
+        let request = &self.request;
+        RunCommand::new(&self.paths, self.workers.as_deref())
+            .option("--profile", &request.profile)
+            .option("--set", &request.sets)
+            .option("--clients", &request.clients)
+            .option("--producer", &request.producer)
+            .option("--pin", &request.overrides)
+            .option("--cluster", &self.cluster)
+            .option("--seed", [request.seed])
+            .option("--repeat", [request.repeat])
+            .option("--filter", cells.iter().map(|id| format!("id({id})")))
+            .flag("--only-controls", request.subjects == Subjects::OnlyControls)
+    }
+}

@@ -1,0 +1,82 @@
+//! The user's service, as the options of `try` and `chaos` describe it, and its fault-free
+//! scenario.
+
+use crate::checks::CheckSpec;
+use crate::checks::drained::DrainedSpec;
+use crate::checks::state::StateSpec;
+use crate::drivers::generated::scenario::{CONSUMER, FLOW, PRODUCER, Scenario, phase, worker};
+use crate::names::{BrokerKind, Role};
+use crate::suite::model::{Presence, SubscriptionType, Until, WorkerSpec};
+use crate::suite::program::ProgramSpec;
+
+pub(super) const RELAY: &str = "relay";
+
+#[derive(Debug, Clone)]
+pub(crate) struct Service {
+    pub broker: BrokerKind,
+    pub consumer: ProgramSpec,
+    pub redriver: Option<ProgramSpec>,
+    pub relay: Option<ProgramSpec>,
+    /// `None` publishes with a reference worker.
+    pub producer: Option<ProgramSpec>,
+    pub state: StateSpec,
+    pub events: u32,
+    /// Whether every message has an id placeholder, so that there can be any number of events.
+    pub is_template: bool,
+    pub deadline_s: u32,
+    /// The environment variables from which the suite reads its secrets.
+    pub secrets: Vec<String>,
+}
+
+impl Service {
+    /// The service processes every event, and its final state is compared with a fault-free run.
+    pub(crate) fn base_scenario(&self, id: &str) -> Scenario {
+        let destination = self.destination();
+        let mut scenario =
+            Scenario::new(id, self.broker, &destination, SubscriptionType::Shared, self.events);
+        if self.consumer.dlq.is_some() {
+            scenario.set_dlq(Presence::Created, Presence::Created);
+        }
+        let consumer = WorkerSpec {
+            program: Some(self.consumer.clone()),
+            destination: Some(destination),
+            ..worker(Role::Consumer)
+        };
+        scenario.workers.insert(CONSUMER, consumer);
+        scenario.workers.insert(PRODUCER, self.producer_worker());
+        if self.relay.is_some() {
+            let relay = WorkerSpec { program: self.relay.clone(), ..worker(Role::Relay) };
+            scenario.workers.insert(RELAY, relay);
+        }
+        scenario.phases = vec![phase(FLOW, &self.workers_and(PRODUCER), Until::Drained, &[])];
+        scenario.checks =
+            vec![CheckSpec::State(self.state.clone()), CheckSpec::Drained(DrainedSpec {})];
+        scenario
+    }
+
+    pub(super) fn producer_worker(&self) -> WorkerSpec {
+        WorkerSpec { program: self.producer.clone(), ..worker(Role::Producer) }
+    }
+
+    /// The workers that make up the running service, followed by one more.
+    pub(super) fn workers_and(&self, last: &'static str) -> Vec<&'static str> {
+        if self.relay.is_some() { vec![CONSUMER, RELAY, last] } else { vec![CONSUMER, last] }
+    }
+
+    /// The suite's name for the service's group. Findings show it, so it is as close to `--group`
+    /// as an id can be.
+    pub(super) fn destination(&self) -> String {
+        let group = self.consumer.group.as_deref().unwrap_or_default().to_ascii_lowercase();
+        let to_id_char = |c: char| if c.is_ascii_alphanumeric() || c == '_' { c } else { '-' };
+        match group.trim_start_matches(|c: char| !c.is_ascii_lowercase()) {
+            "" => String::from("work"),
+            name => name.chars().map(to_id_char).take(60).collect(),
+        }
+    }
+
+    /// The event at which faults are injected. With the default workload it is the last event of
+    /// its key, so no later one hides its loss.
+    pub(super) fn target_event(&self) -> u32 {
+        self.events.min(7)
+    }
+}

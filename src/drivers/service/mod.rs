@@ -1,0 +1,150 @@
+//! `ackproof try`: crash-tests an unmodified service in two stages. The first runs the service
+//! twice without faults. The second runs the scenarios that follow from the recorded traffic.
+
+pub(crate) mod description;
+mod scenarios;
+mod traffic;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+
+use self::description::Service;
+use self::scenarios::Scenarios;
+use self::traffic::Traffic;
+use super::Error;
+use super::generated::scenario::Scenario;
+use super::generated::{self, Workspace, yaml};
+use super::pipeline::second_stage::FirstStage;
+use super::pipeline::{FinishedRun, Pipeline};
+use super::planning::{self, RunnablePlan};
+use super::run_command::RunCommand;
+use crate::checks::FindingResult;
+use crate::evidence::History;
+use crate::names::settings::SettingNames;
+use crate::plan::{Cell, Plan};
+
+const FAULT_FREE: &str = "try/fault-free";
+
+#[derive(Debug, Clone)]
+pub(crate) struct ServiceTest {
+    pub(crate) service: Service,
+    /// `--only`: prefixes of the scenarios to run. Empty runs all of them.
+    pub(crate) only: Vec<String>,
+    pub(crate) workspace: Workspace,
+}
+
+pub(crate) struct ServiceResults {
+    pub(crate) run: FinishedRun,
+    /// What the scenarios did not cover. `None` if the run ended after its first stage.
+    pub(crate) untested: Option<Vec<&'static str>>,
+}
+
+impl ServiceTest {
+    pub(crate) async fn run(&self) -> Result<ServiceResults, Error> {
+        let draft = self.plan_draft().map_err(Error::Usage)?;
+        let fault_free = fault_free_stage(draft).map_err(Error::Usage)?;
+
+        let test = self.clone();
+        let traffic = Arc::new(OnceLock::<Traffic>::new());
+        let shared_traffic = Arc::clone(&traffic);
+        let run = Pipeline::new(&fault_free, &self.workspace.options, self.run_command())
+            .with_second_stage("cannot plan the scenarios", move |first_stage| {
+                let Some(observed) = test.observe_traffic(first_stage) else { return Ok(None) };
+                test.plan_both_stages(first_stage, shared_traffic.get_or_init(|| observed))
+                    .map(Some)
+            })
+            .run()
+            .await?;
+
+        let untested = traffic.get().map(|traffic| self.scenarios(traffic).untested());
+        Ok(ServiceResults { run, untested })
+    }
+
+    fn scenarios<'a>(&'a self, traffic: &'a Traffic) -> Scenarios<'a> {
+        Scenarios { service: &self.service, traffic }
+    }
+
+    /// Saves and plans the suite for typical traffic. This finds mistakes before any server starts,
+    /// and leaves the user a suite even if the fault-free runs fail.
+    pub(crate) fn plan_draft(&self) -> Result<RunnablePlan, String> {
+        let scenarios = self.scenarios(&Traffic::TYPICAL).all();
+        let ids: Vec<&str> = scenarios.iter().map(|scenario| scenario.id.as_str()).collect();
+        for name in &self.only {
+            // The real traffic can add a commit's number to an id.
+            let stem = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
+            if !ids.iter().any(|id| id.starts_with(stem)) {
+                return Err(format!("unknown scenario `{name}`: expected {}", ids.join(", ")));
+            }
+        }
+        self.save_and_plan(&scenarios)
+    }
+
+    /// `None` unless both fault-free runs finished in the same state. The fault-free cell then
+    /// reports the reason.
+    fn observe_traffic(&self, first_stage: &FirstStage) -> Option<Traffic> {
+        let units = first_stage.plan.units.iter();
+        let histories: Vec<History> = units.filter_map(|unit| first_stage.history(unit)).collect();
+        let [first, second] = histories.as_slice() else { return None };
+        let state = &self.service.state;
+        let (finding, _) = state.compare(second, [first, second], true, SettingNames::FLAGS);
+        (finding.result == FindingResult::Holds).then(|| Traffic::of(&self.service, &histories))
+    }
+
+    /// The selected scenarios for this traffic, after the fault-free units that have already run.
+    fn plan_both_stages(
+        &self,
+        first_stage: &FirstStage,
+        traffic: &Traffic,
+    ) -> Result<Plan, String> {
+        let plan = self.save_and_plan(&self.scenarios(traffic).all())?.plan;
+        let is_selected = |id: &String| {
+            self.only.is_empty()
+                || self.only.iter().any(|name| id.starts_with(&format!("try/{name}")))
+        };
+        let selected = plan.cells.iter().map(|cell| cell.id.clone()).filter(is_selected).collect();
+        let mut plan = plan.only(&selected);
+        if plan.cells.is_empty() {
+            return Err(String::from("--only matches no scenario of this service"));
+        }
+        plan.units.retain(|unit| !first_stage.has_unit(&unit.id));
+        plan.units.splice(..0, first_stage.plan.units.iter().cloned());
+        Ok(plan)
+    }
+
+    /// Plans the saved file, so that `ackproof run` on that file repeats this run.
+    fn save_and_plan(&self, scenarios: &[Scenario]) -> Result<RunnablePlan, String> {
+        let Workspace { dir, workers, .. } = &self.workspace;
+        let files = generated::write(dir, "try", &yaml::suite_with_merges("try", scenarios))?;
+        planning::plan_files(&files, workers, self.workspace.request()).map_err(|problems| {
+            let first_error = problems.iter().find(|problem| problem.is_error());
+            first_error.map(|problem| problem.rendered.to_string()).unwrap_or_default()
+        })
+    }
+
+    /// The command that runs the saved suite. Repeating `try` would generate a new one.
+    pub(crate) fn run_command(&self) -> Vec<String> {
+        let Workspace { dir, workers, pins, options } = &self.workspace;
+        RunCommand::new(std::slice::from_ref(dir), Some(workers.as_path()))
+            .images(options.images)
+            .option("--pin", pins)
+            .into_words()
+    }
+}
+
+/// The two fault-free units that the planner adds to the draft's first scenario. They get a cell of
+/// their own, with that scenario's versions, which is the result if the run ends after this stage.
+fn fault_free_stage(draft: RunnablePlan) -> Result<RunnablePlan, String> {
+    let RunnablePlan { plan, manifests } = draft;
+    let first_cell = plan.cells.first().ok_or("the generated suite has no cell")?;
+    let (_, versions) = first_cell.id.split_once('@').unwrap_or_default();
+    let cell = Cell {
+        id: format!("{FAULT_FREE}@{versions}"),
+        scenario: FAULT_FREE.to_owned(),
+        title: String::from("The service runs without faults"),
+        subject: first_cell.baseline.clone(),
+        controls: Vec::new(),
+        ..first_cell.clone()
+    };
+    let ids = BTreeSet::from([cell.id.clone()]);
+    Ok(RunnablePlan { plan: Plan { cells: vec![cell], ..plan }.only(&ids), manifests })
+}

@@ -1,0 +1,102 @@
+//! `ackproof sweep`: runs one scenario once for each crash point. The first stage records the
+//! frames that a worker exchanges for one event, and the second crashes it before and after each.
+
+use std::path::{Path, PathBuf};
+
+use super::pipeline::options::RunOptions;
+use super::pipeline::second_stage::FirstStage;
+use super::pipeline::{FinishedRun, Pipeline};
+use super::planning::RunnablePlan;
+use super::{Error, planning};
+use crate::crash::{self, How, Swept};
+use crate::evidence::event::Event;
+use crate::evidence::store::history_path;
+use crate::plan::{self, Plan, Request};
+use crate::suite::Loaded;
+use crate::suite::control::Story;
+
+pub(crate) struct Sweep {
+    pub(crate) suite: PathBuf,
+    pub(crate) worker: PathBuf,
+    /// Replaces the pattern of the worker under test.
+    pub(crate) pattern: Option<String>,
+    pub(crate) request: Request,
+    pub(crate) fault: How,
+    /// Selects among the crash points.
+    pub(crate) filters: Vec<String>,
+}
+
+impl Sweep {
+    pub(crate) async fn run(
+        self,
+        options: &RunOptions,
+        command: Vec<String>,
+    ) -> Result<FinishedRun, Error> {
+        let paths: Vec<PathBuf> =
+            [self.suite.clone()].into_iter().chain(pins_above(&self.suite)).collect();
+        let mut loaded = planning::load(&paths, &self.worker);
+        if let Some(pattern) = &self.pattern {
+            override_pattern(&mut loaded, pattern);
+        }
+        let RunnablePlan { plan, manifests } =
+            planning::plan_loaded(&loaded, &self.worker, self.request.clone())?;
+        let (recording_plan, target) = crash::recording(&plan).map_err(Error::Usage)?;
+        let recording = RunnablePlan { plan: recording_plan, manifests };
+        Pipeline::new(&recording, options, command)
+            .with_second_stage("cannot plan the crash-point sweep", move |first_stage| {
+                self.plan_crash_points(&plan, &target, first_stage)
+            })
+            .run()
+            .await
+    }
+
+    /// `None` if the recording failed. The recording's cell then reports the reason.
+    fn plan_crash_points(
+        &self,
+        suite_plan: &Plan,
+        target: &Swept,
+        first_stage: &FirstStage,
+    ) -> Result<Option<Plan>, String> {
+        let Swept { recording, event, worker, .. } = target;
+        let unit = first_stage.plan.units.iter().find(|unit| unit.id == *recording);
+        let Some(unit) = unit else { return Ok(None) };
+        let Some(history) = first_stage.history(unit) else { return Ok(None) };
+        if history.events().any(|record| matches!(record, Event::Trouble { .. })) {
+            return Ok(None);
+        }
+        let index = (*event as usize).saturating_sub(1);
+        let event_id = history.planned().nth(index).map(|planned| planned.event.clone());
+        let frames = crash::exchange(&history, &event_id.unwrap_or_default());
+        if frames.is_empty() {
+            let path = history_path(&unit.id, unit.workload.events);
+            return Err(format!("no frame of `{worker}` refers to event {event}: see {path}"));
+        }
+        let every_point = crash::spread(suite_plan, &first_stage.plan, target, &frames, self.fault);
+        let selected = plan::taken(&every_point, &self.filters).map_err(|problems| {
+            let messages: Vec<&str> = problems.iter().map(|problem| &*problem.rendered).collect();
+            messages.join("\n")
+        })?;
+        Ok(Some(every_point.only(&selected)))
+    }
+}
+
+/// The nearest `pins.yaml` in the suite's directory or above it.
+fn pins_above(suite: &Path) -> Option<PathBuf> {
+    let suite = suite.canonicalize().ok()?;
+    suite.ancestors().map(|dir| dir.join("pins.yaml")).find(|pins| pins.is_file())
+}
+
+/// Sets the pattern of each worker that a fault targets. Removes the controls that then no longer
+/// differ from their scenario.
+fn override_pattern(loaded: &mut Loaded, pattern: &str) {
+    for scenario in loaded.suites.iter_mut().flat_map(|read| &mut read.file.scenarios) {
+        let scenario = &mut scenario.value;
+        for name in scenario.faults.iter().filter_map(|fault| fault.value.awaited()) {
+            if let Some(worker) = scenario.workers.get_mut(name) {
+                worker.value.pattern = Some(pattern.to_owned());
+            }
+        }
+        let subject = Story::of(scenario);
+        scenario.controls.retain(|control| subject.clone().with(&control.value.change) != subject);
+    }
+}
