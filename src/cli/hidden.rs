@@ -47,3 +47,6 @@ impl Write for RedactedStderr {
         io::stderr().flush()
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::hidden::*;

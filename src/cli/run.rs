@@ -68,3 +68,6 @@ pub async fn run_plan(
         }
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::run::*;

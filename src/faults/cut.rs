@@ -94,6 +94,9 @@ impl CutSpec {
     }
 }
 
+#[cfg(not(test))]
+pub use crate::compat::faults::cut::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;

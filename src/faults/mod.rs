@@ -106,3 +106,6 @@ impl FaultSpec {
         }
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::faults::*;

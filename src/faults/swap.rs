@@ -113,6 +113,9 @@ async fn record_version(
     Ok(())
 }
 
+#[cfg(not(test))]
+pub use crate::compat::faults::swap::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
