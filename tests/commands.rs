@@ -6,6 +6,7 @@
 
 #[path = "runs/program.rs"]
 #[allow(dead_code)]
+mod golden_file;
 mod program;
 mod story;
 mod world;

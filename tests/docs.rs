@@ -10,6 +10,7 @@ mod commands;
 mod examples;
 #[path = "docs/generated.rs"]
 mod generated;
+mod golden_file;
 #[path = "docs/links.rs"]
 mod links;
 #[path = "docs/markdown.rs"]
@@ -28,11 +29,6 @@ use markdown::Page;
 
 /// Updating happens here so that no test reads a page while another rewrites it.
 static PAGES: LazyLock<Vec<Page>> = LazyLock::new(|| {
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        for (path, text) in generated::pages() {
-            fs::write(path, text).unwrap();
-        }
-    }
     let mut paths = vec![PathBuf::from("README.md"), PathBuf::from("CHANGELOG.md")];
     paths.extend(files(Path::new("docs"), "md"));
     paths.sort();

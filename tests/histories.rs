@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod golden;
+mod golden_file;
 mod story;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -313,19 +314,6 @@ fn a_hazard_that_is_shown_names_what_is_gone() {
 #[test]
 fn the_generated_histories_match_their_summaries() {
     let cases = golden::cases();
-    assert_golden("records.ndjson", &golden::summary::records(&cases));
-    assert_golden("summary.txt", &golden::summary::groups(&cases));
-}
-
-fn assert_golden(file: &str, actual: &str) {
-    let path = root().join(file);
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&path, actual).unwrap();
-    }
-    let expected = fs::read_to_string(&path).unwrap();
-    let hint = "if the change is intended, run `UPDATE_GOLDEN=1 cargo test --test histories`";
-    for (actual_line, expected_line) in actual.lines().zip(expected.lines()) {
-        assert_eq!(actual_line, expected_line, "{file} differs: {hint}");
-    }
-    assert_eq!(actual.lines().count(), expected.lines().count(), "lines in {file}: {hint}");
+    golden_file::assert_golden(root().join("records.ndjson"), &golden::summary::records(&cases));
+    golden_file::assert_golden(root().join("summary.txt"), &golden::summary::groups(&cases));
 }

@@ -4,6 +4,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod golden_file;
 #[path = "replays/kafka.rs"]
 mod kafka;
 #[path = "replays/pulsar.rs"]
@@ -127,18 +128,10 @@ fn root() -> PathBuf {
 /// The files are what a stranger can read and judge; `UPDATE_GOLDEN=1` writes them anew.
 #[test]
 fn the_histories_on_disk_are_the_stories() {
-    let mut wrong = Vec::new();
     for replay in replays() {
         for (name, story) in [("fixed", &replay.fixed), ("buggy", &replay.buggy)] {
             let path = root().join(replay.report).join(format!("{name}.ndjson"));
-            if std::env::var_os("UPDATE_GOLDEN").is_some() {
-                fs::create_dir_all(path.parent().unwrap()).unwrap();
-                fs::write(&path, story.ndjson()).unwrap();
-            }
-            if fs::read_to_string(&path).ok() != Some(story.ndjson()) {
-                wrong.push(path.display().to_string());
-            }
+            golden_file::assert_golden(path, &story.ndjson());
         }
     }
-    assert!(wrong.is_empty(), "differ (UPDATE_GOLDEN=1 writes them): {}", wrong.join(", "));
 }

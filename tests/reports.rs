@@ -5,6 +5,7 @@
 
 #[path = "reports/diff.rs"]
 mod diff;
+mod golden_file;
 #[path = "reports/hostile.rs"]
 mod hostile;
 #[path = "reports/page.rs"]
@@ -43,11 +44,7 @@ fn sample(name: &str) -> RunReport {
 }
 
 fn golden(name: &str, text: &str) {
-    let mut settings = insta::Settings::clone_current();
-    settings.set_snapshot_path(fixtures().join("golden"));
-    settings.set_prepend_module_to_snapshot(false);
-    settings.set_omit_expression(true);
-    settings.bind(|| insta::assert_snapshot!(name, text));
+    golden_file::assert_golden(fixtures().join("golden").join(format!("{name}.txt")), text);
 }
 
 #[test]

@@ -8,6 +8,7 @@
 
 #[path = "schemas/effects.rs"]
 mod effects;
+mod golden_file;
 
 use std::path::{Path, PathBuf};
 
@@ -65,14 +66,7 @@ fn complaints(file: &Value) -> Vec<String> {
 #[test]
 fn the_published_schemas_are_those_of_the_program() {
     for kind in FileKind::ALL {
-        let text = format!("{:#}\n", schema(kind));
-        let path = published(kind);
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::write(&path, &text).unwrap();
-        }
-        let known = std::fs::read_to_string(&path).unwrap();
-        let hint = "UPDATE_GOLDEN=1 cargo test --test schemas";
-        assert!(known == text, "{} is not up to date: {hint}", path.display());
+        golden_file::assert_golden(published(kind), &format!("{:#}\n", schema(kind)));
         assert!(jsonschema::meta::is_valid(&schema(kind)), "{}", kind.name());
     }
 }
@@ -81,12 +75,8 @@ fn the_published_schemas_are_those_of_the_program() {
 #[test]
 fn conformance_documents_have_a_schema() {
     let schema = schema_of::<Conformance>();
-    let text = format!("{schema:#}\n");
     let path = Path::new(FOLDER).join("conformance.schema.json");
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        std::fs::write(&path, &text).unwrap();
-    }
-    assert!(std::fs::read_to_string(&path).unwrap() == text, "{} is old", path.display());
+    golden_file::assert_golden(path, &format!("{schema:#}\n"));
     let validator = jsonschema::draft202012::new(&schema).unwrap();
     let example = Path::new("fixtures/reports/conformance.yaml");
     let folder = Path::new("fixtures/reports/conformance");

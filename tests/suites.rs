@@ -12,6 +12,7 @@ mod chaos;
 mod defaults;
 #[path = "suites/forms.rs"]
 mod forms;
+mod golden_file;
 #[path = "suites/project.rs"]
 mod project;
 #[path = "suites/rules.rs"]
@@ -39,31 +40,15 @@ fn fixtures(folder: &str) -> Vec<PathBuf> {
     paths
 }
 
-fn compare(golden: &Path, text: &str, failures: &mut Vec<String>) {
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        std::fs::write(golden, text).unwrap();
-    }
-    match std::fs::read_to_string(golden) {
-        Ok(expected) if expected == text => {}
-        Ok(expected) => failures
-            .push(format!("--- {} has\n{expected}\n--- but it is\n{text}", golden.display())),
-        Err(error) => failures.push(format!("{}: {error}", golden.display())),
-    }
-}
-
 #[test]
 fn invalid_files_show_the_problems_of_their_goldens() {
-    let mut failures = Vec::new();
     let fixtures = fixtures(INVALID);
     assert!(fixtures.len() > 40, "{} fixtures are too few", fixtures.len());
     for path in fixtures {
         let validation = validate(&[&path]);
-        if validation.problems.is_empty() {
-            failures.push(format!("{} has no problem at all", path.display()));
-        }
-        compare(&path.with_extension("txt"), &validation.text(), &mut failures);
+        assert!(!validation.problems.is_empty(), "{} has no problem at all", path.display());
+        golden_file::assert_golden(&path.with_extension("txt"), &validation.text());
     }
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 /// The golden shows a reviewer what a changed suite or planner means for a run.
@@ -101,9 +86,7 @@ fn the_quick_plan_is_the_one_of_its_golden() {
     let table = cli::plan::table(&plan);
     // The hash changes with every comment in a suite; the rest only with what is planned.
     let (_, table) = table.split_once('\n').unwrap();
-    let mut failures = Vec::new();
-    compare(Path::new("fixtures/suites/quick-plan.txt"), table, &mut failures);
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    golden_file::assert_golden(Path::new("fixtures/suites/quick-plan.txt"), table);
 }
 
 #[test]

@@ -7,6 +7,8 @@
 
 #![allow(clippy::expect_used)]
 
+mod golden_file;
+
 use std::fmt::Write as _;
 use std::fs;
 use std::path::PathBuf;
@@ -112,12 +114,7 @@ fn recorded_connections_have_their_frames() {
             writeln!(text, "{}", line.trim_end_matches([':', ' '])).expect("written");
             assert!(kinds(server).contains(&frame.kind), "{}: {line}", path.display());
         }
-        let golden = path.with_extension("frames");
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            fs::write(&golden, &text).expect("written");
-        }
-        let wanted = fs::read_to_string(&golden).unwrap_or_default();
-        assert!(wanted == text, "{}: UPDATE_GOLDEN=1 and look at the diff", golden.display());
+        golden_file::assert_golden(path.with_extension("frames"), &text);
     }
 }
 

@@ -18,22 +18,14 @@ fn verbs() -> Vec<String> {
 
 #[test]
 fn every_help_text_is_the_one_of_its_golden() {
-    let mut failures = Vec::new();
     for verb in std::iter::once(String::new()).chain(verbs()) {
         let arguments: &[&str] = if verb.is_empty() { &["--help"] } else { &[&verb, "--help"] };
         let ended = run_with(arguments, &[("COLUMNS", "100"), ("NO_COLOR", "1")]);
         ended.expect_code(0);
         let name = if verb.is_empty() { "ackproof" } else { &verb };
         let path = Path::new("fixtures/help").join(format!("{name}.txt"));
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::write(&path, &ended.stdout).unwrap();
-        }
-        let golden = std::fs::read_to_string(&path).unwrap_or_default();
-        if golden != ended.stdout {
-            failures.push(format!("--- {} has\n{golden}\n--- but it is\n{}", name, ended.stdout));
-        }
+        crate::golden_file::assert_golden(path, &ended.stdout);
     }
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]

@@ -99,11 +99,7 @@ fn the_example_is_what_the_program_writes() {
     let dir = judged(world(|_| {}), 0);
     conformance(&dir, OWN).expect_code(0);
     let written = fs::read_to_string(dir.path().join("conformance.yaml")).unwrap();
-    let example = Path::new("fixtures/reports/conformance.yaml");
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(example, &written).unwrap();
-    }
-    assert_eq!(fs::read_to_string(example).unwrap(), written);
+    crate::golden_file::assert_golden("fixtures/reports/conformance.yaml", &written);
 }
 
 #[test]

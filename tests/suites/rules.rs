@@ -13,7 +13,7 @@ use ackproof::plan::{self, Request};
 use ackproof::suite::rule::{Rule, Severity};
 use ackproof::suite::{self, Loaded};
 
-use super::{INVALID, VALID, compare, fixtures, request, worker};
+use super::{INVALID, VALID, fixtures, request, worker};
 
 const REQUESTS: &str = "fixtures/suites/requests.txt";
 
@@ -131,13 +131,11 @@ fn requests_show_the_problems_of_their_golden() {
             }
         }),
     ];
-    let mut failures = Vec::new();
     let choice = init::Choice { broker: BrokerKind::Kafka, partitions: 3 };
     let occupied = init::init(Path::new("suites"), choice).unwrap_err();
     let unpinned = validate(&["fixtures/suites/no-paths.yaml"]).problems.remove(0);
     let answers = format!("{}{occupied}\n\n{unpinned}\n\n", answers.concat());
-    compare(Path::new(REQUESTS), &answers, &mut failures);
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    crate::golden_file::assert_golden(Path::new(REQUESTS), &answers);
 }
 
 #[test]
@@ -145,14 +143,12 @@ fn programs_and_reviews_are_told_the_same() {
     let paths = ["many-problems", "check-untested", "not-utf8"]
         .map(|name| format!("{INVALID}/{name}.yaml"));
     let found = validate(&paths);
-    let mut failures = Vec::new();
     for (format, golden) in [(MessageFormat::Json, "jsonl"), (MessageFormat::Github, "github")] {
         let text = found.shown(format);
         assert_eq!(text.lines().count(), found.problems.len());
         let golden = format!("fixtures/suites/problems.{golden}");
-        compare(Path::new(&golden), &text, &mut failures);
+        crate::golden_file::assert_golden(Path::new(&golden), &text);
     }
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 /// A name could end a workflow command early, and begin another.
