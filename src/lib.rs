@@ -117,6 +117,3 @@ pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> Loaded {
 pub fn build_plan(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
     plan::build(loaded, request)
 }
-
-#[cfg(not(test))]
-mod compat;

@@ -137,6 +137,3 @@ fn worse(one: u8, other: u8) -> u8 {
     let worst_first = [exit::INTERRUPTED, exit::USAGE, exit::BROKEN, exit::INCONCLUSIVE];
     worst_first.into_iter().find(|code| [one, other].contains(code)).unwrap_or(exit::OK)
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::diff::*;

@@ -47,6 +47,3 @@ impl Write for RedactedStderr {
         io::stderr().flush()
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::cli::hidden::*;

@@ -106,6 +106,3 @@ impl FaultSpec {
         }
     }
 }
-
-#[cfg(not(test))]
-pub use crate::compat::faults::*;

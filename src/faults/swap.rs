@@ -113,9 +113,6 @@ async fn record_version(
     Ok(())
 }
 
-#[cfg(not(test))]
-pub use crate::compat::faults::swap::*;
-
 #[cfg(test)]
 mod tests {
     use super::*;
