@@ -1,6 +1,5 @@
-//! Workers in containers: processes that the engine starts, with pipes and a pidfd like any other.
-//! A program and its image come in; the process inside, as this host sees it, comes out.
-//! It must never take a client of the engine for the worker: signals go to who holds connections.
+//! Runs a worker in a container, and gives it pipes and a pidfd like a process on the host. The
+//! pidfd refers to the worker itself, so signals reach the process that holds the connections.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,97 +19,104 @@ use tokio::io::AsyncWriteExt;
 use tokio::sync::{OnceCell, oneshot};
 
 use super::EnvError;
-use super::engine::Engine;
+use super::engine::connection::DockerConnection;
+use super::engine::queries::inspect;
 use super::family;
 use super::process::{Program, RunningProcess, Started};
 use crate::evidence::event::Exit;
 use crate::wait::{self, Seen};
 
-/// Time in which the engine has to turn its own process into the worker.
-const BECOME: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(5);
-/// Bytes that an error shows of what a program said before it ended.
-const SAID: usize = 2000;
-/// Exit codes above it stand for a signal.
-const SIGNALLED: i64 = 128;
-/// The highest number of a signal.
-const SIGNALS: i64 = 64;
-const SAME_PIDS: &str = "an image worker needs an engine on this host without `userns-remap`; \
-    if ackproof runs in a container, start it with `--pid host`";
+/// How long the container runtime may take to execute the worker.
+const EXEC_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// How much of a failed worker's output an error shows.
+const OUTPUT_TAIL_BYTES: usize = 2000;
+/// The engine reports death by a signal as this exit code plus the signal's number.
+const SIGNAL_EXIT_BASE: i64 = 128;
+const MAX_SIGNAL: i64 = 64;
+const PID_NAMESPACE_ADVICE: &str = "an image worker needs an engine on this host without \
+    `userns-remap`; if ackproof runs in a container, start it with `--pid host`";
 
-/// Starts the program in a container of its image: with the host's network, and as the user who
-/// runs this program, so that the kernel shows its sockets and takes signals for it. The engine
-/// removes the container when the process has ended, whoever is there by then.
-///
-/// # Errors
-/// When the engine does not start it, or its process cannot be seen from here.
-pub(super) async fn start(
+/// Starts the program in a container, on the host's network and as the current user, so that the
+/// runner can see its sockets and signal it. The engine removes the container when the process
+/// exits, even if the runner is gone by then.
+pub(super) async fn spawn(
     program: &Program,
     image: &str,
     labels: &BTreeMap<String, String>,
 ) -> Result<Started, EnvError> {
-    let what = format!("cannot start a worker from image {image}");
-    let error = |e: Error| EnvError::new(&what, e);
-    let engine = Engine::connect().await?;
-    let docker = engine.docker();
-    let body = body(program, image, labels, user(docker).await);
-    let id = docker.create_container(None::<CreateContainerOptions>, body).await.map_err(error)?.id;
-    // Asked for before it can end: afterwards the engine has forgotten it.
-    let removed = WaitContainerOptionsBuilder::new().condition("removed").build();
-    let (tell, ended) = oneshot::channel();
-    let (asking, asked) = (docker.clone(), id.clone());
-    tokio::spawn(async move {
-        let _ = tell.send(exit(asking.wait_container(&asked, Some(removed))).await);
-    });
-    let pipes =
+    let context = format!("cannot start a worker from image {image}");
+    let failed = |e: Error| EnvError::new(&context, e);
+    let docker = DockerConnection::open().await?.docker;
+    let config = container_config(program, image, labels, container_user(&docker).await);
+    let created = docker.create_container(None::<CreateContainerOptions>, config).await;
+    let id = created.map_err(failed)?.id;
+    // The engine forgets the exit status with the container, so the wait begins before the start.
+    let exit = watch_exit(docker.clone(), id.clone());
+    let streams =
         AttachContainerOptionsBuilder::new().stream(true).stdin(true).stdout(true).stderr(true);
-    let attached = docker.attach_container(&id, Some(pipes.build())).await.map_err(error)?;
-    match process(program, &engine, &id, ended).await {
-        Ok(process) => connect(process, attached).map_err(|e| EnvError::new(&what, e)),
-        Err(why) => {
-            let said = last_words(docker, &id, attached).await;
-            Err(EnvError::new(&what, format!("{why}{said}")))
+    let attached = docker.attach_container(&id, Some(streams.build())).await.map_err(failed)?;
+    match start_container(program, &docker, &id, exit).await {
+        Ok(process) => connect_pipes(process, attached).map_err(|e| EnvError::new(&context, e)),
+        Err(reason) => {
+            let output = remove_and_read_output(&docker, &id, attached).await;
+            Err(EnvError::new(&context, format!("{reason}{output}")))
         }
     }
 }
 
-/// Starts the container, and gives its process once that is the worker.
-async fn process(
+/// Returns a channel that delivers the exit status once the container has been removed.
+fn watch_exit(docker: Docker, id: String) -> oneshot::Receiver<Exit> {
+    let until_removed = WaitContainerOptionsBuilder::new().condition("removed").build();
+    let (sender, receiver) = oneshot::channel();
+    tokio::spawn(async move {
+        let _ = sender.send(exit_status(docker.wait_container(&id, Some(until_removed))).await);
+    });
+    receiver
+}
+
+/// Starts the container, and returns its process once that has executed the worker.
+async fn start_container(
     program: &Program,
-    engine: &Engine,
+    docker: &Docker,
     id: &str,
-    ended: oneshot::Receiver<Exit>,
+    exit: oneshot::Receiver<Exit>,
 ) -> Result<RunningProcess, Box<dyn std::error::Error + Send + Sync>> {
-    engine.docker().start_container(id, None::<StartContainerOptions>).await?;
-    let state = engine.inspect(id).await?.state;
+    docker.start_container(id, None::<StartContainerOptions>).await?;
+    let state = inspect(docker, id).await?.state;
     let pid = state.and_then(|state| state.pid).and_then(|pid| u32::try_from(pid).ok());
     let pid = pid.filter(|pid| *pid > 0).ok_or("the container exited immediately")?;
-    let process = RunningProcess::in_container(pid, ended)
-        .map_err(|e| format!("process {pid} has exited or is not visible ({e}); {SAME_PIDS}"))?;
-    is_worker(program, pid).await?;
+    let process = RunningProcess::in_container(pid, exit).map_err(|e| {
+        format!("process {pid} has exited or is not visible ({e}); {PID_NAMESPACE_ADVICE}")
+    })?;
+    await_worker_tag(program, pid).await?;
     Ok(process)
 }
 
-/// Removes a container that is of no use, and gives the end of what its program has said.
-async fn last_words(docker: &Docker, id: &str, attached: AttachContainerResults) -> String {
+/// Removes a container that failed, and returns the end of its output as a suffix for the error.
+async fn remove_and_read_output(
+    docker: &Docker,
+    id: &str,
+    attached: AttachContainerResults,
+) -> String {
     let force = RemoveContainerOptionsBuilder::new().force(true).build();
-    // It may have gone by itself; in either way its output has an end then.
+    // The container may already be gone. In both cases its output stream ends.
     let _ = docker.remove_container(id, Some(force)).await;
-    let mut said = String::new();
+    let mut tail = String::new();
     let mut output = attached.output;
     while let Some(Ok(chunk)) = output.next().await {
-        said.push_str(&chunk.to_string());
-        let surplus = said.len().saturating_sub(SAID);
-        said.drain(..said.ceil_char_boundary(surplus));
+        tail.push_str(&chunk.to_string());
+        let surplus = tail.len().saturating_sub(OUTPUT_TAIL_BYTES);
+        tail.drain(..tail.ceil_char_boundary(surplus));
     }
-    match said.trim() {
+    match tail.trim() {
         "" => String::new(),
-        said => format!("; output: {said}"),
+        tail => format!("; output: {tail}"),
     }
 }
 
-/// This user's ids inside a container. A rootless engine maps its own user to root.
-async fn user(docker: &Docker) -> String {
+/// The current user's `UID:GID` inside a container. A rootless engine maps its own user to root.
+async fn container_user(docker: &Docker) -> String {
     static ROOTLESS: OnceCell<bool> = OnceCell::const_new();
     let rootless = ROOTLESS.get_or_init(|| async {
         let options = docker.info().await.ok().and_then(|info| info.security_options);
@@ -122,7 +128,7 @@ async fn user(docker: &Docker) -> String {
     format!("{}:{}", nix::unistd::getuid(), nix::unistd::getgid())
 }
 
-fn body(
+fn container_config(
     program: &Program,
     image: &str,
     labels: &BTreeMap<String, String>,
@@ -136,7 +142,7 @@ fn body(
         user: Some(user),
         labels: Some(labels.clone().into_iter().collect()),
         open_stdin: Some(true),
-        // Its standard input ends with this program, too.
+        // Closes the worker's standard input when the runner exits.
         stdin_once: Some(true),
         attach_stdin: Some(true),
         attach_stdout: Some(true),
@@ -150,53 +156,52 @@ fn body(
     }
 }
 
-/// How the process ended, once its container is gone.
-async fn exit(waiting: impl Stream<Item = Result<ContainerWaitResponse, Error>>) -> Exit {
-    let mut waiting = std::pin::pin!(waiting);
-    let code = match waiting.next().await {
-        Some(Ok(answer)) => answer.status_code,
+async fn exit_status(responses: impl Stream<Item = Result<ContainerWaitResponse, Error>>) -> Exit {
+    let mut responses = std::pin::pin!(responses);
+    let code = match responses.next().await {
+        Some(Ok(response)) => response.status_code,
         Some(Err(Error::DockerContainerWaitError { code, .. })) => code,
         Some(Err(_)) | None => -1,
     };
-    let code_or = |code: i64| i32::try_from(code).unwrap_or(-1);
-    match code - SIGNALLED {
-        signal @ 1..=SIGNALS => Exit::Signal(code_or(signal)),
-        _ => Exit::Code(code_or(code)),
+    let to_i32 = |number: i64| i32::try_from(number).unwrap_or(-1);
+    match code - SIGNAL_EXIT_BASE {
+        signal @ 1..=MAX_SIGNAL => Exit::Signal(to_i32(signal)),
+        _ => Exit::Code(to_i32(code)),
     }
 }
 
-/// Waits until the number belongs to the worker: at first it is the engine's own process, and where
-/// the engine counts processes otherwise, it is anybody's.
-async fn is_worker(program: &Program, pid: u32) -> Result<(), wait::WaitError> {
-    let mark = program.env.get(family::MARK).cloned().unwrap_or_default();
-    let what = format!("process {pid} to become the worker");
-    wait::until(&what, Instant::now() + BECOME, LOOK_EVERY, || async {
-        match family::carries(pid, &mark) {
-            true => Seen::Done(()),
-            false => {
-                Seen::NotYet(format!("the process lacks the worker's marker variable; {SAME_PIDS}"))
-            }
+/// Waits until the pid belongs to the worker. At first it is the container runtime's. If the engine
+/// is in another pid namespace, it can belong to any process.
+async fn await_worker_tag(program: &Program, pid: u32) -> Result<(), wait::WaitError> {
+    let tag = program.env.get(family::MARK).cloned().unwrap_or_default();
+    let goal = format!("process {pid} to become the worker");
+    wait::until(&goal, Instant::now() + EXEC_TIMEOUT, POLL_INTERVAL, || async {
+        if family::has_tag(pid, &tag) {
+            return Seen::Done(());
         }
+        Seen::NotYet(format!(
+            "the process lacks the worker's marker variable; {PID_NAMESPACE_ADVICE}"
+        ))
     })
     .await
 }
 
-/// Puts the engine's one connection behind three pipes.
-fn connect(process: RunningProcess, attached: AttachContainerResults) -> io::Result<Started> {
+/// Splits the engine's multiplexed connection into three pipes.
+fn connect_pipes(process: RunningProcess, attached: AttachContainerResults) -> io::Result<Started> {
     let AttachContainerResults { mut output, mut input } = attached;
-    let (stdin, mut lines) = pipe()?;
-    let (stdout, mut said) = pipe()?;
-    let (stderr, mut logged) = pipe()?;
+    let (stdin, mut stdin_reader) = pipe()?;
+    let (stdout, mut stdout_writer) = pipe()?;
+    let (stderr, mut stderr_writer) = pipe()?;
     tokio::spawn(async move {
-        let _ = tokio::io::copy(&mut lines, &mut input).await;
+        let _ = tokio::io::copy(&mut stdin_reader, &mut input).await;
         let _ = input.shutdown().await;
     });
     tokio::spawn(async move {
         while let Some(Ok(chunk)) = output.next().await {
-            let to =
-                if matches!(chunk, LogOutput::StdErr { .. }) { &mut logged } else { &mut said };
-            // Whoever no longer listens to one of them may still listen to the other.
-            let _ = to.write_all(&chunk.into_bytes()).await;
+            let is_stderr = matches!(chunk, LogOutput::StdErr { .. });
+            let writer = if is_stderr { &mut stderr_writer } else { &mut stdout_writer };
+            // If one of the pipes is closed, the other may still have a reader.
+            let _ = writer.write_all(&chunk.into_bytes()).await;
         }
     });
     Ok(Started {
@@ -207,9 +212,9 @@ fn connect(process: RunningProcess, attached: AttachContainerResults) -> io::Res
     })
 }
 
-/// An end for a thread, and one for a task.
+/// A pipe with one blocking end and one async end.
 fn pipe() -> io::Result<(UnixStream, tokio::net::UnixStream)> {
-    let (thread, task) = UnixStream::pair()?;
-    task.set_nonblocking(true)?;
-    Ok((thread, tokio::net::UnixStream::from_std(task)?))
+    let (blocking_end, async_end) = UnixStream::pair()?;
+    async_end.set_nonblocking(true)?;
+    Ok((blocking_end, tokio::net::UnixStream::from_std(async_end)?))
 }

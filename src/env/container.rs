@@ -1,40 +1,41 @@
-//! What a server container is: image, command, variables, ports and volume, as plain data.
+//! Describes a server's container as plain data: image, command, environment, ports and volume.
 
 use crate::names::ServerKind;
 
-/// Where one server is found, all chosen before it starts. Ports are those of 127.0.0.1.
+/// A server's ports on 127.0.0.1 and its position in a cluster, all chosen before it starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Addresses {
-    /// Where workers connect: the runner's own listener, which the server advertises.
+    /// The proxy's port, which the server advertises. Workers get only this port, because faults
+    /// are injected at the proxy.
     pub link: u16,
-    /// Host port behind the link, mapped to the server's client port.
+    /// The port to which the proxy forwards. It is mapped to the server's client port.
     pub behind_link: u16,
-    /// Host port of the observer, which goes straight to the server.
+    /// The port on which the runner reads the server directly.
     pub observer: u16,
-    /// Its place among others, unless it is alone.
+    /// Its position in a cluster, or `None` for a single server.
     pub seat: Option<Seat>,
 }
 
 impl Addresses {
-    /// How many servers there are together: one that is alone is one.
+    /// The number of servers in the cluster, or 1 for a single server.
     pub fn servers(&self) -> usize {
         self.seat.as_ref().map_or(1, |seat| seat.hosts.len())
     }
 }
 
-/// The place of a container in a cluster of several.
+/// One node of a cluster of containers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Seat {
-    /// Which of the hosts it is, from 1.
+    /// The node's position in `hosts`, from 1.
     pub number: u32,
-    /// Names of all containers of the cluster, by which they find each other.
+    /// The container names of all nodes, which are also their host names.
     pub hosts: Vec<String>,
-    /// The network on which they do.
+    /// The Docker network of the cluster.
     pub network: String,
 }
 
 impl Seat {
-    /// The seats of a cluster on a network of its own; containers are named after it.
+    /// All members of a cluster. Their containers are named after the network.
     pub fn all(network: &str, nodes: u32) -> impl Iterator<Item = Self> {
         let hosts: Vec<String> = (1..=nodes).map(|number| format!("{network}-{number}")).collect();
         let network = network.to_owned();
@@ -45,33 +46,34 @@ impl Seat {
         })
     }
 
-    /// The name of its container.
+    /// The node's host name, which is also the name of its container.
     pub fn host(&self) -> String {
         format!("{}-{}", self.network, self.number)
     }
 }
 
-/// A container as data; images built here and upstream ones take exactly the same.
+/// The configuration of a server's container. It is the same for local and upstream images.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerSpec {
     pub kind: ServerKind,
     pub pin: String,
-    /// `ackproof/kafka:4.3.1`.
+    /// For example `ackproof/kafka:4.3.1`.
     pub local_image: String,
-    /// `apache/kafka:4.3.1`; a registry prefix may be put in front of it.
+    /// For example `apache/kafka:4.3.1`, without the registry prefix.
     pub upstream_image: String,
     pub command: Vec<String>,
     pub env: Vec<(String, String)>,
     /// (host port, container port), bound to 127.0.0.1.
     pub ports: Vec<(u16, u16)>,
+    /// Its position in a cluster, or `None` for a single server.
     pub seat: Option<Seat>,
-    /// Path inside the container at which a labelled named volume keeps the data.
+    /// Where the data volume is mounted inside the container.
     pub data_path: String,
-    /// What a line of its log says when that volume is full.
+    /// Phrases that the server logs when the data volume is full.
     pub full_disk: &'static [&'static str],
-    /// The files that its software consists of, as words of a shell inside the image.
+    /// A shell expression for the files of the server's software, which the content hash covers.
     pub contents: &'static str,
-    /// Command inside the running container whose output names the software that runs, if the
-    /// protocol does not.
+    /// A command that prints the version inside the running container, for a server whose protocol
+    /// does not report it.
     pub attest_command: Option<Vec<String>>,
 }

@@ -1,24 +1,22 @@
-//! What an image holds, as one hash: the files that a server's software consists of.
-//! An image and the names of those files come in; a hash that any machine would read comes out.
-//! It must never start the server, nor leave the container behind in which it looked.
+//! Hashes the files of a server's software in an image, without starting the server. Unlike an
+//! image id, the hash is the same on every machine.
 
 use std::collections::BTreeMap;
 
 use bollard::models::ContainerCreateBody;
 use bollard::query_parameters::{
-    CreateContainerOptions, LogsOptionsBuilder, RemoveContainerOptionsBuilder,
-    StartContainerOptions, WaitContainerOptions,
+    CreateContainerOptions, LogsOptionsBuilder, StartContainerOptions, WaitContainerOptions,
 };
 use futures_util::StreamExt;
 
 use super::EnvError;
 use super::container::ServerSpec;
-use super::engine::Engine;
+use super::engine::{Engine, log_text};
 use super::image::{PINNED, ResolvedImage};
 
-/// SHA-256 over the names and bytes of the files, without their folders, in the order of their
-/// hashes. Nothing is printed where a file cannot be read, or where there is none.
-fn script(files: &str) -> String {
+/// A script that prints one SHA-256 over the files' base names and contents, sorted by their
+/// hashes. It prints no hash if a file is unreadable or there are no files.
+fn hash_script(files: &str) -> String {
     let names_only = "sed 's#  .*/#  #'";
     format!(
         "all=$(sha256sum {files}) && printf '%s\\n' \"$all\" | {names_only} | LC_ALL=C sort \
@@ -26,28 +24,26 @@ fn script(files: &str) -> String {
     )
 }
 
-/// Reads the hash of a server's software in an image, in a container that only reads files.
-///
-/// # Errors
-/// When the engine does not run it, or the files are not there.
+/// Hashes the files that `spec.contents` names, in a temporary container of the image.
 pub async fn content(
     engine: &Engine,
     image: &ResolvedImage,
     spec: &ServerSpec,
     labels: &BTreeMap<String, String>,
 ) -> Result<String, EnvError> {
-    // Its layout is unknown, and the digest covers every file.
+    // The layout of a pinned image is unknown, and its digest covers every file.
     if image.source == PINNED {
         return Ok(image.digest.rsplit(':').next().unwrap_or_default().to_owned());
     }
-    let what = format!("cannot hash the contents of {}", image.name);
-    let printed = run_script(engine, &image.name, script(spec.contents), labels).await;
-    let printed = printed.map_err(|e| EnvError::new(&what, e))?;
-    let hash = printed.trim();
-    match hash.len() == 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        true => Ok(hash.to_owned()),
-        false => Err(EnvError::new(&what, format!("expected a hash, got: {hash}"))),
+    let context = format!("cannot hash the contents of {}", image.name);
+    let output = run_script(engine, &image.name, hash_script(spec.contents), labels).await;
+    let output = output.map_err(|e| EnvError::new(&context, e))?;
+    let hash = output.trim();
+    let is_sha256 = hash.len() == 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if !is_sha256 {
+        return Err(EnvError::new(&context, format!("expected a hash, got: {hash}")));
     }
+    Ok(hash.to_owned())
 }
 
 /// Runs a shell script in a temporary container without a network, and returns all of its output.
@@ -67,24 +63,23 @@ pub(super) async fn run_script(
     };
     let docker = engine.docker();
     let container = docker.create_container(None::<CreateContainerOptions>, body).await?;
-    let printed = read(engine, &container.id).await;
-    let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
+    let output = run_to_exit(engine, &container.id).await;
     // The output is already read, and `ackproof clean` removes a container that remains.
-    let _ = docker.remove_container(&container.id, Some(options)).await;
-    printed
+    let _ = engine.remove_container(&container.id).await;
+    output
 }
 
-async fn read(engine: &Engine, id: &str) -> Result<String, bollard::errors::Error> {
+async fn run_to_exit(engine: &Engine, id: &str) -> Result<String, bollard::errors::Error> {
     let docker = engine.docker();
     docker.start_container(id, None::<StartContainerOptions>).await?;
-    let mut ended = docker.wait_container(id, None::<WaitContainerOptions>);
-    // A code other than 0 comes as an error; what it printed says more.
-    while let Some(Ok(_)) = ended.next().await {}
+    let mut exit = docker.wait_container(id, None::<WaitContainerOptions>);
+    // A nonzero exit code arrives as an error. It is ignored, because the output explains more.
+    while let Some(Ok(_)) = exit.next().await {}
     let options = LogsOptionsBuilder::new().stdout(true).stderr(true).build();
-    let mut logs = docker.logs(id, Some(options));
-    let mut printed = String::new();
-    while let Some(chunk) = logs.next().await {
-        printed.push_str(&String::from_utf8_lossy(&chunk?.into_bytes()));
+    let mut chunks = docker.logs(id, Some(options));
+    let mut output = String::new();
+    while let Some(chunk) = chunks.next().await {
+        output.push_str(&log_text(chunk?));
     }
-    Ok(printed)
+    Ok(output)
 }

@@ -1,16 +1,16 @@
-//! The container engine: connect, start a server as data says, look at it, remove it.
-//! A `ServerSpec`, an image and labels come in; a running, labelled container comes out.
-//! It must never start a container without the run's labels, nor bind a port beyond 127.0.0.1.
+//! Starts, inspects and removes server containers through the Docker API, and reads their logs.
 
-mod connection;
-mod endpoint;
 mod holder;
 mod loopback;
 mod network;
 mod outage;
 mod partition;
-mod queries;
 mod successor;
+
+#[cfg(feature = "servers")]
+pub(crate) mod connection;
+pub(crate) mod endpoint;
+pub(crate) mod queries;
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::Write;
@@ -20,18 +20,22 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use bollard::Docker;
 use bollard::container::LogOutput;
+use bollard::errors::Error;
 use bollard::exec::{StartExecOptions, StartExecResults};
 use bollard::models::{ExecConfig, HostConfig, VolumeCreateRequest};
-use bollard::query_parameters::{LogsOptionsBuilder, RemoveVolumeOptionsBuilder};
+use bollard::query_parameters::{
+    LogsOptionsBuilder, RemoveContainerOptionsBuilder, RemoveVolumeOptionsBuilder,
+};
 use futures_util::StreamExt;
 use testcontainers::core::{IntoContainerPort, Mount};
 use testcontainers::runners::AsyncRunner;
 use testcontainers::{ContainerAsync, GenericImage, ImageExt};
 
+use self::connection::{DockerConnection, error_chain};
 use self::endpoint::Endpoint;
-pub(super) use self::endpoint::cli_config;
 pub use self::endpoint::select_context;
 use self::holder::VolumeHolder;
+use self::queries::inspect;
 use super::EnvError;
 use super::container::ServerSpec;
 use super::run_lock::Keep;
@@ -39,16 +43,14 @@ use super::settings::Settings;
 use crate::evidence::event::ContainerState;
 use crate::evidence::secrets::hide;
 
-/// Characters of a log line that are kept.
-const LINE_CHARS: usize = 400;
-/// Lines of a log that are read for its end: a Java server buries what it says under its stack.
-const LOG_LINES_READ: usize = 200;
+/// The length to which a quoted log line is truncated.
+const MAX_LINE_CHARS: usize = 400;
+/// Many more than are shown, because most of the last lines of a Java server can be stack frames.
+const TAIL_LINES_READ: usize = 200;
 /// How long the engine may take to create and start a container.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the engine may take to report its version.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A connection to the engine of `DOCKER_HOST` or of the Docker context, or to the local one.
+/// A connection to a Docker or Podman engine.
 #[derive(Debug, Clone)]
 pub struct Engine {
     docker: Docker,
@@ -56,31 +58,32 @@ pub struct Engine {
     endpoint: Arc<Endpoint>,
 }
 
-/// A server's container on its labelled volume.
+/// The container of a broker or a database.
 #[derive(Debug)]
 pub struct ServerContainer {
     engine: Engine,
     spec: ServerSpec,
     id: String,
     container: Mutex<Option<ContainerAsync<GenericImage>>>,
-    /// Its labelled volume, which goes with it; the first container on the data has it.
+    /// The data volume, which is removed with this container. A replacement does not own it.
     volume: Option<String>,
-    holder: VolumeHolder,
+    volume_holder: VolumeHolder,
     keep: Keep,
-    searched: tokio::sync::Mutex<Searched>,
+    disk_full_search: tokio::sync::Mutex<DiskFullSearch>,
 }
 
-/// How far a log was searched for a full disk, and what was found.
+/// The progress of the search for a "disk full" line in a server's log.
 #[derive(Debug, Default)]
-struct Searched {
-    /// Seconds of the system clock.
+struct DiskFullSearch {
+    /// The Unix time up to which the log has been searched.
     until_s: u64,
-    found: Option<String>,
+    line: Option<String>,
 }
 
-/// Why a container did not start; a taken port is worth another try with other ports.
+/// Why a container did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
+    /// Another program took a port after it was chosen. A retry with other ports can succeed.
     #[error("port already in use: {0}")]
     PortTaken(String),
     #[error(transparent)]
@@ -88,16 +91,10 @@ pub enum StartError {
 }
 
 impl Engine {
-    /// Connects and asks for the engine's version.
-    ///
-    /// # Errors
-    /// When no engine answers; the error says what to do.
+    /// Connects to the engine of `DOCKER_HOST` or of the Docker context, or else to the local one.
     pub async fn connect() -> Result<Self, EnvError> {
-        let error = |why: String| EnvError::new("cannot connect to Docker", why);
-        let endpoint = Arc::new(Endpoint::current().map_err(error)?);
-        let (docker, version) =
-            connection::open(&endpoint, CONNECT_TIMEOUT).await.map_err(error)?;
-        Ok(Self { docker, version, endpoint })
+        let DockerConnection { docker, version, endpoint } = DockerConnection::open().await?;
+        Ok(Self { docker, version, endpoint: Arc::new(endpoint) })
     }
 
     /// The engine's address and context, for display.
@@ -105,20 +102,17 @@ impl Engine {
         self.endpoint.to_string()
     }
 
-    /// The engine's version as it answered.
+    /// The engine's version and API version, for display.
     pub fn version(&self) -> &str {
         &self.version
     }
 
-    /// The connection itself, for its neighbours in this folder.
     pub(super) fn docker(&self) -> &Docker {
         &self.docker
     }
 
-    /// Starts a server's container on a new labelled volume.
-    ///
-    /// # Errors
-    /// `PortTaken` when a port was taken meanwhile; anything else is final.
+    /// Starts a server's container on a new volume. Both get `labels`, by which the clean-up finds
+    /// them if the runner is killed.
     pub async fn start(
         &self,
         spec: &ServerSpec,
@@ -128,23 +122,23 @@ impl Engine {
         settings: &Settings,
         keep: Keep,
     ) -> Result<ServerContainer, StartError> {
-        let what = format!("cannot start {} {} from image {image}", spec.kind, spec.pin);
+        let context = format!("cannot start {} {} from image {image}", spec.kind, spec.pin);
         let volume = VolumeCreateRequest {
             name: Some(name.to_owned()),
             labels: Some(labels.clone().into_iter().collect()),
-            driver_opts: settings.data_mb.map(limited),
+            driver_opts: settings.data_mb.map(size_limit_options),
             ..VolumeCreateRequest::default()
         };
-        self.docker.create_volume(volume).await.map_err(|e| EnvError::new(&what, e))?;
-        let holder = match settings.data_mb {
-            Some(_) => VolumeHolder::start(&self.docker, name, image, labels).await,
+        self.docker.create_volume(volume).await.map_err(|e| EnvError::new(&context, e))?;
+        let volume_holder = match settings.data_mb {
+            Some(_) => VolumeHolder::start(self, name, image, labels).await,
             None => Ok(VolumeHolder::default()),
         };
-        if holder.is_err() {
+        if volume_holder.is_err() {
             self.remove_volume(name).await;
         }
-        let holder = holder.map_err(|e| EnvError::new(&what, e))?;
-        let request = request(spec, image, name, labels, settings.memory_mb);
+        let volume_holder = volume_holder.map_err(|e| EnvError::new(&context, e))?;
+        let request = container_request(spec, image, name, labels, settings.memory_mb);
         let server = match request.start().await {
             Ok(container) => ServerContainer {
                 engine: self.clone(),
@@ -152,14 +146,16 @@ impl Engine {
                 id: container.id().to_owned(),
                 container: Mutex::new(Some(container)),
                 volume: Some(name.to_owned()),
-                holder,
+                volume_holder,
                 keep,
-                searched: Default::default(),
+                disk_full_search: Default::default(),
             },
             Err(error) => {
-                holder.release(&self.docker).await;
-                self.discard(name).await;
-                return Err(classify(&what, &error));
+                volume_holder.release(self).await;
+                // The container may have been created even though it did not start.
+                let _ = self.remove_container(name).await;
+                self.remove_volume(name).await;
+                return Err(classify_start_error(&context, &error));
             }
         };
         if let Some((port, _)) = spec.ports.first()
@@ -171,12 +167,10 @@ impl Engine {
         Ok(server)
     }
 
-    /// Removes a container that was created but did not start, and its volume.
-    async fn discard(&self, name: &str) {
-        let options =
-            bollard::query_parameters::RemoveContainerOptionsBuilder::new().force(true).v(true);
-        let _ = self.docker.remove_container(name, Some(options.build())).await;
-        self.remove_volume(name).await;
+    /// Removes a container, even a running one, and its anonymous volumes.
+    pub(super) async fn remove_container(&self, id_or_name: &str) -> Result<(), Error> {
+        let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
+        self.docker.remove_container(id_or_name, Some(options)).await
     }
 
     async fn remove_volume(&self, name: &str) {
@@ -187,26 +181,26 @@ impl Engine {
     }
 }
 
-/// Options of the local driver for a volume that is full at this size, in MiB.
-fn limited(megabytes: u32) -> HashMap<String, String> {
+/// The options of Docker's local driver for a volume that holds at most `size_mb` MiB.
+fn size_limit_options(size_mb: u32) -> HashMap<String, String> {
     let options = [
         ("type", String::from("tmpfs")),
         ("device", String::from("tmpfs")),
-        ("o", format!("size={megabytes}m")),
+        ("o", format!("size={size_mb}m")),
     ];
     options.map(|(name, value)| (name.to_owned(), value)).into()
 }
 
-fn request(
+fn container_request(
     spec: &ServerSpec,
     image: &str,
     name: &str,
     labels: &BTreeMap<String, String>,
     memory_mb: Option<u32>,
 ) -> testcontainers::ContainerRequest<GenericImage> {
-    let (image, tag) = image.rsplit_once(':').unwrap_or((image, "latest"));
-    let network = spec.seat.as_ref().map(|seat| seat.network.clone());
-    let mut request = GenericImage::new(image, tag)
+    let (repository, tag) = image.rsplit_once(':').unwrap_or((image, "latest"));
+    let network = spec.seat.as_ref().map(|member| member.network.clone());
+    let mut request = GenericImage::new(repository, tag)
         .with_container_name(name)
         .with_labels(labels.clone())
         .with_cmd(spec.command.clone())
@@ -216,14 +210,14 @@ fn request(
     for (variable, value) in &spec.env {
         request = request.with_env_var(variable, value);
     }
-    for (host, container) in &spec.ports {
-        request = request.with_mapped_port(*host, container.tcp());
+    for (host_port, container_port) in &spec.ports {
+        request = request.with_mapped_port(*host_port, container_port.tcp());
     }
     request
 }
 
-/// Published ports answer on 127.0.0.1 only: no test server is anybody else's business.
-/// A server may be held to less memory than the machine has, and to the network of its cluster.
+/// Sets the cluster network and the memory limit, and publishes ports only on 127.0.0.1, so that
+/// other machines cannot reach a test server.
 fn confine(config: &mut HostConfig, memory_mb: Option<u32>, network: Option<&str>) {
     if let Some(network) = network {
         config.network_mode = Some(network.to_owned());
@@ -237,51 +231,34 @@ fn confine(config: &mut HostConfig, memory_mb: Option<u32>, network: Option<&str
     }
 }
 
-fn classify(what: &str, error: &testcontainers::TestcontainersError) -> StartError {
-    let text = chain(error);
-    let taken = ["port is already allocated", "address already in use"];
-    if taken.iter().any(|phrase| text.contains(phrase)) {
-        return StartError::PortTaken(text);
+fn classify_start_error(context: &str, error: &testcontainers::TestcontainersError) -> StartError {
+    let message = error_chain(error);
+    let port_taken_phrases = ["port is already allocated", "address already in use"];
+    if port_taken_phrases.iter().any(|phrase| message.contains(phrase)) {
+        return StartError::PortTaken(message);
     }
-    StartError::Env(EnvError::new(what, text))
-}
-
-fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(inner) = source {
-        let inner_text = inner.to_string();
-        if !text.contains(&inner_text) {
-            text = format!("{text}: {inner_text}");
-        }
-        source = inner.source();
-    }
-    text
+    StartError::Env(EnvError::new(context, message))
 }
 
 impl ServerContainer {
-    /// What it was started from.
     pub fn spec(&self) -> &ServerSpec {
         &self.spec
     }
 
-    /// The engine's id of the container.
+    /// Docker's container id.
     pub fn id(&self) -> &str {
         &self.id
     }
 
-    /// What the engine says of it now.
-    ///
-    /// # Errors
-    /// When the engine does not answer or does not know it any more.
+    /// Asks the engine for the container's current state.
     pub async fn state(&self) -> Result<ContainerState, EnvError> {
-        let error =
+        let failed =
             |e| EnvError::new(format!("cannot inspect the {} container", self.spec.kind), e);
-        let answer = self.engine.inspect(self.id()).await.map_err(error)?;
-        let state = answer.state.unwrap_or_default();
+        let response = inspect(&self.engine.docker, self.id()).await.map_err(failed)?;
+        let state = response.state.unwrap_or_default();
         Ok(ContainerState {
             server: self.spec.kind,
-            node: self.spec.seat.as_ref().map(|seat| seat.number),
+            node: self.spec.seat.as_ref().map(|member| member.number),
             running: state.running.unwrap_or(false),
             paused: state.paused.unwrap_or(false),
             oom_killed: state.oom_killed.unwrap_or(false),
@@ -290,14 +267,12 @@ impl ServerContainer {
         })
     }
 
-    /// Runs a command inside and gives what it printed.
-    ///
-    /// # Errors
-    /// When it cannot be run or ends with another code than 0.
+    /// Runs a command in the container and returns its standard output and standard error together.
+    /// Any exit code but 0 is an error.
     pub async fn exec(&self, command: &[String]) -> Result<String, EnvError> {
-        let what =
+        let context =
             format!("cannot run `{}` in the {} container", command.join(" "), self.spec.kind);
-        let error = |e: bollard::errors::Error| EnvError::new(&what, e);
+        let failed = |e: Error| EnvError::new(&context, e);
         let config = ExecConfig {
             cmd: Some(command.to_vec()),
             attach_stdout: Some(true),
@@ -305,82 +280,78 @@ impl ServerContainer {
             ..ExecConfig::default()
         };
         let docker = &self.engine.docker;
-        let exec = docker.create_exec(self.id(), config).await.map_err(error)?;
-        let mut printed = Vec::new();
-        let started = docker.start_exec(&exec.id, None::<StartExecOptions>).await.map_err(error)?;
+        let exec = docker.create_exec(self.id(), config).await.map_err(failed)?;
+        let mut bytes = Vec::new();
+        let started =
+            docker.start_exec(&exec.id, None::<StartExecOptions>).await.map_err(failed)?;
         if let StartExecResults::Attached { mut output, .. } = started {
             while let Some(chunk) = output.next().await {
-                printed.extend_from_slice(&chunk.map_err(error)?.into_bytes());
+                bytes.extend_from_slice(&chunk.map_err(failed)?.into_bytes());
             }
         }
-        let printed = String::from_utf8(printed).map_err(|e| EnvError::new(&what, e))?;
-        let ended = docker.inspect_exec(&exec.id).await.map_err(error)?;
-        match ended.exit_code {
-            Some(0) => Ok(printed),
-            Some(code) => Err(EnvError::new(&what, format!("exit code {code}: {printed}"))),
-            None => Err(EnvError::new(&what, format!("no exit code: {printed}"))),
+        let output = String::from_utf8(bytes).map_err(|e| EnvError::new(&context, e))?;
+        let finished = docker.inspect_exec(&exec.id).await.map_err(failed)?;
+        match finished.exit_code {
+            Some(0) => Ok(output),
+            Some(code) => Err(EnvError::new(&context, format!("exit code {code}: {output}"))),
+            None => Err(EnvError::new(&context, format!("no exit code: {output}"))),
         }
     }
 
-    /// The last lines of its log that say something, for an error message.
-    pub async fn log_tail(&self, lines: usize) -> String {
-        let read = LOG_LINES_READ.to_string();
-        let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail(&read).build();
-        let mut logs = self.engine.docker.logs(self.id(), Some(options));
-        let mut text = String::new();
-        while let Some(Ok(chunk)) = logs.next().await {
-            text.push_str(&log_text(chunk));
+    /// The last lines of the log, without stack frames, for an error message.
+    pub async fn log_tail(&self, line_count: usize) -> String {
+        let tail = TAIL_LINES_READ.to_string();
+        let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail(&tail).build();
+        let mut chunks = self.engine.docker.logs(self.id(), Some(options));
+        let mut log = String::new();
+        while let Some(Ok(chunk)) = chunks.next().await {
+            log.push_str(&log_text(chunk));
         }
-        last_said(&text, lines)
+        tail_without_stack_frames(&log, line_count)
     }
 
-    /// The first line since its start in which the server says that its disk is full, if any.
-    ///
-    /// # Errors
-    /// When the engine does not give the log.
+    /// The first log line in which the server reports a full disk, if there is one.
     pub async fn full_disk(&self) -> Result<Option<String>, EnvError> {
-        let mut searched = self.searched.lock().await;
-        if searched.found.is_none() {
-            // One second of overlap: lines have the engine's time, in whole seconds here.
-            let from_s = searched.until_s.saturating_sub(1);
-            let now_s = UNIX_EPOCH.elapsed().map_or(0, |since| since.as_secs());
-            searched.found = self.search(from_s).await?;
-            searched.until_s = now_s;
+        let mut search = self.disk_full_search.lock().await;
+        if search.line.is_none() {
+            // Searches overlap by a second, because the engine filters lines by whole seconds.
+            let from_s = search.until_s.saturating_sub(1);
+            let now_s = UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
+            search.line = self.disk_full_line_since(from_s).await?;
+            search.until_s = now_s;
         }
-        Ok(searched.found.clone())
+        Ok(search.line.clone())
     }
 
-    async fn search(&self, from_s: u64) -> Result<Option<String>, EnvError> {
-        let error = |e| EnvError::new(format!("cannot read the {} log", self.spec.kind), e);
+    async fn disk_full_line_since(&self, from_s: u64) -> Result<Option<String>, EnvError> {
+        let failed = |e| EnvError::new(format!("cannot read the {} log", self.spec.kind), e);
         let since = i32::try_from(from_s).unwrap_or(i32::MAX);
         let options = LogsOptionsBuilder::new().stdout(true).stderr(true).since(since).build();
-        let mut logs = self.engine.docker.logs(self.id(), Some(options));
-        let mut rest = String::new();
-        while let Some(chunk) = logs.next().await {
-            rest.push_str(&log_text(chunk.map_err(error)?));
-            if let Some(line) = full_disk_in(&rest, self.spec.full_disk) {
+        let mut chunks = self.engine.docker.logs(self.id(), Some(options));
+        let mut buffer = String::new();
+        while let Some(chunk) = chunks.next().await {
+            buffer.push_str(&log_text(chunk.map_err(failed)?));
+            if let Some(line) = first_line_with(&buffer, self.spec.full_disk) {
                 return Ok(Some(line));
             }
-            // The last line may go on in the next chunk.
-            rest.drain(..rest.rfind('\n').map_or(0, |at| at + 1));
+            // The last line may continue in the next chunk.
+            let last_line_start = buffer.rfind('\n').map_or(0, |newline| newline + 1);
+            buffer.drain(..last_line_start);
         }
         Ok(None)
     }
 
-    /// Writes its whole log to a file.
-    ///
-    /// # Errors
-    /// When the file cannot be written or the engine does not answer.
+    /// Writes the whole log to a file, with secrets redacted.
     pub async fn save_log(&self, path: &Path) -> Result<(), EnvError> {
-        let error = |e: &dyn std::fmt::Display| {
+        let failed = |e: &dyn std::fmt::Display| {
             EnvError::new(format!("cannot save log {}", path.display()), e)
         };
         let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail("all").build();
-        let mut logs = self.engine.docker.logs(self.id(), Some(options));
-        let mut file = std::fs::File::create(path).map_err(|e| error(&e))?;
-        while let Some(chunk) = logs.next().await {
-            let text = log_text(chunk.map_err(|e| error(&e))?);
-            file.write_all(hide(&text).as_bytes()).map_err(|e| error(&e))?;
+        let mut chunks = self.engine.docker.logs(self.id(), Some(options));
+        let mut file = std::fs::File::create(path).map_err(|e| failed(&e))?;
+        while let Some(chunk) = chunks.next().await {
+            let text = log_text(chunk.map_err(|e| failed(&e))?);
+            file.write_all(hide(&text).as_bytes()).map_err(|e| failed(&e))?;
         }
         Ok(())
     }
@@ -388,16 +359,16 @@ impl ServerContainer {
     /// Frees the memory of a size-limited volume whose server will not start again.
     pub(crate) async fn release_data(&self) {
         if self.keep != Keep::Everything {
-            self.holder.release(&self.engine.docker).await;
+            self.volume_holder.release(&self.engine).await;
         }
     }
 
-    /// Removes the container and its volume, or leaves both if the run is kept.
+    /// Removes the container and its volume, unless the run has `--keep`.
     pub async fn remove(&self) {
         let container = self.container.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(container) = container else { return };
         if self.keep == Keep::Everything {
-            // Dropping it would remove it.
+            // testcontainers removes a container when its handle is dropped.
             std::mem::forget(container);
             return;
         }
@@ -408,38 +379,36 @@ impl ServerContainer {
         if let Some(volume) = &self.volume {
             self.engine.remove_volume(volume).await;
         }
-        if let Some(seat) = &self.spec.seat {
-            self.engine.remove_unused_network(&seat.network).await;
+        if let Some(member) = &self.spec.seat {
+            self.engine.remove_unused_network(&member.network).await;
         }
     }
 }
 
-/// The first line with one of the phrases, short enough to be shown.
-fn full_disk_in(log: &str, phrases: &[&str]) -> Option<String> {
-    let mut lines = log.lines();
-    let line = lines.find(|line| phrases.iter().any(|phrase| line.contains(phrase)))?;
-    Some(line.trim().chars().take(LINE_CHARS).collect())
+/// The first line that contains any of the phrases, truncated for display.
+fn first_line_with(log: &str, phrases: &[&str]) -> Option<String> {
+    let line = log.lines().find(|line| phrases.iter().any(|phrase| line.contains(phrase)))?;
+    Some(line.trim().chars().take(MAX_LINE_CHARS).collect())
 }
 
-fn log_text(chunk: LogOutput) -> String {
+pub(super) fn log_text(chunk: LogOutput) -> String {
     String::from_utf8_lossy(&chunk.into_bytes()).into_owned()
 }
 
-/// The last lines without the frames of stacks.
-fn last_said(log: &str, lines: usize) -> String {
+fn tail_without_stack_frames(log: &str, line_count: usize) -> String {
     let is_frame = |line: &&str| line.starts_with("\tat ") || line.starts_with("\t... ");
-    let said: Vec<&str> = log.split_inclusive('\n').filter(|line| !is_frame(line)).collect();
-    said[said.len().saturating_sub(lines)..].concat()
+    let lines: Vec<&str> = log.split_inclusive('\n').filter(|line| !is_frame(line)).collect();
+    lines[lines.len().saturating_sub(line_count)..].concat()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::last_said;
+    use super::tail_without_stack_frames;
 
     #[test]
-    fn the_end_of_a_log_is_what_was_said_and_not_a_stack() {
+    fn log_tail_omits_java_stack_frames() {
         let log = "one\ntwo: failed\n\tat a.B.c(B.java:1)\nCaused by: why\n\tat d\n\t... 3 more\n";
-        assert_eq!(last_said(log, 2), "two: failed\nCaused by: why\n");
-        assert_eq!(last_said("one", 2), "one");
+        assert_eq!(tail_without_stack_frames(log, 2), "two: failed\nCaused by: why\n");
+        assert_eq!(tail_without_stack_frames("one", 2), "one");
     }
 }

@@ -1,6 +1,5 @@
-//! The family of a worker: every process that carries its mark, however it was started.
-//! A mark (a variable in the environment) comes in; living process ids come out, or are ended.
-//! It must never signal a process that does not carry the mark at the moment of the signal.
+//! Finds and signals the process tree of a worker or build tool. Its members are the processes with
+//! the same tag, which includes those that were detached from their parent.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,69 +10,66 @@ use super::mark::{mark_of, processes};
 
 pub use super::mark::MARK;
 
-/// Looks after which a family that keeps growing is given up; the next sweep ends it.
-const LOOKS: u32 = 200;
+/// A tree that still grows after this many rounds is left to the next clean-up.
+const MAX_KILL_ROUNDS: u32 = 200;
 
-/// Ids of all living processes that carry this mark. A process that has both cleared its
-/// environment and left its process group is not found.
-pub fn members(mark: &str) -> Vec<u32> {
-    processes().into_iter().filter(|pid| carries(*pid, mark)).collect()
+/// The ids of the live processes with this tag. A process that has both cleared its environment and
+/// left its process group is not found.
+pub fn members(tag: &str) -> Vec<u32> {
+    processes().into_iter().filter(|pid| has_tag(*pid, tag)).collect()
 }
 
-/// Marks that any living process carries.
+/// The tags of all live processes.
 pub fn marks() -> BTreeSet<String> {
     processes().into_iter().filter_map(mark_of).collect()
 }
 
-/// Ends every process that carries this mark, and gives how many signals that took. A process that
-/// is just about to execute another program shows no environment for a moment, and one that forks
-/// may be a step ahead: it is looked again until two looks in a row find nobody.
-pub fn end(mark: &str) -> usize {
-    let mut sent = 0;
-    let mut nobody = 0;
-    for _ in 0..LOOKS {
-        match signal(mark, Signal::KILL) {
-            0 => nobody += 1,
-            signals => {
-                sent += signals;
-                nobody = 0;
-            }
-        }
-        if nobody == 2 {
+/// Sends SIGKILL to every process with this tag, and returns the number of signals sent.
+///
+/// One round can miss a process that has just been forked, or whose environment is unreadable
+/// during `execve`. So it repeats until two rounds in a row find no process.
+pub fn end(tag: &str) -> usize {
+    let mut total_sent = 0;
+    let mut empty_rounds = 0;
+    for _ in 0..MAX_KILL_ROUNDS {
+        let sent = signal_all(tag, Signal::KILL);
+        total_sent += sent;
+        empty_rounds = if sent == 0 { empty_rounds + 1 } else { 0 };
+        if empty_rounds == 2 {
             break;
         }
         std::thread::yield_now();
     }
-    sent
+    total_sent
 }
 
-/// Asks every process that carries this mark to end in good order.
-pub fn terminate(mark: &str) -> usize {
-    signal(mark, Signal::TERM)
+/// Sends SIGTERM to every process with this tag.
+pub fn terminate(tag: &str) -> usize {
+    signal_all(tag, Signal::TERM)
 }
 
-/// Stops every process that carries this mark, until `thaw`.
-pub fn freeze(mark: &str) -> usize {
-    signal(mark, Signal::STOP)
+/// Sends SIGSTOP to every process with this tag.
+pub fn freeze(tag: &str) -> usize {
+    signal_all(tag, Signal::STOP)
 }
 
-/// Lets every process that carries this mark go on.
-pub fn thaw(mark: &str) -> usize {
-    signal(mark, Signal::CONT)
+/// Sends SIGCONT to every process with this tag.
+pub fn thaw(tag: &str) -> usize {
+    signal_all(tag, Signal::CONT)
 }
 
-/// The kernel's letter for the state of each process that carries this mark: `T` is stopped.
-pub fn states(mark: &str) -> Vec<(u32, char)> {
-    let state = |pid: u32| {
+/// The pid and the kernel's state code of each process with this tag. `T` means stopped.
+pub fn states(tag: &str) -> Vec<(u32, char)> {
+    let state_of = |pid: u32| {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        // The program's name stands in brackets and may hold anything, brackets too.
-        let letter = stat.rsplit_once(')')?.1.trim_start().chars().next()?;
-        Some((pid, letter))
+        // The program name is in parentheses, and may contain more of them.
+        let (_, fields) = stat.rsplit_once(')')?;
+        Some((pid, fields.trim_start().chars().next()?))
     };
-    members(mark).into_iter().filter_map(state).collect()
+    members(tag).into_iter().filter_map(state_of).collect()
 }
 
-/// Ends the family of a mark when it is dropped, whatever ends the function that holds it.
+/// Kills every process with the given tag when it is dropped.
 #[derive(Debug)]
 pub struct EndOnDrop(pub String);
 
@@ -83,22 +79,22 @@ impl Drop for EndOnDrop {
     }
 }
 
-fn signal(mark: &str, signal: Signal) -> usize {
-    let mut ended = 0;
-    for pid in members(mark) {
-        let Some(handle) = Pid::from_raw(pid.cast_signed()) else { continue };
-        let Ok(pidfd) = pidfd_open(handle, PidfdFlags::empty()) else { continue };
-        // The number may have been taken by another process before the pidfd was opened.
-        if carries(pid, mark) && pidfd_send_signal(&pidfd, signal).is_ok() {
-            ended += 1;
+/// Returns the number of processes that were signalled.
+fn signal_all(tag: &str, signal: Signal) -> usize {
+    let mut sent = 0;
+    for pid in members(tag) {
+        let Some(valid_pid) = Pid::from_raw(pid.cast_signed()) else { continue };
+        let Ok(pidfd) = pidfd_open(valid_pid, PidfdFlags::empty()) else { continue };
+        // Another process may have reused the pid before the pidfd was opened.
+        if has_tag(pid, tag) && pidfd_send_signal(&pidfd, signal).is_ok() {
+            sent += 1;
         }
     }
-    ended
+    sent
 }
 
-/// Whether this process carries this mark.
-pub(super) fn carries(pid: u32, mark: &str) -> bool {
-    mark_of(pid).is_some_and(|own| own == mark)
+pub(super) fn has_tag(pid: u32, tag: &str) -> bool {
+    mark_of(pid).as_deref() == Some(tag)
 }
 
 #[cfg(test)]
@@ -108,23 +104,27 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn a_child_that_leaves_its_group_is_found_and_ended() {
-        let mark = format!("test-{}", std::process::id());
-        let mut shell = Command::new("sh")
-            .args(["-c", "setsid sleep 1000 & wait"])
-            .env(MARK, &mark)
+    fn spawn_shell(script: &str, tag: &str) -> std::process::Child {
+        Command::new("sh")
+            .args(["-c", script])
+            .env(MARK, tag)
             .stdout(std::process::Stdio::null())
             .stderr(std::process::Stdio::null())
             .spawn()
-            .expect("started");
-        while members(&mark).len() < 2 {
+            .expect("started")
+    }
+
+    #[test]
+    fn a_child_that_leaves_its_group_is_found_and_killed() {
+        let tag = format!("test-{}", std::process::id());
+        let mut shell = spawn_shell("setsid sleep 1000 & wait", &tag);
+        while members(&tag).len() < 2 {
             std::thread::yield_now();
         }
-        assert!(members("another mark").is_empty());
-        assert!(end(&mark) >= 2);
+        assert!(members("another tag").is_empty());
+        assert!(end(&tag) >= 2);
         shell.wait().expect("reaped");
-        assert_eq!(members(&mark), Vec::<u32>::new());
+        assert_eq!(members(&tag), Vec::<u32>::new());
     }
 
     /// The children of a process that has one thread.
@@ -138,26 +138,20 @@ mod tests {
         !stat.is_empty() && !stat.contains(") Z ")
     }
 
-    /// Between its fork and its first step a program shows no environment.
+    /// During `execve`, a process's environment reads as empty.
     #[test]
-    fn a_child_that_is_about_to_execute_is_ended_too() {
+    fn a_child_that_is_about_to_execute_is_killed_too() {
         for round in 0..300 {
-            let mark = format!("test-{}-{round}", std::process::id());
-            let mut shell = Command::new("sh")
-                .args(["-c", "sleep 1000 & wait"])
-                .env(MARK, &mark)
-                .stdout(std::process::Stdio::null())
-                .stderr(std::process::Stdio::null())
-                .spawn()
-                .expect("started");
+            let tag = format!("test-{}-{round}", std::process::id());
+            let mut shell = spawn_shell("sleep 1000 & wait", &tag);
             let child = loop {
                 if let Some(child) = children_of(shell.id()).first() {
                     break *child;
                 }
             };
-            end(&mark);
+            end(&tag);
             shell.wait().expect("reaped");
-            // A signal that is sent has not always arrived.
+            // Signals are delivered asynchronously.
             let deadline = Instant::now() + Duration::from_secs(20);
             while is_alive(child) {
                 assert!(Instant::now() < deadline, "round {round}: {child} lives on");

@@ -1,6 +1,5 @@
-//! The health track of the runner itself: did it run when it should have, was the machine loaded?
-//! Ticks of a thread of its own come in; gaps with their times, load and steal come out.
-//! It must never share a thread with the run: what is measured must not delay the measure.
+//! Measures the runner's scheduling delay and the machine's load, so that overload is not blamed on
+//! the subject.
 
 use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use crate::evidence::event::GAP_US;
 
-/// How often the track ticks.
-const TICK: Duration = Duration::from_millis(10);
-/// A tick that comes later than this is worth a record of its own.
-const NOTABLE: Duration = Duration::from_micros(GAP_US);
+const TICK_INTERVAL: Duration = Duration::from_millis(10);
+/// A tick that is at least this late is recorded.
+const MIN_GAP: Duration = Duration::from_micros(GAP_US);
 
-/// Watches the runner from the start of a run until it is dropped.
+/// Records late ticks of a timer until it is dropped. The timer has its own thread, so that the
+/// run's tasks do not delay it.
 #[derive(Debug)]
 pub struct HealthTrack {
     shared: Arc<Shared>,
@@ -27,29 +26,28 @@ struct Shared {
     gaps: Mutex<Vec<TickGap>>,
 }
 
-/// A stretch between two ticks that was too long.
+/// A late tick, which means that the runner was not scheduled for a while.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TickGap {
-    /// When it ended.
+    /// When the tick finally happened.
     pub ended: Instant,
+    /// How late it was.
     pub length: Duration,
 }
 
 impl HealthTrack {
-    /// Starts the thread that ticks.
     pub fn start() -> Self {
         let shared =
             Arc::new(Shared { stop: AtomicBool::new(false), gaps: Mutex::new(Vec::new()) });
-        let ticking = Arc::clone(&shared);
-        let spawned =
-            thread::Builder::new().name(String::from("health")).spawn(move || tick(&ticking));
-        if let Err(error) = spawned {
+        let for_thread = Arc::clone(&shared);
+        let builder = thread::Builder::new().name(String::from("health"));
+        if let Err(error) = builder.spawn(move || record_gaps(&for_thread)) {
             tracing::warn!(%error, "cannot start the health monitor thread");
         }
         Self { shared }
     }
 
-    /// Gaps that ended since then, in order.
+    /// The gaps that ended at or after `since`, in order.
     pub fn gaps_since(&self, since: Instant) -> Vec<TickGap> {
         let gaps = self.shared.gaps.lock().unwrap_or_else(PoisonError::into_inner);
         gaps.iter().filter(|gap| gap.ended >= since).copied().collect()
@@ -62,21 +60,21 @@ impl Drop for HealthTrack {
     }
 }
 
-fn tick(shared: &Shared) {
-    let mut last = Instant::now();
+fn record_gaps(shared: &Shared) {
+    let mut last_tick = Instant::now();
     while !shared.stop.load(Ordering::Relaxed) {
-        crate::wait::tick(TICK);
+        crate::wait::tick(TICK_INTERVAL);
         let now = Instant::now();
-        let length = now.duration_since(last).saturating_sub(TICK);
-        if length >= NOTABLE {
+        let length = now.duration_since(last_tick).saturating_sub(TICK_INTERVAL);
+        if length >= MIN_GAP {
             let gap = TickGap { ended: now, length };
             shared.gaps.lock().unwrap_or_else(PoisonError::into_inner).push(gap);
         }
-        last = now;
+        last_tick = now;
     }
 }
 
-/// Load average of the last minute; 0 where the kernel does not say.
+/// The one-minute load average, or 0 if it is unavailable.
 pub fn load_1m() -> f64 {
     fs::read_to_string("/proc/loadavg")
         .ok()
@@ -84,7 +82,7 @@ pub fn load_1m() -> f64 {
         .unwrap_or(0.0)
 }
 
-/// Clock ticks that the hypervisor took away since boot; 0 where the kernel does not say.
+/// CPU steal time since boot in clock ticks, or 0 if it is unavailable.
 pub fn steal_ticks() -> u64 {
     fs::read_to_string("/proc/stat")
         .ok()
@@ -92,7 +90,7 @@ pub fn steal_ticks() -> u64 {
         .unwrap_or(0)
 }
 
-/// Peak resident memory of this process in MiB; 0 where the kernel does not say.
+/// The peak resident memory of this process in MiB, or 0 if it is unavailable.
 pub fn peak_memory_mb() -> u64 {
     fs::read_to_string("/proc/self/status")
         .ok()

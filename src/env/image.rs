@@ -1,6 +1,5 @@
-//! Which image a server runs from: a local one, an upstream one, or one built on the spot.
-//! A `ServerSpec` and the user's choice come in; an image that the engine has comes out.
-//! It must never run an image without saying which one and from where.
+//! Finds the image for a server or a worker: one that the engine already has, one pulled from a
+//! registry, or one built from `ci/images`.
 
 mod platform;
 mod registry;
@@ -14,10 +13,8 @@ pub(crate) use self::releases::releases;
 use super::EnvError;
 use super::container::ServerSpec;
 use super::engine::Engine;
+pub(crate) use super::settings::RECIPES;
 use super::{checkout, settings, tool};
-
-/// Folder of the image recipes in a checkout.
-pub(super) const RECIPES: &str = "ci/images";
 
 /// The source of an image that a pin names.
 pub(super) const PINNED: &str = "pinned";
@@ -33,7 +30,7 @@ pub enum ImageChoice {
     Local,
 }
 
-/// An image that the engine has.
+/// An image that the engine has, with the origin that reports show.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResolvedImage {
     pub name: String,
@@ -54,10 +51,10 @@ pub fn candidates(spec: &ServerSpec, choice: ImageChoice) -> Vec<String> {
     }
 }
 
-/// Gets an image for a server; `recipes` is the folder of `ci/images`, if this is a checkout.
+/// Finds, pulls or builds a server's image. `recipes` is the path of `ci/images`, if available.
 ///
 /// # Errors
-/// When none can be had; the error names every way that was tried.
+/// Lists every attempt that failed.
 pub async fn resolve(
     engine: &Engine,
     spec: &ServerSpec,
@@ -65,45 +62,47 @@ pub async fn resolve(
     recipes: Option<&Path>,
 ) -> Result<ResolvedImage, EnvError> {
     if is_pinned(spec) {
-        return named(engine, &spec.local_image, PINNED).await;
+        return find_or_pull(engine, &spec.local_image, PINNED).await;
     }
+    let local = &spec.local_image;
     let upstream = upstream_name(spec);
-    let mut tried = Vec::new();
+    let mut failures = Vec::new();
     if choice != ImageChoice::Upstream
-        && let Some(found) = usable(engine, &spec.local_image, "local", &mut tried).await
+        && let Some(image) = find_candidate(engine, local, "local", &mut failures).await
     {
-        return Ok(found);
+        return Ok(image);
     }
     if choice != ImageChoice::Local {
-        if let Some(found) = usable(engine, &upstream, "upstream", &mut tried).await {
-            return Ok(found);
+        if let Some(image) = find_candidate(engine, &upstream, "upstream", &mut failures).await {
+            return Ok(image);
         }
         match pull_upstream(engine, spec, &upstream).await {
             Ok(name) => {
-                if let Some(found) = usable(engine, &name, "upstream", &mut tried).await {
-                    return Ok(found);
+                if let Some(image) = find_candidate(engine, &name, "upstream", &mut failures).await
+                {
+                    return Ok(image);
                 }
             }
-            Err(error) => tried.push(format!("pulling {upstream}: {error}")),
+            Err(error) => failures.push(format!("pulling {upstream}: {error}")),
         }
     }
     if choice != ImageChoice::Upstream {
         // A build takes minutes, and its success would hide a rate limit or an expired login.
-        if !tried.is_empty() {
-            tracing::warn!("{}; building {} instead", tried.join("; "), spec.local_image);
+        if !failures.is_empty() {
+            tracing::warn!("{}; building {local} instead", failures.join("; "));
         }
         match build(spec, recipes).await {
             Ok(()) => {
-                if let Some(found) = usable(engine, &spec.local_image, "local", &mut tried).await {
-                    return Ok(found);
+                if let Some(image) = find_candidate(engine, local, "local", &mut failures).await {
+                    return Ok(image);
                 }
-                tried.push(format!("the build did not produce image {}", spec.local_image));
+                failures.push(format!("the build did not produce image {local}"));
             }
-            Err(error) => tried.push(format!("building {}: {error}", spec.local_image)),
+            Err(error) => failures.push(format!("building {local}: {error}")),
         }
     }
-    let what = format!("no image for {} {}", spec.kind, spec.pin);
-    Err(EnvError::new(what, format!("{}\n{}", tried.join("; "), way_out(spec, &upstream))))
+    let context = format!("no image for {} {}", spec.kind, spec.pin);
+    Err(EnvError::new(context, format!("{}\n{}", failures.join("; "), remedy(spec, &upstream))))
 }
 
 /// A pinned image has no alternative: neither `--images` nor a registry prefix applies to it.
@@ -115,16 +114,15 @@ fn is_pinned(spec: &ServerSpec) -> bool {
 async fn pull_upstream(engine: &Engine, spec: &ServerSpec, name: &str) -> Result<String, String> {
     let Err(error) = pull(engine, name).await else { return Ok(name.to_owned()) };
     let newest = releases::newest_of_line(spec.kind, &spec.pin).await;
-    let newest = newest.map_err(|why| format!("{error}; {why}; or pin a full version"))?;
-    let (Some(newest), Some(repository)) = (newest, name.strip_suffix(spec.pin.as_str())) else {
-        return Err(error);
-    };
-    let found = named(engine, &format!("{repository}{newest}"), "upstream").await;
-    found.map(|image| image.name).map_err(|error| error.to_string())
+    let newest = newest.map_err(|reason| format!("{error}; {reason}; or pin a full version"))?;
+    let Some(newest) = newest else { return Err(error) };
+    let Some(repository) = name.strip_suffix(spec.pin.as_str()) else { return Err(error) };
+    let image = find_or_pull(engine, &format!("{repository}{newest}"), "upstream").await;
+    image.map(|image| image.name).map_err(|error| error.to_string())
 }
 
-/// What is left to do when neither a pull nor a build has given an image.
-fn way_out(spec: &ServerSpec, upstream: &str) -> String {
+/// What the user can do when neither a pull nor a build has produced an image.
+fn remedy(spec: &ServerSpec, upstream: &str) -> String {
     format!(
         "to fix this, set a registry that has {} in {}; add an image named {upstream} or {} \
          (`docker load`, `docker tag`); or pin an available version with --pin or in pins.yaml",
@@ -134,86 +132,84 @@ fn way_out(spec: &ServerSpec, upstream: &str) -> String {
     )
 }
 
-/// Gets the image of a worker: the engine has it, or pulls it.
-///
-/// # Errors
-/// When it can do neither.
+/// Finds or pulls a worker's image.
 pub async fn of_worker(engine: &Engine, name: &str) -> Result<ResolvedImage, EnvError> {
-    named(engine, name, "worker").await
+    find_or_pull(engine, name, "worker").await
 }
 
-async fn named(
+async fn find_or_pull(
     engine: &Engine,
     name: &str,
     source: &'static str,
 ) -> Result<ResolvedImage, EnvError> {
-    let error = |why: String| EnvError::new(format!("image {name} is not available"), why);
-    if let Some(found) = present(engine, name, source).await.map_err(error)? {
-        return Ok(found);
+    let failed = |reason: String| EnvError::new(format!("image {name} is not available"), reason);
+    if let Some(image) = find(engine, name, source).await.map_err(failed)? {
+        return Ok(image);
     }
-    pull(engine, name).await.map_err(|e| error(format!("pull failed: {e}")))?;
-    let found = present(engine, name, source).await.map_err(error)?;
-    found.ok_or_else(|| error("the image is missing after a successful pull".to_owned()))
+    pull(engine, name).await.map_err(|e| failed(format!("pull failed: {e}")))?;
+    let image = find(engine, name, source).await.map_err(failed)?;
+    image.ok_or_else(|| failed("the image is missing after a successful pull".to_owned()))
 }
 
 fn upstream_name(spec: &ServerSpec) -> String {
     let registry = std::env::var(settings::REGISTRY).unwrap_or_default();
-    settings::prefixed(&registry, &spec.upstream_image)
+    settings::with_registry(&registry, &spec.upstream_image)
 }
 
-/// Like [`present`], for an image that has alternatives. The reason to reject it goes to `tried`.
-async fn usable(
+/// Like [`find`], for an image that has alternatives. An error is added to `failures`.
+async fn find_candidate(
     engine: &Engine,
     name: &str,
     source: &'static str,
-    tried: &mut Vec<String>,
+    failures: &mut Vec<String>,
 ) -> Option<ResolvedImage> {
-    present(engine, name, source).await.unwrap_or_else(|reason| {
-        if !tried.contains(&reason) {
-            tried.push(reason);
+    find(engine, name, source).await.unwrap_or_else(|reason| {
+        if !failures.contains(&reason) {
+            failures.push(reason);
         }
         None
     })
 }
 
 /// The engine's image of this name, if it has one. An image that it cannot execute is an error.
-async fn present(
+async fn find(
     engine: &Engine,
     name: &str,
     source: &'static str,
 ) -> Result<Option<ResolvedImage>, String> {
     let Ok(image) = engine.docker().inspect_image(name).await else { return Ok(None) };
     platform::check(engine, name, image.architecture.as_deref().unwrap_or_default()).await?;
-    let wanted = name.split_once('@').map_or("", |(_, digest)| digest);
+    let pinned_digest = name.split_once('@').map_or("", |(_, digest)| digest);
     let digest = image
         .repo_digests
-        .and_then(|digests| digests.into_iter().find(|digest| digest.ends_with(wanted)))
+        .and_then(|digests| digests.into_iter().find(|digest| digest.ends_with(pinned_digest)))
         .or(image.id)
         .unwrap_or_default();
     Ok(Some(ResolvedImage { name: name.to_owned(), digest, source }))
 }
 
-/// Unique for each call: several servers can need one image at once, and the first tool to finish
-/// would otherwise kill the others.
-fn mark(purpose: &str) -> String {
+/// A process tag that differs for each call. Several servers can need one image at once, and the
+/// first tool to finish would otherwise kill the others.
+fn unique_tag(purpose: &str) -> String {
     static CALLS: AtomicUsize = AtomicUsize::new(0);
     tool::mark(&format!("{purpose}/{}", CALLS.fetch_add(1, Ordering::Relaxed)))
 }
 
 async fn build(spec: &ServerSpec, recipes: Option<&Path>) -> Result<(), EnvError> {
-    let what = format!("{} {}", spec.kind, spec.pin);
-    let script =
-        recipes.map(|folder| folder.join("build")).filter(|script| script.is_file()).ok_or_else(
-            || EnvError::new(&what, "ci/images was not found; set ACKPROOF_ROOT to a checkout"),
-        )?;
-    let mark = mark(&format!("image/{}-{}", spec.kind, spec.pin));
-    let mut build = tokio::process::Command::new(&script);
-    build.arg(spec.kind.to_string()).arg(&spec.pin);
-    tool::run(&what, mark, build).await
+    let context = format!("{} {}", spec.kind, spec.pin);
+    let script = recipes.map(|folder| folder.join("build"));
+    let Some(script) = script.filter(|script| script.is_file()) else {
+        let reason = "ci/images was not found; set ACKPROOF_ROOT to a checkout";
+        return Err(EnvError::new(&context, reason));
+    };
+    let tag = unique_tag(&format!("image/{}-{}", spec.kind, spec.pin));
+    let mut command = tokio::process::Command::new(&script);
+    command.arg(spec.kind.to_string()).arg(&spec.pin);
+    tool::run(&context, tag, command).await
 }
 
-/// The folder of the image recipes: of the checkout that `ACKPROOF_ROOT` names, or else of the
-/// working directory, or of the checkout in which this program was built.
+/// The path of `ci/images`: in the checkout that `ACKPROOF_ROOT` names, or else in the working
+/// directory, or else among the embedded files.
 pub fn recipes_folder() -> Option<PathBuf> {
     let folder = match settings::folder(settings::ROOT) {
         Some(_) => checkout::root()?.join(RECIPES),

@@ -1,6 +1,6 @@
-//! Finds the worker that a process belongs to. Its mark is an inherited environment variable.
-//! A process that has cleared its environment, or overwritten it with a new title, is identified by
-//! its process group.
+//! Finds the worker or build tool that a process belongs to by its tag, an inherited environment
+//! variable. A process that has cleared its environment, or overwritten it with a new title, is
+//! identified by its process group.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use nix::unistd::{Pid, getpgid};
 
-/// Name of the variable.
+/// The environment variable that holds the tag.
 pub const MARK: &str = "ACKPROOF_WORKER";
 /// How long to wait for a process that is loading another program.
-const EXEC_LIMIT: Duration = Duration::from_secs(1);
+const EXEC_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Positions in `/proc/PID/stat`, counted from the field after the program name.
 const STATE: usize = 0;
@@ -25,20 +25,20 @@ static GROUPS: Mutex<BTreeMap<u32, Group>> = Mutex::new(BTreeMap::new());
 
 #[derive(Clone)]
 struct Group {
-    mark: String,
+    tag: String,
     leader_start_time: Option<String>,
 }
 
-/// Marks the members of a process group until it is dropped.
+/// Gives a tag to the members of a process group until this guard is dropped.
 #[derive(Debug)]
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) struct MarkedGroup(u32);
 
 impl MarkedGroup {
     #[cfg_attr(not(feature = "servers"), allow(dead_code))]
-    pub(crate) fn new(leader: u32, mark: &str) -> Self {
+    pub(crate) fn new(leader: u32, tag: &str) -> Self {
         let leader_start_time = stat_field(leader, START_TIME);
-        groups().insert(leader, Group { mark: mark.to_owned(), leader_start_time });
+        groups().insert(leader, Group { tag: tag.to_owned(), leader_start_time });
         Self(leader)
     }
 }
@@ -53,21 +53,21 @@ fn groups() -> MutexGuard<'static, BTreeMap<u32, Group>> {
     GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The mark that a living process carries.
+/// The tag of a live process.
 pub fn mark_of(pid: u32) -> Option<String> {
-    mark_in_environment(pid).or_else(|| mark_of_group(pid))
+    tag_in_environment(pid).or_else(|| tag_of_group(pid))
 }
 
-fn mark_of_group(pid: u32) -> Option<String> {
+fn tag_of_group(pid: u32) -> Option<String> {
     let leader = getpgid(Some(Pid::from_raw(pid.cast_signed()))).ok()?.as_raw().cast_unsigned();
     let group = groups().get(&leader)?.clone();
     let start_time = stat_field(leader, START_TIME);
     let is_id_reused = start_time.is_some() && start_time != group.leader_start_time;
     let is_dead = matches!(stat_field(pid, STATE)?.as_str(), "Z" | "X");
-    (!is_id_reused && !is_dead).then_some(group.mark)
+    (!is_id_reused && !is_dead).then_some(group.tag)
 }
 
-fn mark_in_environment(pid: u32) -> Option<String> {
+fn tag_in_environment(pid: u32) -> Option<String> {
     environment(pid)?.split(|byte| *byte == 0).find_map(|entry| {
         std::str::from_utf8(entry).ok()?.strip_prefix(MARK)?.strip_prefix('=').map(str::to_owned)
     })
@@ -80,7 +80,7 @@ fn environment(pid: u32) -> Option<Vec<u8>> {
     if bytes.ends_with(&[0]) {
         return Some(bytes);
     }
-    let deadline = Instant::now() + EXEC_LIMIT;
+    let deadline = Instant::now() + EXEC_TIMEOUT;
     while is_loading(pid) && Instant::now() < deadline {
         std::thread::yield_now();
     }
@@ -100,7 +100,7 @@ fn stat_field(pid: u32, position: usize) -> Option<String> {
     fields.split(' ').nth(position).map(str::to_owned)
 }
 
-/// Ids of all processes.
+/// The ids of all visible processes.
 pub fn processes() -> Vec<u32> {
     let Ok(entries) = fs::read_dir("/proc") else { return Vec::new() };
     entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect()
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_without_the_variable_has_the_mark_of_its_group() {
+    fn a_process_without_the_variable_has_the_tag_of_its_group() {
         let sleep_in = |group| {
             let mut command = Command::new("/bin/sleep");
             command.arg("60").env_clear().process_group(group).spawn().expect("sleep")
@@ -124,25 +124,24 @@ mod tests {
         let mut stranger = sleep_in(0);
         let group = MarkedGroup::new(leader.id(), "worker");
         leader.kill().and_then(|()| leader.wait()).expect("ended");
-        let marks = [leader.id(), member.id(), stranger.id()].map(mark_of);
+        let tags = [leader.id(), member.id(), stranger.id()].map(mark_of);
         drop(group);
         let afterwards = mark_of(member.id());
         member.kill().and_then(|()| member.wait()).expect("ended");
         stranger.kill().and_then(|()| stranger.wait()).expect("ended");
-        assert_eq!(marks, [None, Some(String::from("worker")), None]);
+        assert_eq!(tags, [None, Some(String::from("worker")), None]);
         assert_eq!(afterwards, None);
     }
 
     /// `spawn` returns before the kernel has finished loading the program.
     #[test]
-    fn a_process_has_its_mark_as_soon_as_it_is_spawned() {
+    fn a_process_has_its_tag_as_soon_as_it_is_spawned() {
         for round in 0..200 {
-            let mark = format!("test-{}-spawned", std::process::id());
-            let mut child =
-                Command::new("sleep").arg("60").env(MARK, &mark).spawn().expect("sleep");
-            let found = mark_of(child.id());
+            let tag = format!("test-{}-spawned", std::process::id());
+            let mut child = Command::new("sleep").arg("60").env(MARK, &tag).spawn().expect("sleep");
+            let child_tag = mark_of(child.id());
             child.kill().and_then(|()| child.wait()).expect("ended");
-            assert_eq!(found, Some(mark), "round {round}");
+            assert_eq!(child_tag, Some(tag), "round {round}");
         }
     }
 }

@@ -1,11 +1,11 @@
-//! The environment of a run: server containers, links, worker processes, the ledger, leases.
-//! Server keys and unit ids come in; running, ready servers at link addresses come out.
-//! It must never leave anything behind, and never hand a server's own address to a worker.
+//! The host and the run: settings, ports, the run lock, the Docker connection, machine health and
+//! the files that ship with ackproof.
+
+#[cfg(feature = "servers")]
+pub mod checkout;
 
 #[cfg(feature = "servers")]
 mod boxed;
-#[cfg(feature = "servers")]
-pub mod checkout;
 pub mod container;
 #[cfg(feature = "servers")]
 pub mod content;
@@ -42,35 +42,36 @@ pub mod tool;
 
 use crate::evidence::event::Process;
 
-/// Something about the environment that could not be had; what to do next is part of the text.
+/// A failure of the test environment, such as Docker, a server or a process.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{what}: {detail}")]
 pub struct EnvError {
+    /// The operation or resource that failed.
     pub what: String,
+    /// The cause and, where known, the fix.
     pub detail: String,
 }
 
 impl EnvError {
-    /// An error about `what`, with its cause.
-    pub fn new(what: impl Into<String>, detail: impl std::fmt::Display) -> Self {
-        Self { what: what.into(), detail: detail.to_string() }
+    pub fn new(context: impl Into<String>, detail: impl std::fmt::Display) -> Self {
+        Self { what: context.into(), detail: detail.to_string() }
     }
 }
 
-/// A backend that waits for another one's lock.
+/// Two workers, of which one waits for a PostgreSQL lock that the other holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockedPair {
     pub waiter: Process,
     pub blocker: Process,
 }
 
-/// What was seen of a unit's connections to one server.
+/// The proxy's counters for a unit's connections to one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Traffic {
-    /// Connections that a cut has reset, refused, stopped or slowed down.
+    /// Connections that a network fault has reset, refused, stalled or throttled.
     pub met: u64,
-    /// Bytes from the server that have reached those whom the last cut was for.
+    /// Bytes from the server that reached the workers targeted by the last network fault.
     pub to_workers: u64,
-    /// Bytes of both directions that have passed at the pace of a slow link.
+    /// Bytes forwarded at a throttled rate, in both directions.
     pub slowed: u64,
 }

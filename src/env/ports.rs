@@ -1,6 +1,5 @@
-//! Ports on 127.0.0.1 that are free now: of a range that the user fixed, or any below the kernel's.
-//! A range, or none, comes in; ports that could be bound a moment ago come out, each one once.
-//! It must never promise more: whoever uses a port retries when somebody was quicker.
+//! Finds free ports on 127.0.0.1. A port is not reserved: another program can take it first, and
+//! the caller must then retry with another one.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::ops::RangeInclusive;
@@ -11,63 +10,57 @@ use super::EnvError;
 use super::run_lock::pid_namespace;
 use super::settings::PORTS;
 
-/// Ports that are tried when nobody names any; Linux hands out its own from 32768 on.
-const ANY: RangeInclusive<u16> = 20_000..=31_999;
+/// Below Linux's ephemeral ports, which start at 32768.
+const DEFAULT_RANGE: RangeInclusive<u16> = 20_000..=31_999;
 
-/// The search position in [`ANY`]. It is shared, because a port that was handed out may not be
-/// bound yet. Concurrent runs start in different places.
-static NEXT_OF_ANY: LazyLock<Arc<AtomicU32>> = LazyLock::new(|| {
+/// The search position in [`DEFAULT_RANGE`]. It is shared, because an allocated port may not be
+/// bound yet. Concurrent runs start at different positions.
+static DEFAULT_POSITION: LazyLock<Arc<AtomicU32>> = LazyLock::new(|| {
     let start = u32::from((std::process::id() as u16) ^ pid_namespace()).wrapping_mul(37);
     Arc::new(AtomicU32::new(start))
 });
 
-/// Chooses ports for one run.
+/// Allocates the ports of one run.
 #[derive(Debug, Clone)]
 pub struct Ports {
-    fixed: Option<RangeInclusive<u16>>,
-    /// Where the search goes on.
-    next: Arc<AtomicU32>,
+    /// The range in `ACKPROOF_PORTS`, if it is set.
+    fixed_range: Option<RangeInclusive<u16>>,
+    position: Arc<AtomicU32>,
 }
 
 impl Ports {
-    /// Of this range only, or of whatever is free.
-    pub fn new(fixed: Option<RangeInclusive<u16>>) -> Self {
-        let next = if fixed.is_some() { Arc::default() } else { Arc::clone(&NEXT_OF_ANY) };
-        Self { fixed, next }
+    pub fn new(fixed_range: Option<RangeInclusive<u16>>) -> Self {
+        let position =
+            if fixed_range.is_some() { Arc::default() } else { Arc::clone(&DEFAULT_POSITION) };
+        Self { fixed_range, position }
     }
 
-    /// A free port. A range that the user fixed gives each of its ports once; any other port comes
-    /// again when thousands of others have gone by.
-    ///
-    /// # Errors
-    /// When no port is left; the error says what to do.
+    /// Returns a free port. Each port of a fixed range is returned only once, while the default
+    /// range wraps around.
     pub fn free(&self) -> Result<u16, EnvError> {
-        let range = self.fixed.as_ref().unwrap_or(&ANY);
+        let range = self.fixed_range.as_ref().unwrap_or(&DEFAULT_RANGE);
         let length = u32::from(range.end() - range.start()) + 1;
         for _ in 0..length {
-            let step = self.next.fetch_add(1, Ordering::Relaxed);
-            if self.fixed.is_some() && step >= length {
+            let position = self.position.fetch_add(1, Ordering::Relaxed);
+            if self.fixed_range.is_some() && position >= length {
                 break;
             }
-            let port = range.start() + (step % length) as u16;
+            let port = range.start() + (position % length) as u16;
             if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
                 return Ok(port);
             }
         }
-        Err(self.used_up())
+        Err(self.exhausted_error())
     }
 
-    /// A port for a listener of this program: the kernel may choose one (0) unless it is fixed.
-    ///
-    /// # Errors
-    /// When no port of the fixed range is left.
+    /// A port for one of the runner's listeners. Without a fixed range it is 0: the kernel chooses.
     pub fn for_listener(&self) -> Result<u16, EnvError> {
-        if self.fixed.is_some() { self.free() } else { Ok(0) }
+        if self.fixed_range.is_some() { self.free() } else { Ok(0) }
     }
 
-    fn used_up(&self) -> EnvError {
-        let Some(range) = &self.fixed else {
-            let range = format!("{}-{}", ANY.start(), ANY.end());
+    fn exhausted_error(&self) -> EnvError {
+        let Some(range) = &self.fixed_range else {
+            let range = format!("{}-{}", DEFAULT_RANGE.start(), DEFAULT_RANGE.end());
             return EnvError::new(
                 "no free port",
                 format!(
@@ -98,30 +91,30 @@ mod tests {
     }
 
     #[test]
-    fn separate_choosers_do_not_repeat_an_unbound_port() {
+    fn separate_allocators_do_not_repeat_an_unbound_port() {
         let first = Ports::new(None).free().expect("a port");
         assert_ne!(Ports::new(None).free().expect("another port"), first);
     }
 
-    /// Ports that nobody held a moment ago, side by side.
-    fn quiet_range(length: u16) -> RangeInclusive<u16> {
+    /// Consecutive ports that were all free a moment ago.
+    fn free_range(length: u16) -> RangeInclusive<u16> {
         let mut starts = (21_000..31_000).step_by(usize::from(length));
-        let free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
-        let start = starts.find(|start| (*start..start + length).all(free)).expect("some");
+        let is_free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
+        let start = starts.find(|start| (*start..start + length).all(is_free)).expect("a range");
         start..=start + length - 1
     }
 
     #[test]
-    fn a_fixed_range_gives_each_of_its_free_ports_once_and_then_says_what_to_do() {
-        let range = quiet_range(4);
+    fn a_fixed_range_yields_each_free_port_once_and_then_fails_with_advice() {
+        let range = free_range(4);
         let held = TcpListener::bind((Ipv4Addr::LOCALHOST, range.start() + 1)).expect("free");
         let ports = Ports::new(Some(range.clone()));
-        let twin = ports.clone();
-        let given = [ports.free(), twin.for_listener(), ports.free()];
-        let given = given.map(|port| port.expect("a port") - range.start());
-        assert_eq!(given, [0, 2, 3]);
+        let clone = ports.clone();
+        let allocated = [ports.free(), clone.for_listener(), ports.free()];
+        let offsets = allocated.map(|port| port.expect("a port") - range.start());
+        assert_eq!(offsets, [0, 2, 3]);
         drop(held);
-        let error = twin.free().expect_err("used up").to_string();
+        let error = clone.free().expect_err("exhausted").to_string();
         assert!(error.contains(&format!("{PORTS}={}-{}", range.start(), range.end())), "{error}");
         assert!(error.contains("wider range"), "{error}");
     }

@@ -1,6 +1,4 @@
-//! Processes of workers: started by one thread that lives as long as the run, signalled by pidfd.
-//! A command comes in; a child in its own process group, with its pipes and a pidfd, comes out.
-//! It must never signal by number or name alone: a pidfd cannot hit a process that took the number.
+//! Spawns worker processes, on the host or in a container, signals them and waits for their exit.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,47 +18,48 @@ use tokio::sync::oneshot;
 use super::{EnvError, boxed, run_lock};
 use crate::evidence::event::Exit;
 
-/// Files that this program has open at most, where the system allows as many.
-const FILES: u64 = 1 << 16;
+/// The runner's limit of open files, if the hard limit allows it.
+const MAX_OPEN_FILES: u64 = 1 << 16;
 
-/// A program to start.
+/// The command line and environment of a process to spawn.
 #[derive(Debug, Clone)]
 pub struct Program {
     pub command: Vec<String>,
+    /// The working directory.
     pub folder: PathBuf,
     pub env: BTreeMap<String, String>,
-    /// The container image in which the command runs; without one it runs on this host.
+    /// The container image in which the command runs. Without one, it runs on the host.
     pub image: Option<String>,
 }
 
 impl Program {
-    /// Most programs ask the environment for this folder; the command may name it for others.
+    /// Sets `TMPDIR`. For a program that ignores it, the command can contain `{temporary}`.
     fn with_temporary_files_in(mut self, folder: &Path) -> Self {
         let folder = folder.display().to_string();
-        for part in &mut self.command {
-            *part = part.replace("{temporary}", &folder);
+        for argument in &mut self.command {
+            *argument = argument.replace("{temporary}", &folder);
         }
         self.env.insert(String::from("TMPDIR"), folder);
         self
     }
 }
 
-/// Starts processes from one thread: the kernel's parent-death signal is bound to the *thread* that
-/// started a child, so that thread must live until the last child is gone.
+/// Spawns all host processes from one thread. The kernel sends the parent-death signal when the
+/// *thread* that spawned a child exits, so that thread must outlive every child.
 #[derive(Debug, Clone)]
 pub struct Spawner {
-    requests: mpsc::Sender<Request>,
-    /// What containers of workers are known by.
+    requests: mpsc::Sender<SpawnRequest>,
+    /// The run's labels.
     labels: BTreeMap<String, String>,
 }
 
 #[derive(Debug)]
-struct Request {
+struct SpawnRequest {
     program: Program,
     reply: oneshot::Sender<io::Result<Started>>,
 }
 
-/// A process that was started, with its pipes.
+/// A new process and its standard streams.
 pub struct Started {
     pub process: RunningProcess,
     pub stdin: Box<dyn io::Write + Send>,
@@ -70,119 +69,112 @@ pub struct Started {
 
 impl fmt::Debug for Started {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Started").field(&self.process).finish()
+        f.debug_tuple("SpawnedProcess").field(&self.process).finish()
     }
 }
 
-/// A process that is not reaped yet.
+/// A process that has not been reaped yet.
 #[derive(Debug)]
 pub struct RunningProcess {
     parent: Parent,
     pidfd: OwnedFd,
 }
 
-/// Who reaps a process.
+/// The parent that reaps a process.
 #[derive(Debug)]
 enum Parent {
-    /// This program.
-    Own(Child),
-    /// The container engine, which tells how it ended.
-    Engine { pid: u32, ended: oneshot::Receiver<Exit> },
+    Runner(Child),
+    /// The container engine, which reports the exit status.
+    Engine {
+        pid: u32,
+        exit: oneshot::Receiver<Exit>,
+    },
 }
 
-/// Sends signals to one process, and never to another one that got its number.
+/// Signals one process through its pidfd, so a signal cannot reach a process that reused the pid.
+/// Sending fails once the process has been reaped.
 #[derive(Debug)]
 pub struct SignalHandle {
     pidfd: OwnedFd,
 }
 
 impl Spawner {
-    /// Starts the spawner thread. It ends when the last handle to it is dropped.
-    ///
-    /// # Errors
-    /// When no thread can be started.
+    /// Starts the spawner thread, which exits when the last clone of the spawner is dropped.
     pub fn start() -> Result<Self, EnvError> {
-        keep_inherited_files();
-        let files = raise_files();
-        let (requests, inbox) = mpsc::channel::<Request>();
+        close_inherited_files_on_exec();
+        let file_limit = raise_open_file_limit();
+        let (requests, receiver) = mpsc::channel::<SpawnRequest>();
         thread::Builder::new()
             .name(String::from("spawner"))
             .spawn(move || {
-                for request in inbox {
-                    let _ = request.reply.send(start(&request.program, files));
+                for request in receiver {
+                    let _ = request.reply.send(spawn_on_host(&request.program, file_limit));
                 }
             })
             .map_err(|e| EnvError::new("cannot start the spawner thread", e))?;
         Ok(Self { requests, labels: BTreeMap::new() })
     }
 
-    /// Makes workers the run's that has these labels: their containers carry them, and their
-    /// temporary files go with the run.
+    /// Assigns workers to the run with these labels, so that their containers and temporary files
+    /// are removed with that run.
     pub fn labelled(self, labels: BTreeMap<String, String>) -> Self {
         Self { labels, ..self }
     }
 
-    /// Starts a program.
-    ///
-    /// # Errors
-    /// When it cannot be started; the error names the command.
+    /// Starts the program in a container if it has an image, or else in a new process group.
     pub async fn spawn(&self, program: Program) -> Result<Started, EnvError> {
         if let Some(image) = &program.image {
-            return boxed::start(&program, image, &self.labels).await;
+            return boxed::spawn(&program, image, &self.labels).await;
         }
         let program = program.with_temporary_files_in(&run_lock::scratch_of(&self.labels));
-        let what = format!("cannot start {}", program.command.join(" "));
-        let (reply, answer) = oneshot::channel();
-        let request = Request { program, reply };
-        self.requests
-            .send(request)
-            .map_err(|_| EnvError::new(&what, "the spawner thread has stopped"))?;
-        answer
-            .await
-            .map_err(|_| EnvError::new(&what, "the spawner thread has stopped"))?
-            .map_err(|e| EnvError::new(&what, e))
+        let context = format!("cannot start {}", program.command.join(" "));
+        let thread_stopped = || EnvError::new(&context, "the spawner thread has stopped");
+        let (reply, response) = oneshot::channel();
+        self.requests.send(SpawnRequest { program, reply }).map_err(|_| thread_stopped())?;
+        let spawned = response.await.map_err(|_| thread_stopped())?;
+        spawned.map_err(|e| EnvError::new(&context, e))
     }
 }
 
-/// Files and sockets that the runner itself was started with are not for its workers: a worker must
-/// hold no connection that it did not make.
-fn keep_inherited_files() {
+/// Keeps workers from inheriting the files and sockets that the runner itself inherited. A worker
+/// must hold only connections that it opened.
+fn close_inherited_files_on_exec() {
     let Ok(entries) = std::fs::read_dir("/proc/self/fd") else { return };
-    let numbers = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-    for number in numbers.filter(|number| *number > 2) {
-        close_on_exec(number);
+    let fds = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    for fd in fds.filter(|fd| *fd > 2) {
+        close_on_exec(fd);
     }
 }
 
 #[expect(unsafe_code, reason = "a file that was inherited has no owner in this program")]
-fn close_on_exec(number: std::os::fd::RawFd) {
-    // SAFETY: the number was open a moment ago and is only borrowed for one call. If it was closed
-    // meanwhile (the directory that is being read is such a one), the call fails and does nothing;
-    // if it was opened again by this program, it carries the flag already.
-    let file = unsafe { std::os::fd::BorrowedFd::borrow_raw(number) };
+fn close_on_exec(fd: std::os::fd::RawFd) {
+    // SAFETY: the descriptor was open a moment ago and is borrowed for one call. If it has been
+    // closed since, the call fails and does nothing. If this program has reused the number, the new
+    // descriptor already has the flag.
+    let file = unsafe { std::os::fd::BorrowedFd::borrow_raw(fd) };
     let _ = rustix::io::fcntl_setfd(file, rustix::io::FdFlags::CLOEXEC);
 }
 
-/// Lets this program have more files than most shells allow: each connection of a worker takes two,
-/// and one worker's leak is not to be everybody's. Gives the limit that workers start with.
-fn raise_files() -> Rlimit {
-    static GIVEN: OnceLock<Rlimit> = OnceLock::new();
-    *GIVEN.get_or_init(|| {
-        let given = getrlimit(Resource::Nofile);
-        let most = given.maximum.unwrap_or(FILES).min(FILES);
-        if given.current.is_some_and(|current| current < most) {
-            let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(most), ..given });
+/// Raises the runner's limit and returns the original one, which workers get. Each proxied
+/// connection takes two descriptors, and one worker's connection leak must not affect the others.
+fn raise_open_file_limit() -> Rlimit {
+    static ORIGINAL: OnceLock<Rlimit> = OnceLock::new();
+    *ORIGINAL.get_or_init(|| {
+        let original = getrlimit(Resource::Nofile);
+        let raised = original.maximum.unwrap_or(MAX_OPEN_FILES).min(MAX_OPEN_FILES);
+        if original.current.is_some_and(|current| current < raised) {
+            let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(raised), ..original });
         }
-        given
+        original
     })
 }
 
-fn start(program: &Program, files: Rlimit) -> io::Result<Started> {
-    let (name, arguments) = program
+fn spawn_on_host(program: &Program, file_limit: Rlimit) -> io::Result<Started> {
+    let (executable, arguments) = program
         .command
         .split_first()
         .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the command is empty"))?;
-    let mut command = Command::new(name);
+    let mut command = Command::new(executable);
     command
         .args(arguments)
         .current_dir(&program.folder)
@@ -191,74 +183,68 @@ fn start(program: &Program, files: Rlimit) -> io::Result<Started> {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .process_group(0);
-    die_with_parent(&mut command, files);
+    set_up_child(&mut command, file_limit);
     let mut child = command.spawn()?;
     let pid = Pid::from_child(&child);
     let pipes = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (Some(stdin), Some(stdout), Some(stderr)) = pipes else {
         return Err(io::Error::other("a pipe to the child process is missing"));
     };
-    // The child is not reaped yet, so its number is still its own.
+    // The child has not been reaped, so its pid cannot have been reused.
     let pidfd = pidfd_open(pid, PidfdFlags::empty())?;
     Ok(Started {
-        process: RunningProcess { parent: Parent::Own(child), pidfd },
+        process: RunningProcess { parent: Parent::Runner(child), pidfd },
         stdin: Box::new(stdin),
         stdout: Box::new(stdout),
         stderr: Box::new(stderr),
     })
 }
 
+/// Makes the kernel kill the child when the runner exits, and sets the child's limit of open files.
 #[expect(unsafe_code, reason = "pre_exec has no safe form; the closure only makes system calls")]
-fn die_with_parent(command: &mut Command, files: Rlimit) {
-    let runner = std::process::id();
-    let arm = move || {
+fn set_up_child(command: &mut Command, file_limit: Rlimit) {
+    let runner_pid = std::process::id();
+    let before_exec = move || {
         nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGKILL)?;
-        // The runner may have died between fork and prctl; then nobody would ever send the signal.
-        if nix::unistd::getppid().as_raw() != runner.cast_signed() {
+        // If the runner exited between fork and prctl, the signal would never be sent.
+        if nix::unistd::getppid().as_raw() != runner_pid.cast_signed() {
             return Err(io::Error::other("the runner has exited"));
         }
-        setrlimit(Resource::Nofile, files)?;
+        setrlimit(Resource::Nofile, file_limit)?;
         Ok(())
     };
     // SAFETY: between fork and exec only async-signal-safe system calls (prctl, getppid,
     // setrlimit) are made, and nothing is allocated unless one of them fails.
     unsafe {
-        command.pre_exec(arm);
+        command.pre_exec(before_exec);
     }
 }
 
 impl RunningProcess {
-    /// A process that the container engine has started, and of whose end it will tell.
-    pub(super) fn in_container(pid: u32, ended: oneshot::Receiver<Exit>) -> io::Result<Self> {
-        let known = Pid::from_raw(pid.cast_signed()).ok_or(io::ErrorKind::InvalidInput)?;
-        let pidfd = pidfd_open(known, PidfdFlags::empty())?;
-        Ok(Self { parent: Parent::Engine { pid, ended }, pidfd })
+    /// A process that the container engine started. `exit` delivers its exit status.
+    pub(super) fn in_container(pid: u32, exit: oneshot::Receiver<Exit>) -> io::Result<Self> {
+        let valid_pid = Pid::from_raw(pid.cast_signed()).ok_or(io::ErrorKind::InvalidInput)?;
+        let pidfd = pidfd_open(valid_pid, PidfdFlags::empty())?;
+        Ok(Self { parent: Parent::Engine { pid, exit }, pidfd })
     }
 
-    /// The kernel's process id.
     pub fn pid(&self) -> u32 {
         match &self.parent {
-            Parent::Own(child) => child.id(),
+            Parent::Runner(child) => child.id(),
             Parent::Engine { pid, .. } => *pid,
         }
     }
 
-    /// A second handle for signals.
-    ///
-    /// # Errors
-    /// When the file descriptor cannot be duplicated.
+    /// A handle that can signal the process while another task waits for it.
     pub fn signal_handle(&self) -> io::Result<SignalHandle> {
         Ok(SignalHandle { pidfd: self.pidfd.try_clone()? })
     }
 
-    /// Waits until the process has ended and reaps it.
-    ///
-    /// # Errors
-    /// When its wait status cannot be had.
+    /// Waits until the process has exited, and reaps it.
     pub async fn wait(self) -> io::Result<Exit> {
         let mut child = match self.parent {
-            Parent::Own(child) => child,
-            Parent::Engine { ended, .. } => return ended.await.map_err(io::Error::other),
+            Parent::Runner(child) => child,
+            Parent::Engine { exit, .. } => return exit.await.map_err(io::Error::other),
         };
         let status =
             tokio::task::spawn_blocking(move || child.wait()).await.map_err(io::Error::other)??;
@@ -274,17 +260,11 @@ impl RunningProcess {
 
 impl SignalHandle {
     /// Sends SIGKILL.
-    ///
-    /// # Errors
-    /// When the process has already been reaped.
     pub fn kill(&self) -> io::Result<()> {
         Ok(pidfd_send_signal(self.pidfd.as_fd(), Signal::KILL)?)
     }
 
     /// Sends SIGTERM.
-    ///
-    /// # Errors
-    /// When the process has already been reaped.
     pub fn terminate(&self) -> io::Result<()> {
         Ok(pidfd_send_signal(self.pidfd.as_fd(), Signal::TERM)?)
     }
@@ -304,7 +284,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_kill_is_seen_in_the_wait_status() {
+    async fn wait_returns_the_signal_of_a_killed_process() {
         let spawner = Spawner::start().expect("a spawner");
         let started = spawner.spawn(shell("read line")).await.expect("started");
         started.process.signal_handle().expect("a handle").kill().expect("sent");
@@ -312,7 +292,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_exit_code_is_seen_too() {
+    async fn wait_returns_the_exit_code() {
         let spawner = Spawner::start().expect("a spawner");
         let started = spawner.spawn(shell("exit 7")).await.expect("started");
         assert_eq!(started.process.wait().await.expect("reaped"), Exit::Code(7));
@@ -321,16 +301,16 @@ mod tests {
     #[tokio::test]
     async fn a_worker_does_not_inherit_a_socket_of_the_runner() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("bound");
-        let number = std::os::fd::AsRawFd::as_raw_fd(&listener);
+        let fd = std::os::fd::AsRawFd::as_raw_fd(&listener);
         rustix::io::fcntl_setfd(&listener, rustix::io::FdFlags::empty()).expect("inheritable");
         let spawner = Spawner::start().expect("a spawner");
-        let program = shell(&format!("test ! -e /proc/self/fd/{number}"));
+        let program = shell(&format!("test ! -e /proc/self/fd/{fd}"));
         let started = spawner.spawn(program).await.expect("started");
         assert_eq!(started.process.wait().await.expect("reaped"), Exit::Code(0));
     }
 
     #[tokio::test]
-    async fn a_program_that_does_not_exist_is_named() {
+    async fn the_error_names_a_missing_program() {
         let spawner = Spawner::start().expect("a spawner");
         let program = Program { command: vec![String::from("/no/such/worker")], ..shell("") };
         let error = spawner.spawn(program).await.expect_err("not there");

@@ -1,6 +1,5 @@
-//! A run's identity and its lock: while the file is locked, the run lives.
-//! Nothing comes in but a clock and a process id; an id, a lock file and labels come out.
-//! It must never remove another run's lock, and never trust a file that is not locked.
+//! Gives each run an id, Docker labels and a lock file. The run holds the lock while it is alive,
+//! so the clean-up can recognise the objects of a dead run by their labels.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs::{self, File, OpenOptions};
@@ -15,11 +14,11 @@ use super::settings::own_folder;
 
 /// Label with the run's id on every container, network and volume.
 pub const LABEL_RUN: &str = "dev.ackproof.run";
-/// Label with the machine on which the lock file lies.
+/// Label with the id of the machine that has the lock file.
 pub const LABEL_HOST: &str = "dev.ackproof.host";
 /// Label with the path of the lock file.
 pub const LABEL_LOCK: &str = "dev.ackproof.lock";
-/// Label that spares a run from sweeps until `clean --all`.
+/// Label that protects a run from every clean-up except `clean --all`.
 pub const LABEL_KEEP: &str = "dev.ackproof.keep";
 /// Label with the identity of the runner's mount namespace.
 const LABEL_MOUNTS: &str = "dev.ackproof.mounts";
@@ -28,14 +27,14 @@ const LABEL_FOLDER: &str = "dev.ackproof.folder";
 /// The kernel's fixed inode number for the host's pid namespace.
 const HOST_PID_NAMESPACE: u64 = 0xEFFF_FFFC;
 
-/// Whether what a run started is left standing at its end.
+/// Whether a run leaves its containers, volumes and networks in place when it ends (`--keep`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Keep {
     Nothing,
     Everything,
 }
 
-/// A run that holds its lock.
+/// The lock of a live run. Dropping it removes the lock file and the run's temporary files.
 #[derive(Debug)]
 pub struct RunLock {
     id: String,
@@ -45,16 +44,13 @@ pub struct RunLock {
 }
 
 impl RunLock {
-    /// Takes a new id and locks its file.
-    ///
-    /// # Errors
-    /// When the state folder cannot be written.
+    /// Chooses a new run id and locks its file.
     pub fn take(keep: Keep) -> Result<Self, EnvError> {
-        let folder = state_folder().join("runs");
-        let error = |e: &dyn std::fmt::Display| {
+        let folder = locks_folder();
+        let failed = |e: &dyn std::fmt::Display| {
             EnvError::new(format!("cannot create a run lock in {}", folder.display()), e)
         };
-        fs::create_dir_all(&folder).map_err(|e| error(&e))?;
+        fs::create_dir_all(&folder).map_err(|e| failed(&e))?;
         let now = jiff::Timestamp::now().strftime("%y%m%d%H%M%S").to_string();
         let namespace = match pid_namespace() {
             0 => String::new(),
@@ -66,17 +62,17 @@ impl RunLock {
             let file = match OpenOptions::new().write(true).create_new(true).open(&path) {
                 Ok(file) => file,
                 Err(e) if e.kind() == io::ErrorKind::AlreadyExists => continue,
-                Err(e) => return Err(error(&e)),
+                Err(e) => return Err(failed(&e)),
             };
             let Ok(lock) = Flock::lock(file, FlockArg::LockExclusiveNonblock) else { continue };
             if !path.exists() {
-                // A sweep took the file between its creation and its lock.
+                // A clean-up removed the file before it was locked.
                 continue;
             }
-            fs::create_dir(scratch_beside(&path)).map_err(|e| error(&e))?;
+            fs::create_dir(temp_folder_beside(&path)).map_err(|e| failed(&e))?;
             return Ok(Self { id, path, keep, _lock: lock });
         }
-        Err(error(&"no lock file name is available"))
+        Err(failed(&"no lock file name is available"))
     }
 
     /// The run's id: letters, digits and dashes.
@@ -84,17 +80,16 @@ impl RunLock {
         &self.id
     }
 
-    /// Labels for everything that the run creates at the engine.
+    /// The labels for every Docker object that the run creates.
     pub fn labels(&self) -> BTreeMap<String, String> {
-        let mut labels: BTreeMap<String, String> = [
-            (LABEL_RUN, self.id.clone()),
-            (LABEL_HOST, machine()),
-            (LABEL_LOCK, self.path.display().to_string()),
-        ]
-        .into_iter()
-        .chain(view_of(&self.path))
-        .map(|(name, value)| (name.to_owned(), value))
-        .collect();
+        let mut labels = BTreeMap::from([
+            (LABEL_RUN.to_owned(), self.id.clone()),
+            (LABEL_HOST.to_owned(), machine()),
+            (LABEL_LOCK.to_owned(), self.path.display().to_string()),
+        ]);
+        for (label, value) in visibility_labels(&self.path) {
+            labels.insert(label.to_owned(), value);
+        }
         if self.keep == Keep::Everything {
             labels.insert(LABEL_KEEP.to_owned(), String::from("yes"));
         }
@@ -104,47 +99,54 @@ impl RunLock {
 
 impl Drop for RunLock {
     fn drop(&mut self) {
-        // Whatever is left of the run after this point belongs to the next sweep.
-        let _ = fs::remove_dir_all(scratch_beside(&self.path));
+        // The next clean-up removes anything else that remains of the run.
+        let _ = fs::remove_dir_all(temp_folder_beside(&self.path));
         let _ = fs::remove_file(&self.path);
     }
 }
 
+fn locks_folder() -> PathBuf {
+    state_folder().join("runs")
+}
+
 /// The lock file of a run on this machine.
 pub fn lock_of(run: &str) -> PathBuf {
-    state_folder().join("runs").join(format!("{run}.lock"))
+    locks_folder().join(format!("{run}.lock"))
 }
 
-/// Where the processes of the run that these labels belong to put their temporary files: a client
-/// library unpacks native code there, and leaves it when it is killed.
+/// The temporary directory for the workers of the run with these labels. Some client libraries
+/// unpack native code there, and leave it behind when they are killed.
 pub fn scratch_of(labels: &BTreeMap<String, String>) -> PathBuf {
-    labels.get(LABEL_LOCK).map_or_else(std::env::temp_dir, |lock| scratch_beside(Path::new(lock)))
+    match labels.get(LABEL_LOCK) {
+        Some(lock) => temp_folder_beside(Path::new(lock)),
+        None => std::env::temp_dir(),
+    }
 }
 
-fn scratch_beside(lock: &Path) -> PathBuf {
+fn temp_folder_beside(lock: &Path) -> PathBuf {
     lock.with_extension("tmp")
 }
 
-/// Removes lock files that nobody holds, of runs that are dead, and their temporary files.
+/// Removes the lock files and temporary files of dead runs.
 pub fn remove_dead_locks() {
-    let Ok(entries) = fs::read_dir(state_folder().join("runs")) else { return };
+    let Ok(entries) = fs::read_dir(locks_folder()) else { return };
     let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
-    for path in paths.filter(|path| path.extension().is_some_and(|kind| kind == "lock")) {
+    for path in paths.filter(|path| path.extension().is_some_and(|extension| extension == "lock")) {
         remove_if_dead(&path);
     }
 }
 
-pub(super) fn remove_if_dead(lock: &Path) {
+pub(crate) fn remove_if_dead(lock: &Path) {
     let Ok(file) = File::open(lock) else { return };
-    // Held while it is removed, so that no run can take this very file meanwhile.
+    // The lock is held during the removal, so that a new run cannot acquire this file meanwhile.
     if let Ok(_held) = Flock::lock(file, FlockArg::LockExclusiveNonblock) {
-        let _ = fs::remove_dir_all(scratch_beside(lock));
+        let _ = fs::remove_dir_all(temp_folder_beside(lock));
         let _ = fs::remove_file(lock);
     }
 }
 
-/// Whether the run that owns this lock file is gone: nobody holds the lock. One that may not be
-/// read is another user's, of whom nothing is known.
+/// Whether the lock file is missing or unlocked. An unreadable file counts as locked, because it
+/// may belong to another user's live run.
 pub fn is_free(path: &Path) -> bool {
     let file = match File::open(path) {
         Ok(file) => file,
@@ -158,32 +160,32 @@ pub fn is_free(path: &Path) -> bool {
 
 /// Whether the run with these labels is known to have ended. A runner in a container can share the
 /// machine's name but not its files, so a missing lock file counts only if it would be visible.
-pub(super) fn has_ended(labels: &HashMap<String, String>) -> bool {
+pub(crate) fn has_ended(labels: &HashMap<String, String>) -> bool {
     let Some(lock) = labels.get(LABEL_LOCK).map(Path::new) else { return false };
     // Runs of version 0.1.0 lack these labels.
-    let visible = !labels.contains_key(LABEL_MOUNTS)
-        || view_of(lock).iter().any(|(label, ours)| labels.get(*label) == Some(ours));
-    (visible || lock.exists()) && is_free(lock)
+    let would_be_visible = !labels.contains_key(LABEL_MOUNTS)
+        || visibility_labels(lock).iter().any(|(label, value)| labels.get(*label) == Some(value));
+    (would_be_visible || lock.exists()) && is_free(lock)
 }
 
 /// Two processes that agree on either label see the same file at this path.
-fn view_of(lock: &Path) -> Vec<(&'static str, String)> {
-    let places =
+fn visibility_labels(lock: &Path) -> Vec<(&'static str, String)> {
+    let paths =
         [(LABEL_MOUNTS, Some(Path::new("/proc/self/ns/mnt"))), (LABEL_FOLDER, lock.parent())];
-    let identities = places.into_iter().filter_map(|(label, path)| {
-        let found = fs::metadata(path?).ok()?;
-        Some((label, format!("{}:{}", found.dev(), found.ino())))
+    let labels = paths.into_iter().filter_map(|(label, path)| {
+        let metadata = fs::metadata(path?).ok()?;
+        Some((label, format!("{}:{}", metadata.dev(), metadata.ino())))
     });
-    identities.collect()
+    labels.collect()
 }
 
-/// Tells apart runners in different containers, which often have the same pid. It is 0 on the host.
+/// Distinguishes runners in different containers, which often have the same pid. 0 on the host.
 pub(super) fn pid_namespace() -> u16 {
-    let own = fs::metadata("/proc/self/ns/pid");
-    own.map_or(0, |own| own.ino().wrapping_sub(HOST_PID_NAMESPACE) as u16)
+    let namespace = fs::metadata("/proc/self/ns/pid");
+    namespace.map_or(0, |namespace| namespace.ino().wrapping_sub(HOST_PID_NAMESPACE) as u16)
 }
 
-/// What names this machine, so that a shared engine's other users are left alone.
+/// Identifies this machine, so that the clean-up spares other users of a shared engine.
 pub fn machine() -> String {
     fs::read_to_string("/etc/machine-id")
         .map(|id| id.trim().to_owned())
@@ -196,10 +198,10 @@ pub fn machine() -> String {
         })
 }
 
-/// Where locks lie: `$XDG_STATE_HOME/ackproof`, `~/.local/state/ackproof`, or below `/tmp`.
+/// `$XDG_STATE_HOME/ackproof`, or else `~/.local/state/ackproof`, or else a directory in `/tmp`.
 pub fn state_folder() -> PathBuf {
-    let below_temp = || std::env::temp_dir().join(format!("ackproof-{}", nix::unistd::getuid()));
-    own_folder("XDG_STATE_HOME", ".local/state").unwrap_or_else(below_temp)
+    let in_temp = || std::env::temp_dir().join(format!("ackproof-{}", nix::unistd::getuid()));
+    own_folder("XDG_STATE_HOME", ".local/state").unwrap_or_else(in_temp)
 }
 
 #[cfg(test)]
@@ -229,9 +231,9 @@ mod tests {
         assert!(has_ended(&labels), "a run without the namespace labels");
         labels.extend([LABEL_MOUNTS, LABEL_FOLDER].map(|name| (name.to_owned(), "0:0".to_owned())));
         assert!(!has_ended(&labels), "the lock may be held where it cannot be seen");
-        for (label, ours) in view_of(&lock) {
+        for (label, value) in visibility_labels(&lock) {
             let mut shared = labels.clone();
-            shared.insert(label.to_owned(), ours);
+            shared.insert(label.to_owned(), value);
             assert!(has_ended(&shared), "{label} matches");
         }
         fs::write(&lock, "").expect("written");
@@ -239,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_that_cannot_be_looked_at_is_not_free() {
+    fn an_unreadable_lock_counts_as_locked() {
         let file = tempfile::NamedTempFile::new().expect("a file");
         assert!(!is_free(&file.path().join("below-a-file.lock")));
     }

@@ -35,8 +35,9 @@ impl ServerLogs {
         let folder = self.folder.as_ref()?;
         let name = format!("{kind}-{pin}");
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        let nth = *counts.entry(name.clone()).and_modify(|nth| *nth += 1).or_insert(1);
-        let file = if nth == 1 { format!("{name}.log") } else { format!("{name}-{nth}.log") };
+        let count = counts.entry(name.clone()).or_insert(0);
+        *count += 1;
+        let file = if *count == 1 { format!("{name}.log") } else { format!("{name}-{count}.log") };
         Some(folder.join(file))
     }
 }

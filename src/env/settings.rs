@@ -1,31 +1,103 @@
-//! What the environment's variables ask of servers: memory, disk, patience and ports.
-//! Variables come in as text; settings come out, or every problem of all of them.
-//! It must never take a variable that it cannot read for one that is not set.
+//! Reads and validates the `ACKPROOF_*` environment variables, such as the servers' memory, disk,
+//! boot deadline and ports. An empty variable counts as unset, and an invalid one is an error.
 
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::image::RECIPES;
-use super::link::WIRE;
 use crate::names::syntax::is_image;
 use crate::reports::junit::Names;
 
-/// Variable with the most memory that each server container gets, in MiB; unlimited without it.
+/// Variable with the memory limit of each server container in MiB. The default is no limit.
 pub const MEMORY: &str = "ACKPROOF_SERVER_MEMORY_MB";
-/// Variable with the size of each server's data volume, in MiB; unlimited without it.
+/// Variable with the size of each server's data volume in MiB. The default is no limit.
 pub const DATA: &str = "ACKPROOF_DATA_SIZE_MB";
-/// Variable with the longest boot that is waited for, in seconds.
+/// Variable with the time that a server may take to boot, in seconds.
 pub const BOOT_DEADLINE: &str = "ACKPROOF_BOOT_DEADLINE_S";
-/// Variable with the ports of servers and links: one (`20000`) or a range (`20000-20100`).
+/// Variable with the ports of servers and proxies: one (`20000`) or a range (`20000-20100`).
 pub const PORTS: &str = "ACKPROOF_PORTS";
-
-/// Variable with the checkout whose `ci/images` builds images.
+/// Variable with the path of a checkout to use instead of the embedded files.
 pub const ROOT: &str = "ACKPROOF_ROOT";
 /// Variable with a registry prefix for upstream images, for example `127.0.0.1:5000`.
 pub const REGISTRY: &str = "ACKPROOF_REGISTRY";
 /// Variable that selects the JUnit test names.
 pub(crate) const JUNIT_NAMES: &str = "ACKPROOF_JUNIT_NAMES";
+/// Variable with the directory for traffic captures. The proxy reads it; it is only validated here.
+const WIRE: &str = "ACKPROOF_WIRE";
+
+/// The directory of the image recipes in a checkout.
+pub(crate) const RECIPES: &str = "ci/images";
+/// Generous, because a server boots several times more slowly on a busy machine.
+const DEFAULT_BOOT_DEADLINE: Duration = Duration::from_secs(120);
+
+/// The settings that apply to all servers of a run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Settings {
+    /// The memory limit of each container in MiB.
+    pub memory_mb: Option<u32>,
+    /// The size limit of each data volume in MiB.
+    pub data_mb: Option<u32>,
+    pub boot_deadline: Duration,
+    /// The allowed ports, or `None` for any free ones.
+    pub ports: Option<RangeInclusive<u16>>,
+}
+
+impl Settings {
+    /// # Errors
+    /// One message for each invalid variable.
+    pub fn from_environment() -> Result<Self, Vec<String>> {
+        Self::read(|name| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned()))
+    }
+
+    /// Like [`Self::from_environment`], with a function that supplies the variables.
+    pub fn read(look_up: impl Fn(&str) -> Option<String>) -> Result<Self, Vec<String>> {
+        let mut problems = Vec::new();
+        let value_of = |name: &str| look_up(name).filter(|value| !value.is_empty());
+        let mut positive_number = |name: &str, unit: &str| {
+            let text = value_of(name)?;
+            let number = text.parse::<u32>().ok().filter(|number| *number > 0);
+            if number.is_none() {
+                problems.push(format!("{name}={text:?}: expected {unit}, 1 or more"));
+            }
+            number
+        };
+        let memory_mb = positive_number(MEMORY, "a number of MiB");
+        let data_mb = positive_number(DATA, "a number of MiB");
+        let boot_s = positive_number(BOOT_DEADLINE, "a number of seconds");
+        let mut ports = None;
+        if let Some(text) = value_of(PORTS) {
+            ports = parse_port_range(&text);
+            if ports.is_none() {
+                problems.push(format!(
+                    "{PORTS}={text:?}: expected a port (20000) or an ascending range \
+                     (20000-20100) between 1 and 65535"
+                ));
+            }
+        }
+        let mut require_directory = |name: &str, subdirectory: &str, expected: &str| {
+            if let Some(text) = value_of(name)
+                && !Path::new(&text).join(subdirectory).is_dir()
+            {
+                problems.push(format!("{name}={text:?}: expected {expected}"));
+            }
+        };
+        require_directory(WIRE, "", "an existing directory");
+        require_directory(ROOT, RECIPES, "a checkout that contains ci/images");
+        if let Some(text) = value_of(REGISTRY)
+            && !is_image(&with_registry(&text, "name"))
+        {
+            problems
+                .push(format!("{REGISTRY}={text:?}: expected a registry, such as 127.0.0.1:5000"));
+        }
+        problems.extend(junit_names(value_of(JUNIT_NAMES)).err());
+        if !problems.is_empty() {
+            return Err(problems);
+        }
+        let boot_deadline =
+            boot_s.map_or(DEFAULT_BOOT_DEADLINE, |seconds| Duration::from_secs(seconds.into()));
+        Ok(Self { memory_mb, data_mb, boot_deadline, ports })
+    }
+}
 
 /// Parses the value of [`JUNIT_NAMES`].
 pub(crate) fn junit_names(value: Option<String>) -> Result<Names, String> {
@@ -33,112 +105,44 @@ pub(crate) fn junit_names(value: Option<String>) -> Result<Names, String> {
     text.parse::<Names>().map_err(|expected| format!("{JUNIT_NAMES}={text:?}: {expected}"))
 }
 
-/// The folder that a variable names, whole: others look at it from elsewhere. An empty variable
-/// counts as not set.
+/// The directory in a variable. It is made absolute, because child processes have other working
+/// directories.
 pub fn folder(variable: &str) -> Option<PathBuf> {
-    let named = std::env::var_os(variable).filter(|value| !value.is_empty()).map(PathBuf::from);
-    named.map(|folder| std::path::absolute(&folder).unwrap_or(folder))
+    let value = std::env::var_os(variable).filter(|value| !value.is_empty())?;
+    let path = PathBuf::from(value);
+    Some(std::path::absolute(&path).unwrap_or(path))
 }
 
-/// This program's own folder for one kind of files: `ackproof` in the folder that the variable
-/// names, or else in this one of the user's home.
-pub fn own_folder(variable: &str, in_home: &str) -> Option<PathBuf> {
+/// `ackproof` in the XDG base directory that `variable` names, or else in `~/<default_in_home>`.
+pub fn own_folder(variable: &str, default_in_home: &str) -> Option<PathBuf> {
     // `docker run --user` sets HOME to `/` for a user that the image does not know.
     let home =
         folder("HOME").filter(|home| home.parent().is_some() || nix::unistd::getuid().is_root());
-    let of_kind = folder(variable).or_else(|| Some(home?.join(in_home)))?;
-    Some(of_kind.join("ackproof"))
+    let base = folder(variable).or_else(|| Some(home?.join(default_in_home)))?;
+    Some(base.join("ackproof"))
 }
 
-/// A busy machine needs several times what a quiet one does.
-const BOOT: Duration = Duration::from_secs(120);
-
-/// Settings of all servers of a run.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Settings {
-    /// In MiB.
-    pub memory_mb: Option<u32>,
-    /// In MiB.
-    pub data_mb: Option<u32>,
-    pub boot_deadline: Duration,
-    /// `None`: ports are chosen from what is free.
-    pub ports: Option<RangeInclusive<u16>>,
-}
-
-impl Settings {
-    /// Settings of this process's environment.
-    ///
-    /// # Errors
-    /// One sentence for each variable that cannot be read.
-    pub fn from_environment() -> Result<Self, Vec<String>> {
-        Self::read(|name| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned()))
-    }
-
-    /// Settings by a look-up of variables; an empty one counts as not set.
-    ///
-    /// # Errors
-    /// One sentence for each variable that cannot be read.
-    pub fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, Vec<String>> {
-        let mut problems = Vec::new();
-        let set = |name: &str| variable(name).filter(|value| !value.is_empty());
-        let mut number = |name: &str, unit: &str| {
-            let text = set(name)?;
-            let number = text.parse::<u32>().ok().filter(|number| *number > 0);
-            if number.is_none() {
-                problems.push(format!("{name}={text:?}: expected {unit}, 1 or more"));
-            }
-            number
-        };
-        let memory_mb = number(MEMORY, "a number of MiB");
-        let data_mb = number(DATA, "a number of MiB");
-        let boot_s = number(BOOT_DEADLINE, "a number of seconds");
-        let ports = match set(PORTS).map(|text| port_range(&text).ok_or(text)) {
-            None => None,
-            Some(Ok(range)) => Some(range),
-            Some(Err(text)) => {
-                problems.push(format!(
-                    "{PORTS}={text:?}: expected a port (20000) or an ascending range \
-                     (20000-20100) between 1 and 65535"
-                ));
-                None
-            }
-        };
-        let mut held = |name: &str, below: &str, expected: &str| {
-            if let Some(text) = set(name).filter(|text| !Path::new(text).join(below).is_dir()) {
-                problems.push(format!("{name}={text:?}: expected {expected}"));
-            }
-        };
-        held(WIRE, "", "an existing directory");
-        held(ROOT, RECIPES, "a checkout that contains ci/images");
-        if let Some(text) = set(REGISTRY).filter(|text| !is_image(&prefixed(text, "name"))) {
-            problems
-                .push(format!("{REGISTRY}={text:?}: expected a registry, such as 127.0.0.1:5000"));
-        }
-        problems.extend(junit_names(set(JUNIT_NAMES)).err());
-        if !problems.is_empty() {
-            return Err(problems);
-        }
-        let boot_deadline = boot_s.map_or(BOOT, |s| Duration::from_secs(s.into()));
-        Ok(Self { memory_mb, data_mb, boot_deadline, ports })
-    }
-}
-
-/// The name of an image in a registry, or in the usual one where the prefix is empty.
-pub(super) fn prefixed(registry: &str, image: &str) -> String {
+/// Prefixes an image name with a registry, unless that is empty.
+pub(crate) fn with_registry(registry: &str, image: &str) -> String {
     match registry.trim_end_matches('/') {
         "" => image.to_owned(),
         prefix => format!("{prefix}/{image}"),
     }
 }
 
-fn port_range(text: &str) -> Option<RangeInclusive<u16>> {
-    let port = |text: &str| {
-        let digits = text.bytes().all(|byte| byte.is_ascii_digit());
-        digits.then(|| text.parse::<u16>().ok())?.filter(|port| *port > 0)
-    };
+fn parse_port_range(text: &str) -> Option<RangeInclusive<u16>> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
-    let (first, last) = (port(first)?, port(last)?);
+    let first = parse_port(first)?;
+    let last = parse_port(last)?;
     (first <= last).then_some(first..=last)
+}
+
+fn parse_port(text: &str) -> Option<u16> {
+    // `parse` alone would accept a leading `+`.
+    if !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    text.parse::<u16>().ok().filter(|port| *port > 0)
 }
 
 #[cfg(test)]
@@ -154,11 +158,11 @@ mod tests {
         assert_eq!(ports("20000").expect("read").ports, Some(20000..=20000));
         assert_eq!(ports("20000-20100").expect("read").ports, Some(20000..=20100));
         assert_eq!(ports("").expect("read").ports, None);
-        assert_eq!(Settings::read(|_| None).expect("read").boot_deadline, BOOT);
+        assert_eq!(Settings::read(|_| None).expect("read").boot_deadline, DEFAULT_BOOT_DEADLINE);
     }
 
     #[test]
-    fn what_is_no_range_is_refused_with_the_words_that_were_typed() {
+    fn an_invalid_range_is_rejected_and_quoted() {
         for text in ["x", "0", "0-5", "2-1", "65536", "1-65536", "1-2-3", "+1", " 1", "1,2", "-"] {
             let problems = ports(text).expect_err(text);
             let [problem] = problems.as_slice() else { panic!("{problems:?}") };
@@ -169,12 +173,12 @@ mod tests {
     #[test]
     fn a_registry_prefix_goes_in_front_of_the_upstream_name() {
         let image = "apache/kafka:4.3.1";
-        assert_eq!(prefixed("", image), image);
-        assert_eq!(prefixed("127.0.0.1:5000/", image), "127.0.0.1:5000/apache/kafka:4.3.1");
+        assert_eq!(with_registry("", image), image);
+        assert_eq!(with_registry("127.0.0.1:5000/", image), "127.0.0.1:5000/apache/kafka:4.3.1");
     }
 
     #[test]
-    fn every_variable_that_cannot_be_read_is_named_at_once() {
+    fn all_invalid_variables_are_reported_together() {
         let problems = Settings::read(|_| Some(String::from("no such"))).expect_err("unreadable");
         let names = [MEMORY, DATA, BOOT_DEADLINE, PORTS, WIRE, ROOT, REGISTRY, JUNIT_NAMES];
         for (name, problem) in names.iter().zip(&problems) {

@@ -1,6 +1,5 @@
-//! Whose TCP sockets go where, by the kernel's own tables.
-//! A process id comes in; both addresses of each of its connected sockets come out.
-//! It must never trust a worker's word, nor a port number alone: the inode ties socket to process.
+//! Finds the TCP sockets of a process, and the process that owns a socket. The two are matched by
+//! the socket's inode in `/proc`, so nothing depends on a worker's own report or on a port alone.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,7 +9,8 @@ use super::mark::{mark_of, processes};
 use super::sock_diag::inode_of;
 
 const TABLES: [&str; 2] = ["/proc/self/net/tcp", "/proc/self/net/tcp6"];
-/// States in which no peer is at the other end.
+const INODE_COLUMN: usize = 9;
+/// The states of a socket without a peer.
 const LISTEN: &str = "0A";
 const CLOSED: &str = "07";
 
@@ -21,66 +21,66 @@ pub struct Socket {
     pub remote: SocketAddr,
 }
 
-/// Whoever has one end of a connection.
+/// The process that holds one end of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holder {
     inode: u64,
-    /// The mark of its process, if that is a worker or was started by one.
+    /// The process's tag, if it is a worker or was started by one.
     pub mark: Option<String>,
 }
 
 impl Holder {
-    /// Who holds the socket with the first address that is connected to the second one, if it is on
-    /// this machine.
+    /// Finds the owner of the socket from `local` to `remote`, if that socket is on this machine.
     pub fn at(local: SocketAddr, remote: SocketAddr) -> Option<Self> {
-        let asked = match (local, remote) {
+        let netlink_inode = match (local, remote) {
             (SocketAddr::V4(local), SocketAddr::V4(remote)) => inode_of(local, remote),
             _ => None,
         };
-        let inode = asked.or_else(|| listed(Socket { local, remote }))?;
-        // Whoever connects has mostly been started a moment ago: the youngest come first.
-        let marked = processes().into_iter().rev().filter_map(|pid| Some((pid, mark_of(pid)?)));
-        let mark = marked.filter(|(pid, _)| holds(*pid, inode)).map(|(_, mark)| mark).next();
-        Some(Self { inode, mark })
+        let inode = netlink_inode.or_else(|| inode_from_tables(Socket { local, remote }))?;
+        // A process that connects has usually just started, so the highest pids are tried first.
+        let mut pids = processes().into_iter().rev();
+        let tag = pids.find_map(|pid| mark_of(pid).filter(|_| has_socket(pid, inode)));
+        Some(Self { inode, mark: tag })
     }
 
-    /// Whether it is this process.
+    /// Whether the process with this id has the socket open.
     pub fn is(&self, pid: u32) -> bool {
-        holds(pid, self.inode)
+        has_socket(pid, self.inode)
     }
 }
 
-/// All connected TCP sockets of this machine at one moment.
+/// A snapshot of this machine's connected TCP sockets, with their inodes.
 #[derive(Debug)]
 pub struct Connected(Vec<(u64, Socket)>);
 
 impl Connected {
-    /// Reads the tables of the kernel, which takes some milliseconds.
+    /// Reads the kernel's tables, which takes some milliseconds.
     pub fn now() -> Self {
-        Self(connected("").collect())
+        Self(connected_sockets("").collect())
     }
 
-    /// Those of a process; none if it is gone.
+    /// The sockets of one process. There are none if it has exited.
     pub fn of(&self, pid: u32) -> Vec<Socket> {
         let inodes = socket_inodes(pid);
-        let own = self.0.iter().filter(|(inode, _)| inodes.contains(inode));
-        own.map(|(_, socket)| *socket).collect()
+        let entries = self.0.iter().filter(|(inode, _)| inodes.contains(inode));
+        entries.map(|(_, socket)| *socket).collect()
     }
 }
 
-/// The inode of a socket by the kernel's tables, which are long: one that can be asked is better.
-fn listed(wanted: Socket) -> Option<u64> {
-    // Most lines are others': only what has the port is taken apart.
+/// The fallback for `sock_diag`. It is slower, because the tables can be long.
+fn inode_from_tables(wanted: Socket) -> Option<u64> {
+    // Only the lines with this port are parsed.
     let port = format!(":{:04X} ", wanted.local.port());
-    let found = connected(&port).find(|(_, socket)| *socket == wanted);
-    found.map(|(inode, _)| inode)
+    let entry = connected_sockets(&port).find(|(_, socket)| *socket == wanted);
+    entry.map(|(inode, _)| inode)
 }
 
-/// Connected sockets whose line has this part, with their inodes.
-fn connected(part: &str) -> impl Iterator<Item = (u64, Socket)> + use<'_> {
-    let texts = TABLES.into_iter().filter_map(|path| fs::read_to_string(path).ok());
-    texts.flat_map(move |text| {
-        text.lines().filter(|line| line.contains(part)).filter_map(parse_line).collect::<Vec<_>>()
+/// The connected sockets, with their inodes, whose line in the tables contains `filter`.
+fn connected_sockets(filter: &str) -> impl Iterator<Item = (u64, Socket)> + use<'_> {
+    let tables = TABLES.into_iter().filter_map(|path| fs::read_to_string(path).ok());
+    tables.flat_map(move |table| {
+        let lines = table.lines().filter(|line| line.contains(filter));
+        lines.filter_map(parse_line).collect::<Vec<_>>()
     })
 }
 
@@ -88,16 +88,19 @@ fn connected(part: &str) -> impl Iterator<Item = (u64, Socket)> + use<'_> {
 #[cfg(feature = "servers")]
 pub(crate) fn listening(pid: u32) -> BTreeSet<u16> {
     let inodes = socket_inodes(pid);
-    let port = |line: &str| {
+    let listening_port = |line: &str| {
         let fields: Vec<&str> = line.split_whitespace().collect();
-        let is_own = inodes.contains(&fields.get(9)?.parse().ok()?) && fields[3] == LISTEN;
-        parse_address(fields[1]).filter(|_| is_own).map(|local| local.port())
+        let inode: u64 = fields.get(INODE_COLUMN)?.parse().ok()?;
+        if !inodes.contains(&inode) || fields[3] != LISTEN {
+            return None;
+        }
+        parse_address(fields[1]).map(|local| local.port())
     };
     let text: String = TABLES.iter().filter_map(|path| fs::read_to_string(path).ok()).collect();
-    text.lines().filter_map(port).collect()
+    text.lines().filter_map(listening_port).collect()
 }
 
-fn holds(pid: u32, inode: u64) -> bool {
+fn has_socket(pid: u32, inode: u64) -> bool {
     socket_inodes(pid).contains(&inode)
 }
 
@@ -106,13 +109,13 @@ fn socket_inodes(pid: u32) -> BTreeSet<u64> {
     entries
         .filter_map(|entry| fs::read_link(entry.ok()?.path()).ok())
         .filter_map(|target| {
-            let name = target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.to_owned();
-            name.parse().ok()
+            let inode = target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?;
+            inode.parse().ok()
         })
         .collect()
 }
 
-/// One line of `/proc/net/tcp`: its inode and both addresses, if it is connected somewhere.
+/// The inode and addresses in a line of `/proc/net/tcp`, if the socket is connected.
 fn parse_line(line: &str) -> Option<(u64, Socket)> {
     let fields: Vec<&str> = line.split_whitespace().collect();
     let [local, remote, state] = fields.get(1..4)? else { return None };
@@ -120,9 +123,10 @@ fn parse_line(line: &str) -> Option<(u64, Socket)> {
         return None;
     }
     let socket = Socket { local: parse_address(local)?, remote: parse_address(remote)? };
-    Some((fields.get(9)?.parse().ok()?, socket))
+    Some((fields.get(INODE_COLUMN)?.parse().ok()?, socket))
 }
 
+/// Parses the hexadecimal `ADDRESS:PORT`. The address consists of 32-bit words in host byte order.
 fn parse_address(text: &str) -> Option<SocketAddr> {
     let (address, port) = text.split_once(':')?;
     let port = u16::from_str_radix(port, 16).ok()?;
@@ -152,25 +156,25 @@ mod tests {
     use std::net::{TcpListener, TcpStream};
 
     #[test]
-    fn our_own_connection_is_seen_and_a_listener_is_not() {
+    fn a_connection_of_this_process_is_found_and_a_listener_is_not() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("bound");
         let address = listener.local_addr().expect("address");
-        let own = || Connected::now().of(std::process::id());
-        let to_it = |socket: &Socket| socket.remote == address;
-        assert!(!own().iter().any(to_it), "a listener is no connection");
+        let sockets = || Connected::now().of(std::process::id());
+        let is_to_listener = |socket: &Socket| socket.remote == address;
+        assert!(!sockets().iter().any(is_to_listener), "a listener is not a connection");
         let stream = TcpStream::connect(address).expect("connected");
-        let socket = own().into_iter().find(to_it).expect("a socket");
+        let socket = sockets().into_iter().find(is_to_listener).expect("a socket");
         let local = stream.local_addr().expect("address");
         assert_eq!(socket.local, local);
-        let holder = Holder::at(local, address).expect("somebody holds it");
-        assert_eq!(listed(socket), Some(holder.inode), "both ways lead to it");
-        assert!(holder.is(std::process::id()) && !holder.is(1) && holder.mark.is_none());
+        let owner = Holder::at(local, address).expect("an owner");
+        assert_eq!(inode_from_tables(socket), Some(owner.inode), "both lookups agree");
+        assert!(owner.is(std::process::id()) && !owner.is(1) && owner.mark.is_none());
         let elsewhere = SocketAddr::new(address.ip(), address.port().wrapping_add(1));
         assert_eq!(Holder::at(local, elsewhere), None);
     }
 
     #[test]
-    fn lines_that_are_no_sockets_are_skipped() {
+    fn malformed_lines_are_skipped() {
         for line in ["", "sl local_address", "0: 0100007F:1F90 zz:1F90 01 0 0 0 0 0 7"] {
             assert!(parse_line(line).is_none(), "{line}");
         }

@@ -1,6 +1,5 @@
-//! Builds of images and workers: other people's tools, run to their end.
-//! A command comes in; nothing, or the last lines that it printed, comes out.
-//! It must never let a process of the tool outlive the wait for it.
+//! Runs external tools, such as the builds of images and workers, and kills any process that they
+//! leave behind.
 
 use std::path::Path;
 use std::process::Output;
@@ -10,72 +9,74 @@ use tokio::process::Command;
 
 use super::{EnvError, family};
 
-/// Lines of a failed tool that an error shows.
-const SHOWN: usize = 15;
+/// How many lines of a failed tool's output an error shows.
+const ERROR_LINES: usize = 15;
 
-/// What the processes of a tool are known by: who runs it, and what for.
+/// The tag for a tool's processes. It identifies the runner, so that orphans can be found later.
 pub fn mark(purpose: &str) -> String {
-    format!("tool/{}/{}/{purpose}", namespace(), std::process::id())
+    format!("tool/{}/{}/{purpose}", pid_namespace(), std::process::id())
 }
 
-/// Whether this is the mark of a tool that has outlived whoever ran it.
-pub fn is_orphaned(mark: &str) -> bool {
-    let mut parts = mark.splitn(4, '/');
-    // The numbers of processes are those of one namespace: a container has its own.
-    let is_ours = parts.next() == Some("tool") && parts.next() == Some(&namespace());
-    let runner = parts.next().filter(|_| is_ours).and_then(|pid| pid.parse::<u32>().ok());
-    runner.is_some_and(|pid| !Path::new("/proc").join(pid.to_string()).exists())
+/// Whether this is the tag of a tool whose runner has exited.
+pub fn is_orphaned(tag: &str) -> bool {
+    let mut parts = tag.splitn(4, '/');
+    // A pid is meaningful only in its own namespace, and each container has a separate one.
+    let is_local_tool = parts.next() == Some("tool") && parts.next() == Some(&pid_namespace());
+    if !is_local_tool {
+        return false;
+    }
+    let runner_pid = parts.next().and_then(|pid| pid.parse::<u32>().ok());
+    runner_pid.is_some_and(|pid| !Path::new("/proc").join(pid.to_string()).exists())
 }
 
-fn namespace() -> String {
-    let own = fs::read_link("/proc/self/ns/pid").unwrap_or_default();
-    own.to_string_lossy().into_owned()
+fn pid_namespace() -> String {
+    let namespace = fs::read_link("/proc/self/ns/pid").unwrap_or_default();
+    namespace.to_string_lossy().into_owned()
 }
 
-/// What a tool printed. `mark` is what its processes are known by: whatever ends the wait for it, a
-/// signal included, ends them all.
-///
-/// # Errors
-/// When it cannot be started.
-pub async fn output(mark: String, mut command: Command) -> io::Result<Output> {
-    command.env(family::MARK, &mark).kill_on_drop(true);
-    let _guard = family::EndOnDrop(mark);
+/// Runs a tool and collects its output. Every process with the tag is killed when this future
+/// completes or is dropped, as it is on Ctrl-C.
+pub async fn output(tag: String, mut command: Command) -> io::Result<Output> {
+    command.env(family::MARK, &tag).kill_on_drop(true);
+    let _guard = family::EndOnDrop(tag);
     command.output().await
 }
 
-/// Runs a build; `mark` is what its processes are known by, `what` is what an error is about.
-///
-/// # Errors
-/// When it cannot be started or fails: with what it printed last, and how to see all of it.
-pub async fn run(what: &str, mark: String, command: Command) -> Result<(), EnvError> {
-    let words = std::iter::once(command.as_std().get_program()).chain(command.as_std().get_args());
-    let words: Vec<_> = words.map(|word| word.to_string_lossy().into_owned()).collect();
-    let words = words.join(" ");
-    let output = output(mark, command).await;
-    let output = output.map_err(|e| EnvError::new(what, format!("cannot run `{words}`: {e}")))?;
+/// Runs a tool that must succeed. An error starts with `context` and ends with the last output.
+pub async fn run(context: &str, tag: String, command: Command) -> Result<(), EnvError> {
+    let command_line = command_line(command.as_std());
+    let output = output(tag, command)
+        .await
+        .map_err(|e| EnvError::new(context, format!("cannot run `{command_line}`: {e}")))?;
     if output.status.success() {
         return Ok(());
     }
-    // What went wrong stands on standard error, and of some tools only on standard output.
-    let printed = [output.stdout, output.stderr].map(|o| String::from_utf8_lossy(&o).into_owned());
-    let said = last_lines(&printed.join("\n"));
+    // Some tools report errors only on standard output.
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let tail = last_lines(&[stdout, stderr].join("\n"));
     let detail = format!(
-        "`{words}` failed with {}; run it directly for the full output:\n{said}",
+        "`{command_line}` failed with {}; run it directly for the full output:\n{tail}",
         output.status
     );
-    Err(EnvError::new(what, detail))
+    Err(EnvError::new(context, detail))
 }
 
-/// The last lines with something on them, without colours.
-fn last_lines(printed: &str) -> String {
-    let plain = console::strip_ansi_codes(printed);
-    let lines = plain.lines().map(str::trim_end).filter(|line| {
-        // Maven marks each line, and an empty one with the mark alone.
-        !matches!(line.trim(), "" | "[ERROR]" | "[INFO]")
-    });
-    let lines: Vec<&str> = lines.collect();
-    let shown = lines[lines.len().saturating_sub(SHOWN)..].iter();
-    shown.map(|line| format!("    {line}")).collect::<Vec<_>>().join("\n")
+fn command_line(command: &std::process::Command) -> String {
+    let words = std::iter::once(command.get_program()).chain(command.get_args());
+    let words: Vec<_> = words.map(|word| word.to_string_lossy().into_owned()).collect();
+    words.join(" ")
+}
+
+/// The last non-blank lines, indented and without colours.
+fn last_lines(output: &str) -> String {
+    let plain = console::strip_ansi_codes(output);
+    // Maven prefixes even blank lines with their log level.
+    let is_blank = |line: &str| matches!(line.trim(), "" | "[ERROR]" | "[INFO]");
+    let lines: Vec<&str> =
+        plain.lines().map(str::trim_end).filter(|line| !is_blank(line)).collect();
+    let tail = &lines[lines.len().saturating_sub(ERROR_LINES)..];
+    tail.iter().map(|line| format!("    {line}")).collect::<Vec<_>>().join("\n")
 }
 
 #[cfg(test)]
@@ -84,28 +85,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_plain_and_the_last_ones() {
-        let printed = format!(
+    fn the_tail_has_no_colours_or_blank_lines() {
+        let output = format!(
             "{}\u{1b}[31m[ERROR]\u{1b}[m no such \u{1b}[1mversion\u{1b}[m\n\n[ERROR]\n",
             "first\n".repeat(40)
         );
-        let said = last_lines(&printed);
-        assert_eq!(said.lines().count(), SHOWN);
-        assert_eq!(said.lines().last(), Some("    [ERROR] no such version"));
+        let tail = last_lines(&output);
+        assert_eq!(tail.lines().count(), ERROR_LINES);
+        assert_eq!(tail.lines().last(), Some("    [ERROR] no such version"));
     }
 
     #[test]
     fn a_tool_is_orphaned_when_its_runner_is_gone() {
-        let (own, runner) = (mark("build/rust"), std::process::id());
-        assert!(!is_orphaned(&own) && !is_orphaned("ap-run-u001/consumer/1"));
-        // Linux has no process with such a number.
-        let of = |pid: u32| own.replace(&format!("/{runner}/"), &format!("/{pid}/"));
-        assert!(is_orphaned(&of(u32::MAX)));
-        assert!(!is_orphaned(&of(u32::MAX).replace("pid:", "other:")));
+        let tag = mark("build/rust");
+        assert!(!is_orphaned(&tag));
+        assert!(!is_orphaned("ap-run-u001/consumer/1"));
+        // No Linux process has this pid.
+        let orphan = tag.replace(&format!("/{}/", std::process::id()), &format!("/{}/", u32::MAX));
+        assert!(is_orphaned(&orphan));
+        assert!(!is_orphaned(&orphan.replace("pid:", "other:")));
     }
 
     #[tokio::test]
-    async fn a_tool_that_fails_shows_what_it_said() {
+    async fn the_error_of_a_failed_tool_includes_its_output() {
         let mut command = Command::new("sh");
         command.args(["-c", "echo one; echo two >&2; exit 3"]);
         let error = run("a thing", "test/tool".to_owned(), command).await.unwrap_err();

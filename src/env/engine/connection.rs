@@ -1,25 +1,62 @@
-//! Opens the connection to an engine, and explains how to fix one that fails.
+//! Connects to the host's Docker engine, and explains how to fix a connection that fails.
 
 use std::time::Duration;
 
 use bollard::errors::Error;
 use bollard::{API_DEFAULT_VERSION, Docker};
 
-use super::chain;
 use super::endpoint::Endpoint;
-use super::loopback::RUNNER_IMAGE;
+use crate::env::EnvError;
 
-/// Time limit of a request, as in bollard's defaults.
-const REQUEST_S: u64 = 120;
+/// How to use an engine that this process cannot reach, or whose published ports it cannot reach.
+pub(crate) const RUNNER_IMAGE_ADVICE: &str = "start the ackproof runner image on that engine, with \
+    `--network host` and the engine's socket mounted at /var/run/docker.sock";
 
-/// Returns a client and the engine's version, if the engine responds within `limit`.
-pub(super) async fn open(endpoint: &Endpoint, limit: Duration) -> Result<(Docker, String), String> {
-    let why = match tokio::time::timeout(limit, handshake(endpoint)).await {
+/// How long the engine may take to report its version.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same as bollard's default.
+const REQUEST_TIMEOUT_S: u64 = 120;
+
+/// A client for an engine that has responded.
+#[derive(Debug)]
+pub(crate) struct DockerConnection {
+    pub(crate) docker: Docker,
+    pub(crate) version: String,
+    pub(crate) endpoint: Endpoint,
+}
+
+impl DockerConnection {
+    /// Connects to the engine of `DOCKER_HOST` or of the Docker context, or else to the local one.
+    pub(crate) async fn open() -> Result<Self, EnvError> {
+        let failed = |reason: String| EnvError::new("cannot connect to Docker", reason);
+        let endpoint = Endpoint::current().map_err(failed)?;
+        let (docker, version) = connect(&endpoint, CONNECT_TIMEOUT).await.map_err(failed)?;
+        Ok(Self { docker, version, endpoint })
+    }
+}
+
+/// The error's message, followed by those of its causes that it does not already include.
+pub(crate) fn error_chain(error: &dyn std::error::Error) -> String {
+    let mut message = error.to_string();
+    let mut source = error.source();
+    while let Some(cause) = source {
+        let cause_message = cause.to_string();
+        if !message.contains(&cause_message) {
+            message = format!("{message}: {cause_message}");
+        }
+        source = cause.source();
+    }
+    message
+}
+
+/// Returns a client and the engine's version.
+async fn connect(endpoint: &Endpoint, timeout: Duration) -> Result<(Docker, String), String> {
+    let reason = match tokio::time::timeout(timeout, handshake(endpoint)).await {
         Ok(Ok(connected)) => return Ok(connected),
-        Ok(Err(error)) => chain(&error),
-        Err(_) => format!("no response within {limit:?}"),
+        Ok(Err(error)) => error_chain(&error),
+        Err(_) => format!("no response within {timeout:?}"),
     };
-    Err(format!("{endpoint}: {why}; {}", remedy(endpoint, &why)))
+    Err(format!("{endpoint}: {reason}; {}", remedy(endpoint, &reason)))
 }
 
 async fn handshake(endpoint: &Endpoint) -> Result<(Docker, String), Error> {
@@ -33,21 +70,21 @@ async fn handshake(endpoint: &Endpoint) -> Result<(Docker, String), Error> {
 fn client(endpoint: &Endpoint) -> Result<Docker, Error> {
     let host = endpoint.host.as_str();
     if host.starts_with("unix://") {
-        return Docker::connect_with_unix(host, REQUEST_S, API_DEFAULT_VERSION);
+        return Docker::connect_with_unix(host, REQUEST_TIMEOUT_S, API_DEFAULT_VERSION);
     }
     if endpoint.tcp_address().is_none() {
         return Err(Error::UnsupportedURISchemeError { uri: host.to_owned() });
     }
     let Some(folder) = &endpoint.certificates else {
-        return Docker::connect_with_http(host, REQUEST_S, API_DEFAULT_VERSION);
+        return Docker::connect_with_http(host, REQUEST_TIMEOUT_S, API_DEFAULT_VERSION);
     };
     let [key, cert, ca] = ["key.pem", "cert.pem", "ca.pem"].map(|name| folder.join(name));
-    Docker::connect_with_ssl(host, &key, &cert, &ca, REQUEST_S, API_DEFAULT_VERSION)
+    Docker::connect_with_ssl(host, &key, &cert, &ca, REQUEST_TIMEOUT_S, API_DEFAULT_VERSION)
 }
 
-fn remedy(endpoint: &Endpoint, why: &str) -> String {
+fn remedy(endpoint: &Endpoint, reason: &str) -> String {
     if endpoint.host.starts_with("unix://") {
-        let remedy = if why.contains("Permission denied") {
+        let remedy = if reason.contains("Permission denied") {
             "add this user to the group that owns the socket and log in again (in a container, \
              use `--group-add`), or set DOCKER_HOST to a rootless engine"
         } else {
@@ -56,7 +93,7 @@ fn remedy(endpoint: &Endpoint, why: &str) -> String {
         return remedy.to_owned();
     }
     match (endpoint.tcp_address(), &endpoint.certificates) {
-        (None, _) => format!("use a unix:// or tcp:// address, or {RUNNER_IMAGE}"),
+        (None, _) => format!("use a unix:// or tcp:// address, or {RUNNER_IMAGE_ADVICE}"),
         (Some(_), Some(folder)) => format!(
             "check that the engine is running, that its certificate covers this address, and that \
              ca.pem, cert.pem and key.pem in {} are readable and belong to it",
@@ -87,7 +124,7 @@ mod tests {
         std::fs::write(folder.path().join("ca.pem"), "").expect("written");
         for (certificates, fix) in [(None, "DOCKER_HOST"), (Some(folder.path()), "key.pem")] {
             endpoint.certificates = certificates.map(std::path::Path::to_path_buf);
-            let error = open(&endpoint, Duration::from_millis(50)).await.expect_err("silent");
+            let error = connect(&endpoint, Duration::from_millis(50)).await.expect_err("silent");
             assert!(error.contains("no response within 50ms") && error.contains(fix), "{error}");
         }
     }

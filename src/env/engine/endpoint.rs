@@ -12,11 +12,12 @@ const DEFAULT_HOST: &str = "unix:///var/run/docker.sock";
 
 static SELECTED: OnceLock<Result<Endpoint, String>> = OnceLock::new();
 
-type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
+/// Looks up an environment variable. Tests supply their own values through it.
+type VariableLookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Where an engine listens.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Endpoint {
+pub(crate) struct Endpoint {
     pub(super) host: String,
     /// The directory with `ca.pem`, `cert.pem` and `key.pem`, if the engine uses TLS.
     pub(super) certificates: Option<PathBuf>,
@@ -26,7 +27,7 @@ pub(super) struct Endpoint {
 /// Selects the engine of the current Docker context for this process.
 ///
 /// testcontainers reads only the environment. Before starting any thread, the caller must set the
-/// returned variables and remove those without a value. `Engine::connect` reports any error.
+/// returned variables and remove those without a value. Any error is reported on connecting.
 #[doc(hidden)]
 pub fn select_context() -> Vec<(&'static str, Option<OsString>)> {
     let selected = SELECTED.get_or_init(|| Endpoint::resolve(&variable));
@@ -44,7 +45,7 @@ impl Endpoint {
         SELECTED.get().cloned().unwrap_or_else(|| Ok(Self::from_variables(&variable)))
     }
 
-    fn resolve(variable: Variables<'_>) -> Result<Self, String> {
+    fn resolve(variable: VariableLookup<'_>) -> Result<Self, String> {
         if variable("DOCKER_HOST").is_some() {
             return Ok(Self::from_variables(variable));
         }
@@ -60,10 +61,10 @@ impl Endpoint {
         }
     }
 
-    fn from_variables(variable: Variables<'_>) -> Self {
+    fn from_variables(variable: VariableLookup<'_>) -> Self {
         let host = variable("DOCKER_HOST").unwrap_or_else(|| DEFAULT_HOST.to_owned());
-        let requested = variable("DOCKER_TLS_VERIFY").is_some();
-        let certificates = uses_tls(&host, requested).then(|| {
+        let tls_requested = variable("DOCKER_TLS_VERIFY").is_some();
+        let certificates = uses_tls(&host, tls_requested).then(|| {
             variable("DOCKER_CERT_PATH").map_or_else(|| config_folder(variable), PathBuf::from)
         });
         Self { host, certificates, context: None }
@@ -82,8 +83,8 @@ impl Endpoint {
             ));
         };
         let folder = store.join("tls").join(&id).join("docker");
-        let requested = folder.is_dir() || endpoint["SkipTLSVerify"].as_bool() == Some(true);
-        let certificates = uses_tls(host, requested).then_some(folder);
+        let tls_requested = folder.is_dir() || endpoint["SkipTLSVerify"].as_bool() == Some(true);
+        let certificates = uses_tls(host, tls_requested).then_some(folder);
         Ok(Self { host: host.to_owned(), certificates, context: Some(name.to_owned()) })
     }
 
@@ -96,7 +97,7 @@ impl Endpoint {
     }
 
     /// `HOST:PORT`, if the engine listens on TCP.
-    pub(super) fn tcp_address(&self) -> Option<&str> {
+    pub(crate) fn tcp_address(&self) -> Option<&str> {
         let (scheme, rest) = self.host.split_once("://")?;
         rest.split('/').next().filter(|_| matches!(scheme, "tcp" | "http" | "https"))
     }
@@ -121,18 +122,18 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-fn config_folder(variable: Variables<'_>) -> PathBuf {
+fn config_folder(variable: VariableLookup<'_>) -> PathBuf {
     let in_home = || std::env::home_dir().unwrap_or_else(|| PathBuf::from("/")).join(".docker");
     variable("DOCKER_CONFIG").map_or_else(in_home, PathBuf::from)
 }
 
 fn read_json(path: &Path) -> Result<Value, String> {
-    let read: Result<Value, String> = match fs::read(path) {
+    let parsed: Result<Value, String> = match fs::read(path) {
         Ok(bytes) => serde_json::from_slice(&bytes).map_err(|e| e.to_string()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Value::Null),
         Err(error) => Err(error.to_string()),
     };
-    read.map_err(|why| format!("cannot read {}: {why}", path.display()))
+    parsed.map_err(|reason| format!("cannot read {}: {reason}", path.display()))
 }
 
 #[cfg(test)]

@@ -4,23 +4,22 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use bollard::Docker;
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, HostConfig};
-use bollard::query_parameters::{
-    CreateContainerOptions, RemoveContainerOptionsBuilder, StartContainerOptions,
-};
+use bollard::query_parameters::{CreateContainerOptions, StartContainerOptions};
+
+use super::Engine;
 
 /// An idle container that mounts the volume. The default value holds nothing.
 #[derive(Debug, Default)]
 pub(super) struct VolumeHolder {
-    container: Mutex<Option<String>>,
+    container_id: Mutex<Option<String>>,
 }
 
 impl VolumeHolder {
     /// Starts the container from the server's own image, so that no other image is needed.
     pub(super) async fn start(
-        docker: &Docker,
+        engine: &Engine,
         volume: &str,
         image: &str,
         labels: &BTreeMap<String, String>,
@@ -36,21 +35,20 @@ impl VolumeHolder {
             }),
             ..ContainerCreateBody::default()
         };
-        let id = docker.create_container(None::<CreateContainerOptions>, body).await?.id;
-        let started = docker.start_container(&id, None::<StartContainerOptions>).await;
-        let holder = Self { container: Mutex::new(Some(id)) };
+        let id = engine.docker.create_container(None::<CreateContainerOptions>, body).await?.id;
+        let started = engine.docker.start_container(&id, None::<StartContainerOptions>).await;
+        let holder = Self { container_id: Mutex::new(Some(id)) };
         if started.is_err() {
-            holder.release(docker).await;
+            holder.release(engine).await;
         }
         started.map(|()| holder)
     }
 
     /// Removes the container. The data is lost as soon as the server is stopped too.
-    pub(super) async fn release(&self, docker: &Docker) {
-        let id = self.container.lock().unwrap_or_else(PoisonError::into_inner).take();
+    pub(super) async fn release(&self, engine: &Engine) {
+        let id = self.container_id.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(id) = id else { return };
-        let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
-        if let Err(error) = docker.remove_container(&id, Some(options)).await {
+        if let Err(error) = engine.remove_container(&id).await {
             tracing::warn!(%error, "cannot remove a container; run `ackproof clean`");
         }
     }

@@ -8,22 +8,19 @@ use std::time::{Duration, Instant};
 
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, HostConfig, PortBinding};
-use bollard::query_parameters::{
-    CreateContainerOptions, ListImagesOptions, RemoveContainerOptionsBuilder, StartContainerOptions,
-};
+use bollard::query_parameters::{CreateContainerOptions, ListImagesOptions, StartContainerOptions};
 use tokio::net::{TcpStream, lookup_host};
 
 use super::Engine;
+use super::connection::RUNNER_IMAGE_ADVICE;
+use super::queries::inspect;
 use crate::env::EnvError;
 use crate::env::run_lock::{Keep, RunLock};
 use crate::wait::{self, Seen};
 
-pub(super) const RUNNER_IMAGE: &str = "start the ackproof runner image on that engine, with \
-    `--network host` and the engine's socket mounted at /var/run/docker.sock";
-
 /// An engine in a virtual machine forwards a port shortly after the container starts.
-const FORWARDED: Duration = Duration::from_secs(3);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const FORWARDING_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const PROBE_PORT: &str = "9/tcp";
 
 impl Engine {
@@ -43,7 +40,7 @@ impl Engine {
         names.retain(|name| is_server_image(name));
         let Some(image) = names.first() else {
             if self.has_remote_address().await {
-                let mut error = self.not_local();
+                let mut error = self.not_local_error();
                 error.detail.push_str(" (for a proxy to a local engine, run `ackproof images`)");
                 return Err(error);
             }
@@ -53,35 +50,36 @@ impl Engine {
         let body = probe_container(image, &lock);
         let created = self.docker.create_container(None::<CreateContainerOptions>, body).await;
         let id = created.map_err(failed)?.id;
-        let checked = self.start_probe(&id).await;
-        let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
-        if let Err(error) = self.docker.remove_container(&id, Some(options)).await {
+        let result = self.start_probe(&id).await;
+        if let Err(error) = self.remove_container(&id).await {
             tracing::warn!(%error, "cannot remove a container; run `ackproof clean`");
         }
-        checked
+        result
     }
 
     async fn start_probe(&self, id: &str) -> Result<bool, EnvError> {
         self.docker.start_container(id, None::<StartContainerOptions>).await.map_err(failed)?;
-        let network = self.inspect(id).await.map_err(failed)?.network_settings;
+        let network = inspect(&self.docker, id).await.map_err(failed)?.network_settings;
         let port = network.and_then(|network| {
-            network.ports?.remove(PROBE_PORT)??.pop()?.host_port?.parse::<u16>().ok()
+            let binding = network.ports?.remove(PROBE_PORT)??.pop()?;
+            binding.host_port?.parse::<u16>().ok()
         });
         match port {
-            Some(port) if appears(port, FORWARDED).await => Ok(true),
-            Some(_) => Err(self.not_local()),
+            Some(port) if port_appears(port, FORWARDING_TIMEOUT).await => Ok(true),
+            Some(_) => Err(self.not_local_error()),
             None => Err(EnvError::new("the test container has no published port", id)),
         }
     }
 
     /// Fails if the container is running but its published port is not on this loopback.
     pub(super) async fn check_port(&self, id: &str, port: u16) -> Result<(), EnvError> {
-        if appears(port, FORWARDED).await {
+        if port_appears(port, FORWARDING_TIMEOUT).await {
             return Ok(());
         }
         // A server that has exited has no ports. The readiness check reports it, with its log.
-        let running = self.inspect(id).await.ok().and_then(|found| found.state?.running);
-        if running == Some(true) { Err(self.not_local()) } else { Ok(()) }
+        let container = inspect(&self.docker, id).await.ok();
+        let running = container.and_then(|container| container.state?.running);
+        if running == Some(true) { Err(self.not_local_error()) } else { Ok(()) }
     }
 
     /// Only an address of this network namespace can be bound.
@@ -91,12 +89,12 @@ impl Engine {
         resolved.all(|address| TcpListener::bind((address.ip(), 0)).is_err())
     }
 
-    fn not_local(&self) -> EnvError {
+    fn not_local_error(&self) -> EnvError {
         EnvError::new(
             format!("the engine at {} does not publish ports on this 127.0.0.1", self.endpoint),
             format!(
                 "it is on another host or in another network namespace, as with docker:dind; \
-                 {RUNNER_IMAGE}"
+                 {RUNNER_IMAGE_ADVICE}"
             ),
         )
     }
@@ -108,8 +106,8 @@ fn failed(error: Error) -> EnvError {
 
 /// Server images are known to contain `sleep`, and the user expects ackproof to start them.
 fn is_server_image(name: &str) -> bool {
-    let last = name.rsplit('/').next().unwrap_or(name);
-    ["kafka:", "pulsar:", "postgres:"].iter().any(|server| last.starts_with(server))
+    let last_segment = name.rsplit('/').next().unwrap_or(name);
+    ["kafka:", "pulsar:", "postgres:"].iter().any(|server| last_segment.starts_with(server))
 }
 
 fn probe_container(image: &str, lock: &RunLock) -> ContainerCreateBody {
@@ -133,17 +131,18 @@ fn probe_container(image: &str, lock: &RunLock) -> ContainerCreateBody {
 
 /// An engine that forwards with NAT rules refuses connections until the server listens, but it
 /// reserves the port from the start.
-async fn appears(port: u16, limit: Duration) -> bool {
+async fn port_appears(port: u16, timeout: Duration) -> bool {
     let address = (Ipv4Addr::LOCALHOST, port);
-    let seen = wait::until("a published port", Instant::now() + limit, LOOK_EVERY, || async move {
+    wait::until("a published port", Instant::now() + timeout, POLL_INTERVAL, || async move {
         let reserved = TcpListener::bind(address).is_err_and(|e| e.kind() == ErrorKind::AddrInUse);
         if reserved || TcpStream::connect(address).await.is_ok() {
             Seen::Done(())
         } else {
             Seen::NotYet(format!("port {port} is closed"))
         }
-    });
-    seen.await.is_ok()
+    })
+    .await
+    .is_ok()
 }
 
 #[cfg(test)]
@@ -155,7 +154,7 @@ mod tests {
         for (address, expected) in [("127.0.0.1:0", true), ("127.0.0.2:0", false)] {
             let listener = TcpListener::bind(address).expect("a port");
             let port = listener.local_addr().expect("an address").port();
-            assert_eq!(appears(port, LOOK_EVERY).await, expected, "{address}");
+            assert_eq!(port_appears(port, POLL_INTERVAL).await, expected, "{address}");
         }
     }
 

@@ -14,9 +14,6 @@ const POOLS_EXHAUSTED: [&str; 2] = ["non-overlapping IPv4 address pool", "fully 
 
 impl Engine {
     /// Creates a labelled network for the containers of one cluster.
-    ///
-    /// # Errors
-    /// When the engine refuses.
     pub async fn join_up(
         &self,
         network: &str,
@@ -41,15 +38,15 @@ impl ServerContainer {
     /// Takes a container that will not start again off its cluster's network, and removes the
     /// network after the last one. The log remains.
     pub(crate) async fn release_network(&self) {
-        let Some(seat) = &self.spec.seat else { return };
+        let Some(member) = &self.spec.seat else { return };
         // A kept container cannot be started without its network.
         if self.keep == Keep::Everything {
             return;
         }
         // Podman counts stopped containers as users. A partitioned broker has already left.
-        let leave = NetworkDisconnectRequest { container: self.id.clone(), force: Some(true) };
-        let _ = self.engine.docker.disconnect_network(&seat.network, leave).await;
-        self.engine.remove_unused_network(&seat.network).await;
+        let request = NetworkDisconnectRequest { container: self.id.clone(), force: Some(true) };
+        let _ = self.engine.docker.disconnect_network(&member.network, request).await;
+        self.engine.remove_unused_network(&member.network).await;
     }
 }
 

@@ -1,6 +1,5 @@
-//! Outages of a server: its container is stopped, killed or paused, and comes back as it was.
-//! A running container comes in; the engine's word on each change comes out.
-//! It must never make a new container: the volume, the ports and the log belong to the old one.
+//! Stops, kills, pauses and restarts a server's container. Each method waits until the engine shows
+//! the new state. The container is reused, so it keeps its volume, ports and log.
 
 use std::time::{Duration, Instant};
 
@@ -14,71 +13,56 @@ use crate::env::EnvError;
 use crate::evidence::event::ContainerState;
 use crate::wait::{self, Seen};
 
-/// Seconds that a server has to finish after it was asked to stop; then the engine kills it.
-const STOP_S: i32 = 60;
-/// How long the engine may take to show what it has done.
-const SHOWN: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+/// How long a server has to shut down before the engine kills it.
+const STOP_GRACE_S: i32 = 60;
+const STATE_CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl ServerContainer {
-    /// Asks it to stop, with the signal of its image, and waits for its end.
-    ///
-    /// # Errors
-    /// When the engine refuses, or goes on to show it as running.
+    /// Stops the server gracefully, with the stop signal of its image.
     pub async fn stop(&self) -> Result<ContainerState, EnvError> {
-        let options = StopContainerOptionsBuilder::new().t(STOP_S).build();
-        let answer = self.engine.docker.stop_container(self.id(), Some(options)).await;
-        self.becomes("stopped", answer, |state| !state.running).await
+        let options = StopContainerOptionsBuilder::new().t(STOP_GRACE_S).build();
+        let response = self.engine.docker.stop_container(self.id(), Some(options)).await;
+        self.await_state("stopped", response, |state| !state.running).await
     }
 
-    /// Ends it by SIGKILL.
-    ///
-    /// # Errors
-    /// When the engine refuses, or goes on to show it as running.
+    /// Sends SIGKILL.
     pub async fn kill(&self) -> Result<ContainerState, EnvError> {
         let options = KillContainerOptionsBuilder::new().signal("SIGKILL").build();
-        let answer = self.engine.docker.kill_container(self.id(), Some(options)).await;
-        self.becomes("killed", answer, |state| !state.running).await
+        let response = self.engine.docker.kill_container(self.id(), Some(options)).await;
+        self.await_state("killed", response, |state| !state.running).await
     }
 
-    /// Freezes all of its processes; its connections stay open.
-    ///
-    /// # Errors
-    /// When the engine refuses, or does not show it as paused.
+    /// Freezes all of the container's processes. Its connections stay open.
     pub async fn pause(&self) -> Result<ContainerState, EnvError> {
-        let answer = self.engine.docker.pause_container(self.id()).await;
-        self.becomes("paused", answer, |state| state.paused).await
+        let response = self.engine.docker.pause_container(self.id()).await;
+        self.await_state("paused", response, |state| state.paused).await
     }
 
-    /// Lets them go on.
-    ///
-    /// # Errors
-    /// When the engine refuses, or still shows it as paused.
     pub async fn unpause(&self) -> Result<ContainerState, EnvError> {
-        let answer = self.engine.docker.unpause_container(self.id()).await;
-        self.becomes("unpaused", answer, |state| state.running && !state.paused).await
+        let response = self.engine.docker.unpause_container(self.id()).await;
+        self.await_state("unpaused", response, |state| state.running && !state.paused).await
     }
 
-    /// Starts it again after its end.
-    ///
-    /// # Errors
-    /// When the engine refuses (its ports may be taken by now), or does not show it as running.
+    /// Starts a stopped container again. This fails if another program has taken one of its ports.
     pub async fn start(&self) -> Result<ContainerState, EnvError> {
-        let answer = self.engine.docker.start_container(self.id(), None::<StartContainerOptions>);
-        self.becomes("started", answer.await, |state| state.running).await
+        let options = None::<StartContainerOptions>;
+        let response = self.engine.docker.start_container(self.id(), options).await;
+        self.await_state("started", response, |state| state.running).await
     }
 
-    async fn becomes(
+    async fn await_state(
         &self,
-        what: &str,
-        answer: Result<(), Error>,
-        is: impl Fn(&ContainerState) -> bool,
+        state_name: &str,
+        response: Result<(), Error>,
+        is_reached: impl Fn(&ContainerState) -> bool,
     ) -> Result<ContainerState, EnvError> {
-        let what = format!("the {} container to be {what}", self.spec.kind);
-        answer.map_err(|e| EnvError::new(format!("Docker rejected the request for {what}"), e))?;
-        wait::until(&what, Instant::now() + SHOWN, LOOK_EVERY, || async {
+        let goal = format!("the {} container to be {state_name}", self.spec.kind);
+        response
+            .map_err(|e| EnvError::new(format!("Docker rejected the request for {goal}"), e))?;
+        wait::until(&goal, Instant::now() + STATE_CHANGE_TIMEOUT, POLL_INTERVAL, || async {
             match self.state().await {
-                Ok(state) if is(&state) => Seen::Done(state),
+                Ok(state) if is_reached(&state) => Seen::Done(state),
                 Ok(state) => Seen::NotYet(format!("{state:?}")),
                 Err(error) => Seen::NotYet(error.to_string()),
             }

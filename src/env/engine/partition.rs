@@ -8,13 +8,14 @@ use bollard::models::{NetworkConnectRequest, NetworkDisconnectRequest};
 use futures_util::future::try_join_all;
 
 use super::ServerContainer;
+use super::queries::inspect;
 use crate::env::EnvError;
 use crate::wait::{self, Seen};
 
-/// Docker's default network, which has no route to a cluster's network.
-const OUTSIDE: &str = "bridge";
-const PATIENCE: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// It has no route to a cluster's network.
+const DEFAULT_NETWORK: &str = "bridge";
+const ROUTE_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Connects to the inter-broker listener at the address `$0`.
 const PROBE: &str = r#"if timeout 2 bash -c ": </dev/tcp/$0/9094" 2>/dev/null; then echo open; fi"#;
 
@@ -28,9 +29,9 @@ impl ServerContainer {
         let routes = self.routes(peers).await?;
         // A probe that never works would confirm any partition.
         await_open(&routes, routes.len()).await?;
-        self.switch(network, OUTSIDE).await?;
+        self.switch_network(network, DEFAULT_NETWORK).await?;
         if let Err(error) = await_open(&routes, 0).await {
-            self.switch(OUTSIDE, network).await?;
+            self.switch_network(DEFAULT_NETWORK, network).await?;
             return Err(error);
         }
         Ok(format!("all {} TCP probes to and from the other brokers now fail", routes.len()))
@@ -38,18 +39,18 @@ impl ServerContainer {
 
     /// Heals the partition and returns the proof.
     pub(crate) async fn rejoin(&self, peers: &[Arc<Self>]) -> Result<String, EnvError> {
-        self.switch(OUTSIDE, self.cluster_network()?).await?;
+        self.switch_network(DEFAULT_NETWORK, self.cluster_network()?).await?;
         let routes = self.routes(peers).await?;
         await_open(&routes, routes.len()).await?;
         Ok(format!("all {} TCP probes to and from the other brokers succeed", routes.len()))
     }
 
     fn cluster_network(&self) -> Result<&str, EnvError> {
-        let network = self.spec.seat.as_ref().map(|seat| seat.network.as_str());
+        let network = self.spec.seat.as_ref().map(|member| member.network.as_str());
         network.ok_or_else(|| failed("the broker is not in a cluster; set `topology.nodes`"))
     }
 
-    async fn switch(&self, from: &str, to: &str) -> Result<(), EnvError> {
+    async fn switch_network(&self, from: &str, to: &str) -> Result<(), EnvError> {
         let docker = &self.engine.docker;
         let join = NetworkConnectRequest { container: self.id.clone(), endpoint_config: None };
         docker.connect_network(to, join).await.map_err(failed)?;
@@ -57,35 +58,42 @@ impl ServerContainer {
         docker.disconnect_network(from, leave).await.map_err(failed)
     }
 
-    /// Both directions for each peer. Names would stop resolving even if packets still passed.
+    /// Both directions for each peer, by IP address: host names would stop resolving even if
+    /// packets still passed.
     async fn routes<'a>(&'a self, peers: &'a [Arc<Self>]) -> Result<Vec<Route<'a>>, EnvError> {
-        let own = self.cluster_address().await?;
+        let address = self.cluster_address().await?;
         let mut routes = Vec::new();
         for peer in peers {
             routes.push((self, peer.cluster_address().await?));
-            routes.push((peer.as_ref(), own.clone()));
+            routes.push((peer.as_ref(), address.clone()));
         }
         Ok(routes)
     }
 
     async fn cluster_address(&self) -> Result<String, EnvError> {
         let network = self.cluster_network()?;
-        let settings = self.engine.inspect(self.id()).await.map_err(failed)?.network_settings;
-        settings
+        let container = inspect(&self.engine.docker, self.id()).await.map_err(failed)?;
+        container
+            .network_settings
             .and_then(|settings| settings.networks?.remove(network)?.ip_address)
             .filter(|address| !address.is_empty())
             .ok_or_else(|| failed(format!("a broker has no address on the network {network}")))
     }
 }
 
-async fn await_open(routes: &[Route<'_>], wanted: usize) -> Result<(), EnvError> {
-    let what = format!("{wanted} of {} routes between the brokers to be open", routes.len());
-    wait::until(&what, Instant::now() + PATIENCE, LOOK_EVERY, || async {
+/// Waits until exactly `expected` routes are open.
+async fn await_open(routes: &[Route<'_>], expected: usize) -> Result<(), EnvError> {
+    let goal = format!("{expected} of {} routes between the brokers to be open", routes.len());
+    wait::until(&goal, Instant::now() + ROUTE_TIMEOUT, POLL_INTERVAL, || async {
         let probes: Vec<_> = routes.iter().map(|(from, to)| is_open(from, to)).collect();
-        match try_join_all(probes).await.map(|all| all.iter().filter(|open| **open).count()) {
-            Ok(open) if open == wanted => Seen::Done(()),
-            Ok(open) => Seen::NotYet(format!("{open} open")),
-            Err(error) => Seen::NotYet(error.to_string()),
+        let open_count = match try_join_all(probes).await {
+            Ok(results) => results.iter().filter(|open| **open).count(),
+            Err(error) => return Seen::NotYet(error.to_string()),
+        };
+        if open_count == expected {
+            Seen::Done(())
+        } else {
+            Seen::NotYet(format!("{open_count} open"))
         }
     })
     .await
@@ -97,6 +105,6 @@ async fn is_open(from: &ServerContainer, address: &str) -> Result<bool, EnvError
     Ok(from.exec(&command).await?.lines().any(|line| line == "open"))
 }
 
-fn failed(why: impl std::fmt::Display) -> EnvError {
-    EnvError::new("cannot change the network between the brokers", why)
+fn failed(reason: impl std::fmt::Display) -> EnvError {
+    EnvError::new("cannot change the network between the brokers", reason)
 }

@@ -4,49 +4,50 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
+use bollard::Docker;
 use bollard::errors::Error;
 use bollard::models::{ContainerInspectResponse, ContainerSummary};
 use bollard::query_parameters::ListContainersOptionsBuilder;
 
-use super::Engine;
 use crate::wait::{self, Seen};
 
 /// How long a container may stay in such a state.
-const TRANSITION: Duration = Duration::from_secs(5);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const TRANSITION_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-impl Engine {
-    pub(crate) async fn inspect(&self, id: &str) -> Result<ContainerInspectResponse, Error> {
-        settled(|| self.docker.inspect_container(id, None)).await
-    }
-
-    /// Every container that has this label, running or not.
-    pub(crate) async fn labelled(&self, label: &str) -> Result<Vec<ContainerSummary>, Error> {
-        let filter = HashMap::from([(String::from("label"), vec![label.to_owned()])]);
-        let options = ListContainersOptionsBuilder::new().all(true).filters(&filter).build();
-        settled(|| self.docker.list_containers(Some(options.clone()))).await
-    }
+pub(crate) async fn inspect(docker: &Docker, id: &str) -> Result<ContainerInspectResponse, Error> {
+    retry_on_unknown_state(|| docker.inspect_container(id, None)).await
 }
 
-async fn settled<T, F>(query: impl Fn() -> F) -> Result<T, Error>
+/// Every container that has this label, running or not.
+pub(crate) async fn containers_with_label(
+    docker: &Docker,
+    label: &str,
+) -> Result<Vec<ContainerSummary>, Error> {
+    let filter = HashMap::from([(String::from("label"), vec![label.to_owned()])]);
+    let options = ListContainersOptionsBuilder::new().all(true).filters(&filter).build();
+    retry_on_unknown_state(|| docker.list_containers(Some(options.clone()))).await
+}
+
+async fn retry_on_unknown_state<T, F>(query: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
 {
-    let first = query().await;
-    if !first.as_ref().is_err_and(is_unknown_state) {
-        return first;
+    let first_result = query().await;
+    if !first_result.as_ref().is_err_and(is_unknown_state) {
+        return first_result;
     }
-    let deadline = Instant::now() + TRANSITION;
-    let later = wait::until("a known container state", deadline, LOOK_EVERY, || {
+    let deadline = Instant::now() + TRANSITION_TIMEOUT;
+    let retries = wait::until("a known container state", deadline, POLL_INTERVAL, || {
         let response = query();
         async move {
             match response.await {
                 Err(error) if is_unknown_state(&error) => Seen::NotYet(error.to_string()),
-                other => Seen::Done(other),
+                result => Seen::Done(result),
             }
         }
     });
-    later.await.unwrap_or(first)
+    retries.await.unwrap_or(first_result)
 }
 
 fn is_unknown_state(error: &Error) -> bool {
@@ -64,14 +65,14 @@ mod tests {
 
     /// Whether the query succeeded, and how many responses it read.
     async fn query(responses: [&str; 2]) -> (bool, usize) {
-        let read = Cell::new(0_usize);
-        let state = settled(|| {
-            let response = responses[read.replace(read.get() + 1)];
+        let read_count = Cell::new(0_usize);
+        let state = retry_on_unknown_state(|| {
+            let response = responses[read_count.replace(read_count.get() + 1)];
             let error =
                 |e: serde_json::Error| Error::JsonDataError { message: e.to_string(), column: 0 };
             std::future::ready(serde_json::from_str::<ContainerState>(response).map_err(error))
         });
-        (state.await.is_ok(), read.get())
+        (state.await.is_ok(), read_count.get())
     }
 
     #[tokio::test]

@@ -4,7 +4,7 @@ use crate::env::content::run_script;
 use crate::env::engine::Engine;
 use crate::env::run_lock::{Keep, RunLock};
 
-/// `architecture` is the image's. Another one than the engine's is accepted if it is emulated.
+/// `architecture` is the image's. It may differ from the engine's if the engine can emulate it.
 pub(super) async fn check(engine: &Engine, image: &str, architecture: &str) -> Result<(), String> {
     let version = engine.docker().version().await;
     let native = version.ok().and_then(|version| version.arch).unwrap_or_default();

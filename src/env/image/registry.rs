@@ -7,20 +7,21 @@ use docker_credential::{CredentialRetrievalError, DockerCredential};
 use futures_util::StreamExt;
 use serde_json::Value;
 
-use crate::env::engine::{Engine, cli_config};
+use crate::env::engine::Engine;
+use crate::env::engine::endpoint::cli_config;
 
 /// The domain that an image name without one implies. It is used only to look up credentials.
 const DEFAULT_DOMAIN: &str = "docker.io";
 
-/// The error has the registry's response and says whether credentials were sent.
+/// An error includes the registry's response and whether credentials were sent.
 pub(super) async fn pull(engine: &Engine, name: &str) -> Result<(), String> {
     let domain = domain_of(name).to_owned();
-    let found = tokio::task::spawn_blocking(move || credentials(&domain)).await;
+    let lookup = tokio::task::spawn_blocking(move || credentials(&domain)).await;
     // A broken credential helper must not prevent the pull of a public image.
-    let (login, note) = match found.unwrap_or_else(|error| Err(error.to_string())) {
+    let (login, note) = match lookup.unwrap_or_else(|error| Err(error.to_string())) {
         Ok(Some(login)) => (Some(login), "stored credentials were used".to_owned()),
         Ok(None) => (None, "no `docker login` credentials for this registry".to_owned()),
-        Err(why) => (None, format!("no credentials were used: {why}")),
+        Err(reason) => (None, format!("no credentials were used: {reason}")),
     };
     let options = CreateImageOptionsBuilder::new().from_image(&tagged(name)).build();
     let docker = engine.docker().clone().with_request_modifier(url_safe_credentials);
@@ -45,8 +46,8 @@ fn url_safe_credentials(mut request: BollardRequest) -> BollardRequest {
 
 /// Without a tag or digest, the engine would pull every tag.
 fn tagged(name: &str) -> String {
-    let last = name.rsplit('/').next().unwrap_or(name);
-    if last.contains(':') { name.to_owned() } else { format!("{name}:latest") }
+    let last_segment = name.rsplit('/').next().unwrap_or(name);
+    if last_segment.contains(':') { name.to_owned() } else { format!("{name}:latest") }
 }
 
 fn domain_of(name: &str) -> &str {
@@ -61,8 +62,8 @@ fn credentials(domain: &str) -> Result<Option<DockerCredentials>, String> {
     if !inline.is_empty() {
         let config: Value = serde_json::from_str(&inline)
             .map_err(|e| format!("invalid DOCKER_AUTH_CONFIG: {e}"))?;
-        if let Some(found) = look_up(&config, domain)? {
-            return Ok(Some(found));
+        if let Some(login) = look_up(&config, domain)? {
+            return Ok(Some(login));
         }
     }
     look_up(&cli_config()?, domain)
