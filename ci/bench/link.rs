@@ -1,7 +1,6 @@
-//! A link, or load for one: what passing through costs, against a direct connection.
-//! `serve SERVER PORT watched|plain` prints the port of a link to a server on this machine, and
-//! stays; `load SERVER SECONDS ROUNDS NAME=PORT…` compares ways to it, the first one direct.
-//! It must never compare numbers of different rounds: the ways take turns in each.
+//! Measures the overhead of the TCP proxy, compared with a direct connection to a local broker.
+//! `serve SERVER PORT watched|plain` starts a proxy, prints its port and runs until it is killed.
+//! `load SERVER SECONDS ROUNDS NAME=PORT…` compares routes to the broker. The first is direct.
 
 mod load;
 
@@ -14,22 +13,22 @@ use ackproof::evidence::event::Process;
 use ackproof::names::ServerKind;
 use ackproof::wire::Frame;
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let done = match &words[..] {
-        ["serve", server, port, how @ ("watched" | "plain")] => serve(server, port, how).await,
-        ["load", server, seconds, rounds, ways @ ..] if !ways.is_empty() => {
-            load::compare(server, seconds, rounds, ways).await
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    let result = match &args[..] {
+        ["serve", server, port, mode @ ("watched" | "plain")] => serve(server, port, mode).await,
+        ["load", server, seconds, rounds, routes @ ..] if !routes.is_empty() => {
+            load::compare_routes(server, seconds, rounds, routes).await
         }
         _ => Err("usage: link serve SERVER PORT watched|plain, or load SERVER SECONDS ROUNDS \
                   NAME=PORT…"
             .into()),
     };
-    match done {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error}");
@@ -38,11 +37,11 @@ async fn main() -> ExitCode {
     }
 }
 
-/// A unit with a fault for a confirmation that never comes: it looks at each and strikes none.
-struct Watcher;
+/// Inspects every producer acknowledgment, as a pending fault does, but never injects one.
+struct PassiveObserver;
 
 #[async_trait::async_trait]
-impl Owner for Watcher {
+impl Owner for PassiveObserver {
     fn process_of(&self, _: &Holder) -> Option<Process> {
         Some(Process { worker: String::from("load"), incarnation: 1 })
     }
@@ -58,14 +57,14 @@ impl Owner for Watcher {
     fn struck(&self, _: Strike, _: &Process, _: &Frame, _: u32) {}
 }
 
-async fn serve(server: &str, port: &str, how: &str) -> Result<(), Failure> {
+async fn serve(server: &str, port: &str, mode: &str) -> Result<(), BoxError> {
     let server = match server {
         "kafka" => ServerKind::Kafka,
         "pulsar" => ServerKind::Pulsar,
         other => return Err(format!("{other} is neither kafka nor pulsar").into()),
     };
-    let link = BoundLink::bind(0).await?.open(server, port.parse()?);
-    let _lane = (how == "watched").then(|| link.lane(Box::new(Watcher)));
-    println!("{}", link.port());
+    let proxy = BoundLink::bind(0).await?.open(server, port.parse()?);
+    let _registration = (mode == "watched").then(|| proxy.lane(Box::new(PassiveObserver)));
+    println!("{}", proxy.port());
     std::future::pending().await
 }

@@ -11,12 +11,14 @@ use ackproof::evidence::event::Record;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let (mut records, mut line) = (0_u64, String::new());
+    let mut records = 0_u64;
+    let mut line = String::new();
     for path in std::env::args().skip(1) {
         let file = File::open(&path).map_err(|error| format!("cannot read {path}: {error}"))?;
-        let source: Box<dyn Read> = match path.ends_with(".zst") {
-            true => Box::new(zstd::Decoder::new(file)?),
-            false => Box::new(file),
+        let source: Box<dyn Read> = if path.ends_with(".zst") {
+            Box::new(zstd::Decoder::new(file)?)
+        } else {
+            Box::new(file)
         };
         let mut reader = BufReader::with_capacity(128 * 1024, source);
         while reader.read_line(&mut line)? > 0 {

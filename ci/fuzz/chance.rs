@@ -1,11 +1,9 @@
-//! Numbers that look like chance, and the memory that was taken on the way.
-//! A seed and a number come in; the same choices come out for the same two.
-//! It must never ask the machine for chance: an input that failed has to fail again.
+//! Helpers for the fuzzers: a seeded random number generator and the process's peak memory.
 
-/// Numbers that look like chance, and are the same for the same seed and input.
-pub struct Chance(u64);
+/// Deterministic for a seed and an input number, so that a failure can be reproduced.
+pub struct Rng(u64);
 
-impl Chance {
+impl Rng {
     pub fn new(seed: u64, number: u64) -> Self {
         Self(seed.wrapping_mul(0xD6E8_FEB8_6659_FD93) ^ number.wrapping_mul(0xA076_1D64_78BD_642F))
     }
@@ -19,20 +17,19 @@ impl Chance {
         z ^ (z >> 31)
     }
 
-    /// From 0 to below the bound; 0 for a bound of 0.
+    /// Returns a number in `0..bound`, or 0 if that range is empty.
     pub fn below(&mut self, bound: usize) -> usize {
         (self.next() % (bound.max(1) as u64)) as usize
     }
 
-    pub fn one_of<'a, T>(&mut self, of: &'a [T]) -> &'a T {
-        &of[self.below(of.len())]
+    pub fn choose<'a, T>(&mut self, items: &'a [T]) -> &'a T {
+        &items[self.below(items.len())]
     }
 }
 
-/// Most memory that this process ever had, by the kernel's word.
-pub fn peak_kb() -> std::io::Result<u64> {
+pub fn peak_rss_kb() -> std::io::Result<u64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-    let number = line.and_then(|rest| rest.split_whitespace().next()?.parse().ok());
-    number.ok_or_else(|| std::io::Error::other("/proc/self/status does not say VmHWM"))
+    let kilobytes = line.and_then(|rest| rest.split_whitespace().next()?.parse().ok());
+    kilobytes.ok_or_else(|| std::io::Error::other("/proc/self/status does not say VmHWM"))
 }

@@ -1,34 +1,33 @@
-//! The damage itself: real files with bytes, lines and subtrees where they do not belong.
-//! A corpus and chance come in; one input comes out, the same one for the same chance.
-//! It must never make a file that a person could not make: at most a little over the size limit.
+//! Generates fuzz inputs by applying random mutations to the project's YAML files.
 
 use std::path::Path;
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
-const FOLDERS: [&str; 4] =
+const CORPUS_DIRS: [&str; 4] =
     ["suites", "fixtures/suites/valid", "fixtures/suites/invalid", "fixtures/workers"];
 
-/// What real files are made of.
+/// Mutations can multiply an input's size. Anything larger than this tests nothing new.
+const MAX_INPUT_BYTES: usize = 2 * 1024 * 1024;
+
 pub struct Corpus {
     files: Vec<Vec<u8>>,
-    /// Keys and values of them, to be put elsewhere.
+    /// The distinct keys and values in the files.
     words: Vec<Vec<u8>>,
 }
 
 impl Corpus {
     pub fn read() -> std::io::Result<Self> {
         let mut files = Vec::new();
-        for folder in FOLDERS {
-            gather(Path::new(folder), &mut files)?;
+        for dir in CORPUS_DIRS {
+            read_yaml_files(Path::new(dir), &mut files)?;
         }
         if files.is_empty() {
             return Err(std::io::Error::other("no suite files"));
         }
-        let is_inside = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
         let mut words: Vec<Vec<u8>> = files
             .iter()
-            .flat_map(|file| file.split(|byte| !is_inside(byte)))
+            .flat_map(|file| file.split(|byte| !is_word_byte(*byte)))
             .filter(|word| !word.is_empty())
             .map(<[u8]>::to_vec)
             .collect();
@@ -38,25 +37,22 @@ impl Corpus {
     }
 }
 
-fn gather(folder: &Path, files: &mut Vec<Vec<u8>>) -> std::io::Result<()> {
-    let entries: std::io::Result<Vec<_>> = std::fs::read_dir(folder)?.collect();
+fn read_yaml_files(dir: &Path, files: &mut Vec<Vec<u8>>) -> std::io::Result<()> {
+    let entries: std::io::Result<Vec<_>> = std::fs::read_dir(dir)?.collect();
     let mut paths: Vec<_> = entries?.into_iter().map(|entry| entry.path()).collect();
     paths.sort();
     for path in paths {
-        if path.is_dir() {
-            let is_made = path.file_name().is_some_and(|name| name == "target");
-            if !is_made {
-                gather(&path, files)?;
-            }
-        } else if path.is_file() && path.extension().is_some_and(|e| e == "yaml") {
+        if path.is_dir() && !path.ends_with("target") {
+            read_yaml_files(&path, files)?;
+        } else if path.is_file() && path.extension().is_some_and(|extension| extension == "yaml") {
             files.push(std::fs::read(&path)?);
         }
     }
     Ok(())
 }
 
-/// Pieces of YAML, of Unicode and of neither.
-const PIECES: &[&[u8]] = &[
+/// YAML syntax, unusual Unicode, invalid UTF-8 and boundary values.
+const TOKENS: &[&[u8]] = &[
     b"",
     b"\0",
     b"\t",
@@ -119,165 +115,163 @@ const PIECES: &[&[u8]] = &[
     b"''",
 ];
 
-/// Bytes of an input: more are no other case, and damage upon damage can make a hundred times as many.
-const MOST_BYTES: usize = 2 * 1024 * 1024;
-
-/// A real file with one to six kinds of damage.
-pub fn input(corpus: &Corpus, chance: &mut Chance) -> Vec<u8> {
-    let mut bytes = chance.one_of(&corpus.files).clone();
-    for _ in 0..=chance.below(6) {
-        match chance.below(100) {
-            0..20 => flip(&mut bytes, chance),
-            20..35 => piece(&mut bytes, chance),
-            35..55 => word(&mut bytes, corpus, chance),
-            55..70 => lines(&mut bytes, chance),
-            70..80 => subtree(&mut bytes, chance),
-            80..86 => cut(&mut bytes, chance),
-            86..90 => splice(&mut bytes, corpus, chance),
-            90..95 => nest(&mut bytes, chance),
-            95..98 => alias(&mut bytes, chance),
-            98 => many(&mut bytes, chance),
-            _ => huge(&mut bytes, chance),
+/// Returns a corpus file with one to six mutations.
+pub fn mutated_file(corpus: &Corpus, rng: &mut Rng) -> Vec<u8> {
+    let mut bytes = rng.choose(&corpus.files).clone();
+    for _ in 0..=rng.below(6) {
+        match rng.below(100) {
+            0..20 => flip_bits(&mut bytes, rng),
+            20..35 => insert_token(&mut bytes, rng),
+            35..55 => replace_word(&mut bytes, corpus, rng),
+            55..70 => mutate_line(&mut bytes, rng),
+            70..80 => copy_subtree(&mut bytes, rng),
+            80..86 => delete_range(&mut bytes, rng),
+            86..90 => replace_tail(&mut bytes, corpus, rng),
+            90..95 => insert_deep_nesting(&mut bytes, rng),
+            95..98 => insert_aliases(&mut bytes, rng),
+            98 => insert_many_items(&mut bytes, rng),
+            _ => insert_long_repetition(&mut bytes, rng),
         }
-        bytes.truncate(MOST_BYTES);
+        bytes.truncate(MAX_INPUT_BYTES);
     }
     bytes
 }
 
-fn insert(bytes: &mut Vec<u8>, at: usize, piece: &[u8]) {
-    // Piece by piece: byte by byte takes longer than to read the file.
-    let rest = bytes.split_off(at);
-    bytes.extend_from_slice(piece);
-    bytes.extend_from_slice(&rest);
+fn is_word_byte(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-')
 }
 
-fn flip(bytes: &mut [u8], chance: &mut Chance) {
-    for _ in 0..=chance.below(4) {
-        let at = chance.below(bytes.len());
-        if let Some(byte) = bytes.get_mut(at) {
-            *byte ^= 1 << chance.below(8);
+fn split_lines(bytes: &[u8]) -> Vec<Vec<u8>> {
+    bytes.split_inclusive(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect()
+}
+
+fn insert(bytes: &mut Vec<u8>, index: usize, text: &[u8]) {
+    // Copies slices, because inserting byte by byte takes longer than loading the file.
+    let tail = bytes.split_off(index);
+    bytes.extend_from_slice(text);
+    bytes.extend_from_slice(&tail);
+}
+
+fn flip_bits(bytes: &mut [u8], rng: &mut Rng) {
+    for _ in 0..=rng.below(4) {
+        let index = rng.below(bytes.len());
+        if let Some(byte) = bytes.get_mut(index) {
+            *byte ^= 1 << rng.below(8);
         }
     }
 }
 
-fn piece(bytes: &mut Vec<u8>, chance: &mut Chance) {
-    let at = chance.below(bytes.len() + 1);
-    let piece = *chance.one_of(PIECES);
-    insert(bytes, at, piece);
+fn insert_token(bytes: &mut Vec<u8>, rng: &mut Rng) {
+    let index = rng.below(bytes.len() + 1);
+    let token = *rng.choose(TOKENS);
+    insert(bytes, index, token);
 }
 
-/// A word of the file becomes another word, or a piece.
-fn word(bytes: &mut Vec<u8>, corpus: &Corpus, chance: &mut Chance) {
-    let is_inside = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
-    let from = chance.below(bytes.len());
-    let Some(start) = (from..bytes.len()).find(|at| is_inside(&bytes[*at])) else { return };
-    let end = (start..bytes.len()).find(|at| !is_inside(&bytes[*at])).unwrap_or(bytes.len());
-    let other = match chance.below(4) {
-        0 => chance.one_of(PIECES).to_vec(),
-        _ => chance.one_of(&corpus.words).clone(),
+fn replace_word(bytes: &mut Vec<u8>, corpus: &Corpus, rng: &mut Rng) {
+    let length = bytes.len();
+    let from = rng.below(length);
+    let Some(start) = (from..length).find(|index| is_word_byte(bytes[*index])) else { return };
+    let end = (start..length).find(|index| !is_word_byte(bytes[*index])).unwrap_or(length);
+    let replacement = match rng.below(4) {
+        0 => rng.choose(TOKENS).to_vec(),
+        _ => rng.choose(&corpus.words).clone(),
     };
-    bytes.splice(start..end, other);
+    bytes.splice(start..end, replacement);
 }
 
-/// Lines are swapped, doubled, left out, or indented by one.
-fn lines(bytes: &mut Vec<u8>, chance: &mut Chance) {
-    let mut lines: Vec<Vec<u8>> =
-        bytes.split_inclusive(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect();
+/// Swaps, duplicates, deletes or indents a line.
+fn mutate_line(bytes: &mut Vec<u8>, rng: &mut Rng) {
+    let mut lines = split_lines(bytes);
     if lines.is_empty() {
         return;
     }
-    let (a, b) = (chance.below(lines.len()), chance.below(lines.len()));
-    match chance.below(4) {
-        0 => lines.swap(a, b),
-        1 => lines.insert(b, lines[a].clone()),
-        2 => drop(lines.remove(a)),
-        _ => lines[a].insert(0, b' '),
+    let source = rng.below(lines.len());
+    let target = rng.below(lines.len());
+    match rng.below(4) {
+        0 => lines.swap(source, target),
+        1 => lines.insert(target, lines[source].clone()),
+        2 => drop(lines.remove(source)),
+        _ => lines[source].insert(0, b' '),
     }
     *bytes = lines.concat();
 }
 
-/// A line and what is indented below it, once to many times more somewhere else.
-fn subtree(bytes: &mut Vec<u8>, chance: &mut Chance) {
-    let mut lines: Vec<Vec<u8>> =
-        bytes.split_inclusive(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect();
-    let depth = |line: &[u8]| line.iter().take_while(|byte| **byte == b' ').count();
-    let start = chance.below(lines.len());
-    let Some(first) = lines.get(start) else { return };
-    let top = depth(first);
-    let inside = lines[start + 1..].iter().take_while(|line| depth(line) > top).count();
-    let tree = lines[start..=start + inside].to_vec();
-    let at = match chance.below(2) {
-        0 => start,
-        _ => chance.below(lines.len()),
-    };
-    let times = *chance.one_of(&[1, 1, 1, 1, 2, 2, 40]);
-    for _ in 0..times {
-        lines.splice(at..at, tree.iter().cloned());
+/// Inserts copies of a line and the lines indented under it.
+fn copy_subtree(bytes: &mut Vec<u8>, rng: &mut Rng) {
+    let mut lines = split_lines(bytes);
+    let indent = |line: &[u8]| line.iter().take_while(|byte| **byte == b' ').count();
+    let start = rng.below(lines.len());
+    let Some(root) = lines.get(start) else { return };
+    let root_indent = indent(root);
+    let children = lines[start + 1..].iter().take_while(|line| indent(line) > root_indent).count();
+    let subtree = lines[start..=start + children].to_vec();
+    let index = if rng.below(2) == 0 { start } else { rng.below(lines.len()) };
+    let copies = *rng.choose(&[1, 1, 1, 1, 2, 2, 40]);
+    for _ in 0..copies {
+        lines.splice(index..index, subtree.iter().cloned());
     }
     *bytes = lines.concat();
 }
 
-fn cut(bytes: &mut Vec<u8>, chance: &mut Chance) {
-    let start = chance.below(bytes.len());
-    let end = (start + chance.below(200)).min(bytes.len());
+fn delete_range(bytes: &mut Vec<u8>, rng: &mut Rng) {
+    let start = rng.below(bytes.len());
+    let end = (start + rng.below(200)).min(bytes.len());
     bytes.drain(start.min(end)..end);
 }
 
-fn splice(bytes: &mut Vec<u8>, corpus: &Corpus, chance: &mut Chance) {
-    let other = chance.one_of(&corpus.files);
-    let (here, there) = (chance.below(bytes.len() + 1), chance.below(other.len() + 1));
-    bytes.truncate(here);
-    bytes.extend_from_slice(&other[there..]);
+/// Replaces the end of the input with the end of another file.
+fn replace_tail(bytes: &mut Vec<u8>, corpus: &Corpus, rng: &mut Rng) {
+    let donor = rng.choose(&corpus.files);
+    bytes.truncate(rng.below(bytes.len() + 1));
+    bytes.extend_from_slice(&donor[rng.below(donor.len() + 1)..]);
 }
 
-/// Deep flow or block nesting, closed or not.
-fn nest(bytes: &mut Vec<u8>, chance: &mut Chance) {
-    let deep = *chance.one_of(&[3, 30, 33, 33, 34, 300, 300, 3_000, 3_000, 100_000]);
-    let at = chance.below(bytes.len() + 1);
-    let text: Vec<u8> = match chance.below(5) {
-        0 => b"[".repeat(deep),
-        1 => b"{a: ".repeat(deep.min(3_000)),
-        2 => [b"[".repeat(deep), b"]".repeat(deep)].concat(),
-        3 => b"- ".repeat(deep),
+/// Inserts nested flow or block collections, closed or not.
+fn insert_deep_nesting(bytes: &mut Vec<u8>, rng: &mut Rng) {
+    let depth = *rng.choose(&[3, 30, 33, 33, 34, 300, 300, 3_000, 3_000, 100_000]);
+    let index = rng.below(bytes.len() + 1);
+    let text: Vec<u8> = match rng.below(5) {
+        0 => b"[".repeat(depth),
+        1 => b"{a: ".repeat(depth.min(3_000)),
+        2 => [b"[".repeat(depth), b"]".repeat(depth)].concat(),
+        3 => b"- ".repeat(depth),
         _ => {
-            let level = |n: usize| [&b" ".repeat(n)[..], b"a:\n"].concat();
-            (0..deep.min(700)).flat_map(level).collect()
+            let indented_key = |level: usize| [&b" ".repeat(level)[..], b"a:\n"].concat();
+            (0..depth.min(700)).flat_map(indented_key).collect()
         }
     };
-    insert(bytes, at, &text);
+    insert(bytes, index, &text);
 }
 
-/// Anchors of anchors of anchors, or an anchor and its alias somewhere.
-fn alias(bytes: &mut Vec<u8>, chance: &mut Chance) {
-    let text = match chance.below(3) {
+/// Inserts aliases that expand exponentially, or that refer to their own anchor.
+fn insert_aliases(bytes: &mut Vec<u8>, rng: &mut Rng) {
+    let text = match rng.below(3) {
         0 => {
-            let (wide, deep) = (1 + chance.below(12), 1 + chance.below(12));
+            let width = 1 + rng.below(12);
+            let depth = 1 + rng.below(12);
             let mut text = String::from("l0: &l0 [x]\n");
-            for level in 1..=deep {
-                let below = vec![format!("*l{}", level - 1); wide].join(", ");
-                text.push_str(&format!("l{level}: &l{level} [{below}]\n"));
+            for level in 1..=depth {
+                let aliases = vec![format!("*l{}", level - 1); width].join(", ");
+                text.push_str(&format!("l{level}: &l{level} [{aliases}]\n"));
             }
             text
         }
         1 => "a: &a {<<: *a}\n".to_owned(),
-        _ => format!("a: &a [{}]\n", vec!["*a"; chance.below(2_000)].join(", ")),
+        _ => format!("a: &a [{}]\n", vec!["*a"; rng.below(2_000)].join(", ")),
     };
-    let at = match chance.below(2) {
-        0 => bytes.len(),
-        _ => chance.below(bytes.len() + 1),
-    };
-    insert(bytes, at, text.as_bytes());
+    let index = if rng.below(2) == 0 { bytes.len() } else { rng.below(bytes.len() + 1) };
+    insert(bytes, index, text.as_bytes());
 }
 
-/// A list with thousands of items, most of which are a problem.
-fn many(bytes: &mut Vec<u8>, chance: &mut Chance) {
-    let opening: Vec<usize> =
-        (0..bytes.len()).filter(|at| matches!(bytes[*at], b'[' | b'{')).map(|at| at + 1).collect();
-    if opening.is_empty() {
+/// Adds up to thousands of mostly invalid items to a flow sequence or mapping.
+fn insert_many_items(bytes: &mut Vec<u8>, rng: &mut Rng) {
+    let brackets: Vec<usize> =
+        (0..bytes.len()).filter(|index| matches!(bytes[*index], b'[' | b'{')).collect();
+    if brackets.is_empty() {
         return;
     }
-    let at = *chance.one_of(&opening);
-    let unit: &[u8] = chance.one_of::<&[u8]>(&[
+    let bracket = *rng.choose(&brackets);
+    let item: &[u8] = rng.choose::<&[u8]>(&[
         b"0, ",
         b"9,\n        ",
         b"\"\\x01\", ",
@@ -286,19 +280,19 @@ fn many(bytes: &mut Vec<u8>, chance: &mut Chance) {
         b"ACK-33, ",
         b"[], ",
     ]);
-    let text = match bytes[at - 1] {
-        b'[' => unit.repeat(*chance.one_of(&[60, 70, 70, 3_000, 40_000])),
-        _ => (0..*chance.one_of(&[70, 70, 3_000, 20_000]))
-            .flat_map(|n: u32| format!("k{n}: \"\\x01\", ").into_bytes())
+    let text = match bytes[bracket] {
+        b'[' => item.repeat(*rng.choose(&[60, 70, 70, 3_000, 40_000])),
+        _ => (0..*rng.choose(&[70, 70, 3_000, 20_000]))
+            .flat_map(|number: u32| format!("k{number}: \"\\x01\", ").into_bytes())
             .collect(),
     };
-    insert(bytes, at, &text);
+    insert(bytes, bracket + 1, &text);
 }
 
-/// One scalar, or very many, up to a little more than a file may have.
-fn huge(bytes: &mut Vec<u8>, chance: &mut Chance) {
-    let size = *chance.one_of(&[10_000, 10_000, 10_000, 100_000, 100_000, 900_000, 1_048_576]);
-    let unit: &[u8] = chance.one_of::<&[u8]>(&[
+/// Inserts one huge scalar or very many small ones, up to just over the file size limit.
+fn insert_long_repetition(bytes: &mut Vec<u8>, rng: &mut Rng) {
+    let size = *rng.choose(&[10_000, 10_000, 10_000, 100_000, 100_000, 900_000, 1_048_576]);
+    let pattern: &[u8] = rng.choose::<&[u8]>(&[
         b"a",
         b"9",
         b" ",
@@ -319,6 +313,6 @@ fn huge(bytes: &mut Vec<u8>, chance: &mut Chance) {
         b"\0",
         b"\r",
     ]);
-    let at = chance.below(bytes.len() + 1);
-    insert(bytes, at, &unit.repeat(size / unit.len()));
+    let index = rng.below(bytes.len() + 1);
+    insert(bytes, index, &pattern.repeat(size / pattern.len()));
 }

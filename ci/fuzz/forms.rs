@@ -5,7 +5,7 @@ use std::path::Path;
 use ackproof::suite::control::Story;
 use ackproof::suite::{load, validate};
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 pub const SAMPLES: [&str; 3] = [
     "fixtures/suites/short/sigkill.yaml",
@@ -24,16 +24,16 @@ const SPELLINGS: &[(&str, &[&str])] = &[
     ("\n    brokers:", &["\n    hazard: No\n    brokers:", "\n\n# café\n    brokers:"]),
 ];
 
-pub fn rewritten(mut text: String, chance: &mut Chance) -> Vec<u8> {
-    for (plain, others) in SPELLINGS {
-        let other = *chance.one_of(others);
-        text = text.replacen(*plain, other, chance.below(4));
+pub fn rewrite(mut text: String, rng: &mut Rng) -> Vec<u8> {
+    for (original, alternatives) in SPELLINGS {
+        let alternative = *rng.choose(alternatives);
+        text = text.replacen(*original, alternative, rng.below(4));
     }
-    let start = *chance.one_of(&["", "---\n", "%YAML 1.2\n---\n", "\u{feff}", "---\n--- # a\n"]);
-    let end = *chance.one_of(&["", "...\n", "---\n", "...\n# end"]);
-    let newline = *chance.one_of(&["\n", "\r\n"]);
+    let start = *rng.choose(&["", "---\n", "%YAML 1.2\n---\n", "\u{feff}", "---\n--- # a\n"]);
+    let end = *rng.choose(&["", "...\n", "---\n", "...\n# end"]);
+    let newline = *rng.choose(&["\n", "\r\n"]);
     let text = format!("{start}{text}{end}").replace('\n', newline);
-    match chance.below(6) {
+    match rng.below(6) {
         0 => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         1 => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         _ => text.into_bytes(),
@@ -41,11 +41,12 @@ pub fn rewritten(mut text: String, chance: &mut Chance) -> Vec<u8> {
 }
 
 /// The problems and scenarios of a file, without source positions for the scenarios.
-pub fn meaning(path: &Path) -> String {
+pub fn describe_suite(path: &Path) -> String {
     let loaded = load(&[path]);
-    let scenarios = loaded.scenarios().map(|(.., own)| {
-        let controls: Vec<_> = own.controls.iter().map(|control| &control.value).collect();
-        (Story::of(own), controls, &own.brokers, &own.workload, &own.limits, own.hazard)
+    let scenarios = loaded.scenarios().map(|(.., scenario)| {
+        let controls: Vec<_> = scenario.controls.iter().map(|control| &control.value).collect();
+        let setup = Story::of(scenario);
+        (setup, controls, &scenario.brokers, &scenario.workload, &scenario.limits, scenario.hazard)
     });
     format!("{:?}", (validate(&loaded), scenarios.collect::<Vec<_>>()))
 }

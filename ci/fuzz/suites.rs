@@ -1,8 +1,5 @@
-//! Damaged suite files by the hundred thousand: whatever comes in, problems come out.
-//! Takes a seed, a number of inputs and a number of seconds; prints what it tried, and its peak
-//! memory. An input that panics, hangs, is answered twice differently or shown without its place
-//! is kept beside the build, named by seed and number; the exit code is then 1.
-//! It must never depend on anything but its arguments and the files of the project.
+//! Fuzzes the suite loader and validator. An input fails if it panics, hangs, gives different
+//! results twice, or has a problem without a valid position. Failing inputs stay in `target/fuzz`.
 
 mod chance;
 mod damage;
@@ -19,36 +16,32 @@ use std::time::{Duration, Instant};
 
 use ackproof::suite::rule::Rule;
 use ackproof::suite::{Problem, load, validate};
-use chance::{Chance, peak_kb};
+use chance::{Rng, peak_rss_kb};
 use damage::Corpus;
 
-/// An input that takes longer hangs.
-const HANG: Duration = Duration::from_secs(10);
-/// Peak memory that is allowed, in kB.
-const MOST_KB: u64 = 200 * 1024;
-/// Every so-manieth input is read twice, and has to be answered alike.
-const AGAIN: u64 = 16;
+const HANG_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_RSS_KB: u64 = 200 * 1024;
+const MAX_FAILURES: usize = 20;
+/// One input in this many is validated twice, and must give the same result.
+const REPEAT_EVERY: u64 = 16;
 /// One input in this many is a valid suite in another form.
-const REWRITTEN: u64 = 15;
-/// After so many failures the rest is not worth the time.
-const ENOUGH: usize = 20;
+const REWRITE_EVERY: u64 = 15;
 
 struct Arguments {
     seed: u64,
-    inputs: u64,
-    limit: Duration,
-    /// Only this input, to see it fail again.
-    only: Option<u64>,
+    /// The numbers of the inputs to try. A single one reproduces a failure.
+    inputs: std::ops::Range<u64>,
+    time_limit: Duration,
 }
 
 fn main() -> ExitCode {
-    let Some(arguments) = arguments() else {
+    let Some(arguments) = parse_arguments() else {
         eprintln!("usage: suites SEED INPUTS SECONDS [ONLY_THIS_INPUT]");
         return ExitCode::from(2);
     };
-    let folder = Path::new("target/fuzz");
-    if let Err(error) = std::fs::create_dir_all(folder) {
-        eprintln!("{}: {error}; run it from the checkout", folder.display());
+    let out_dir = Path::new("target/fuzz");
+    if let Err(error) = std::fs::create_dir_all(out_dir) {
+        eprintln!("{}: {error}; run it from the checkout", out_dir.display());
         return ExitCode::from(2);
     }
     let corpus = match Corpus::read() {
@@ -58,90 +51,79 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    match fuzz(&arguments, folder, &corpus) {
-        Ok(0) => ExitCode::SUCCESS,
-        Ok(failures) => {
-            eprintln!("{failures} inputs failed; they are in {}", folder.display());
-            ExitCode::FAILURE
-        }
-        Err(error) => {
-            eprintln!("{error}");
-            ExitCode::FAILURE
-        }
+    match fuzz(arguments, out_dir, &corpus) {
+        Ok(0) => return ExitCode::SUCCESS,
+        Ok(failures) => eprintln!("{failures} inputs failed; they are in {}", out_dir.display()),
+        Err(error) => eprintln!("{error}"),
     }
+    ExitCode::FAILURE
 }
 
-fn arguments() -> Option<Arguments> {
+fn parse_arguments() -> Option<Arguments> {
     let numbers: Vec<u64> =
         std::env::args().skip(1).map(|text| text.parse()).collect::<Result<_, _>>().ok()?;
-    match numbers[..] {
-        [seed, inputs, seconds] => {
-            Some(Arguments { seed, inputs, limit: Duration::from_secs(seconds), only: None })
-        }
-        [seed, inputs, seconds, only] => {
-            let limit = Duration::from_secs(seconds);
-            Some(Arguments { seed, inputs, limit, only: Some(only) })
-        }
-        _ => None,
-    }
+    let (seed, inputs, seconds) = match numbers[..] {
+        [seed, count, seconds] => (seed, 0..count, seconds),
+        [seed, _, seconds, only] => (seed, only..only.saturating_add(1), seconds),
+        _ => return None,
+    };
+    Some(Arguments { seed, inputs, time_limit: Duration::from_secs(seconds) })
 }
 
-fn fuzz(arguments: &Arguments, folder: &Path, corpus: &Corpus) -> std::io::Result<usize> {
-    let alive = watch();
-    let path = folder.join("input.yaml");
+/// Returns the number of failures.
+fn fuzz(arguments: Arguments, out_dir: &Path, corpus: &Corpus) -> std::io::Result<usize> {
+    let Arguments { seed, inputs, time_limit } = arguments;
+    let heartbeat = spawn_watchdog();
+    let path = out_dir.join("input.yaml");
     let started = Instant::now();
-    let (mut tried, mut read, mut failures) = (0_u64, 0_u64, 0);
-    let (mut slowest, mut largest) = ((Duration::ZERO, 0), (0, 0));
-    let mut rules: BTreeSet<Rule> = BTreeSet::new();
-    let all = arguments.only.map_or(0..arguments.inputs, |only| only..only.saturating_add(1));
-    for number in all {
-        if started.elapsed() >= arguments.limit || failures >= ENOUGH {
+    let mut tried = 0_u64;
+    let mut valid = 0_u64;
+    let mut failures = 0;
+    let mut slowest = (Duration::ZERO, 0);
+    let mut peak_kb = 0;
+    let mut peak_input = 0;
+    let mut rules_seen: BTreeSet<Rule> = BTreeSet::new();
+    for number in inputs {
+        if started.elapsed() >= time_limit || failures >= MAX_FAILURES {
             break;
         }
-        let mut chance = Chance::new(arguments.seed, number);
-        let (bytes, sample) = input(corpus, &mut chance, number)?;
-        // It stays there if the process itself does not.
-        write_anew(&path, &bytes)?;
-        let _ = alive.send(());
-        let began = Instant::now();
-        let answer = std::panic::catch_unwind(|| examine(&path, &bytes, sample, number));
-        slowest = slowest.max((began.elapsed(), number));
-        let peak = peak_kb()?;
-        if peak > largest.0 {
-            largest = (peak, number);
+        let (bytes, sample) = generate_input(corpus, &mut Rng::new(seed, number), number)?;
+        // If the process aborts, this file still has the input.
+        recreate_file(&path, &bytes)?;
+        let _ = heartbeat.send(());
+        let input_started = Instant::now();
+        let result = std::panic::catch_unwind(|| check_input(&path, &bytes, sample, number));
+        slowest = slowest.max((input_started.elapsed(), number));
+        let rss_kb = peak_rss_kb()?;
+        if rss_kb > peak_kb {
+            peak_kb = rss_kb;
+            peak_input = number;
         }
         tried += 1;
-        match answer {
-            Ok(Ok(found)) => {
-                read += u64::from(found.is_empty());
-                rules.extend(found);
+        match result.unwrap_or_else(|_| Err("a panic, see above".to_owned())) {
+            Ok(violated_rules) => {
+                valid += u64::from(violated_rules.is_empty());
+                rules_seen.extend(violated_rules);
             }
-            Ok(Err(why)) => {
-                eprintln!("input {number} of seed {}: {why}", arguments.seed);
-                keep(&path, folder, arguments.seed, number)?;
-                failures += 1;
-            }
-            Err(_) => {
-                eprintln!("input {number} of seed {}: a panic, see above", arguments.seed);
-                keep(&path, folder, arguments.seed, number)?;
+            Err(error) => {
+                eprintln!("input {number} of seed {seed}: {error}");
+                std::fs::copy(&path, out_dir.join(format!("seed-{seed}-input-{number}.yaml")))?;
                 failures += 1;
             }
         }
     }
     let seconds = started.elapsed().as_secs_f64();
-    let peak = largest.0;
+    let (slowest_time, slowest_input) = slowest;
     println!(
-        "seed {}: {tried} inputs in {seconds:.1} s, {read} of them without a problem, {} rules \
-         shown, slowest {} ms (input {}), peak memory {} MB of {} MB (input {})",
-        arguments.seed,
-        rules.len(),
-        slowest.0.as_millis(),
-        slowest.1,
-        peak / 1024,
-        MOST_KB / 1024,
-        largest.1,
+        "seed {seed}: {tried} inputs in {seconds:.1} s, {valid} of them without a problem, {} \
+         rules shown, slowest {} ms (input {slowest_input}), peak memory {} MB of {} MB (input \
+         {peak_input})",
+        rules_seen.len(),
+        slowest_time.as_millis(),
+        peak_kb / 1024,
+        MAX_RSS_KB / 1024,
     );
-    if peak > MOST_KB {
+    if peak_kb > MAX_RSS_KB {
         eprintln!("too much memory");
         failures += 1;
     }
@@ -153,33 +135,32 @@ fn fuzz(arguments: &Arguments, folder: &Path, corpus: &Corpus) -> std::io::Resul
 }
 
 /// The bytes of an input, and the sample that it must be equivalent to, if any.
-fn input(
+fn generate_input(
     corpus: &Corpus,
-    chance: &mut Chance,
+    rng: &mut Rng,
     number: u64,
 ) -> std::io::Result<(Vec<u8>, Option<&'static str>)> {
-    if !number.is_multiple_of(REWRITTEN) {
-        return Ok((damage::input(corpus, chance), None));
+    if !number.is_multiple_of(REWRITE_EVERY) {
+        return Ok((damage::mutated_file(corpus, rng), None));
     }
-    let sample = *chance.one_of(&forms::SAMPLES);
-    Ok((forms::rewritten(std::fs::read_to_string(sample)?, chance), Some(sample)))
+    let sample = *rng.choose(&forms::SAMPLES);
+    Ok((forms::rewrite(std::fs::read_to_string(sample)?, rng), Some(sample)))
 }
 
-/// Writes a file that was not there: one that is cut short and written again goes to the disk at
-/// once, and waiting for that takes longer than all the rest.
-fn write_anew(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+/// Truncating and rewriting a file forces a disk write, which would dominate the run time.
+fn recreate_file(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     match std::fs::remove_file(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
         _ => std::fs::write(path, bytes),
     }
 }
 
-/// A thread that ends the process when nothing is heard for too long.
-fn watch() -> mpsc::Sender<()> {
-    let (alive, heard) = mpsc::channel::<()>();
+/// Aborts the process unless it gets a heartbeat within every `HANG_TIMEOUT`.
+fn spawn_watchdog() -> mpsc::Sender<()> {
+    let (sender, receiver) = mpsc::channel::<()>();
     std::thread::spawn(move || {
         loop {
-            match heard.recv_timeout(HANG) {
+            match receiver.recv_timeout(HANG_TIMEOUT) {
                 Ok(()) => {}
                 Err(mpsc::RecvTimeoutError::Disconnected) => return,
                 Err(mpsc::RecvTimeoutError::Timeout) => {
@@ -189,50 +170,45 @@ fn watch() -> mpsc::Sender<()> {
             }
         }
     });
-    alive
+    sender
 }
 
-/// The rules that the file breaks, or what is wrong with the answer.
-fn examine(
+/// Returns the rules that the file violates. An error describes a defect of the loader.
+fn check_input(
     path: &Path,
     bytes: &[u8],
     sample: Option<&str>,
     number: u64,
 ) -> Result<BTreeSet<Rule>, String> {
     if let Some(sample) = sample
-        && forms::meaning(path) != forms::meaning(Path::new(sample))
+        && forms::describe_suite(path) != forms::describe_suite(Path::new(sample))
     {
         return Err(format!("not read like {sample}"));
     }
     let problems = validate(&load(&[path]));
-    if number.is_multiple_of(AGAIN) && problems != validate(&load(&[path])) {
+    if number.is_multiple_of(REPEAT_EVERY) && problems != validate(&load(&[path])) {
         return Err("two answers for one file".to_owned());
     }
     let text = encoding::decode(bytes).unwrap_or_default();
     let lines: Vec<&str> = text.split('\n').collect();
     for problem in &problems {
-        if !is_placed(problem, &lines) {
+        if !has_valid_position(problem, &lines) {
             return Err(format!("not in the file: {}:{}", problem.line, problem.column));
         }
-        let is_bad = |c: char| c.is_control() && c != '\n' || c == '\u{202E}';
-        if problem.rendered.contains(is_bad) || problem.message.contains(is_bad) {
+        let is_unprintable = |c: char| c.is_control() && c != '\n' || c == '\u{202E}';
+        if problem.rendered.contains(is_unprintable) || problem.message.contains(is_unprintable) {
             return Err(format!("unprintable: {:?}", problem.message));
         }
     }
     Ok(problems.into_iter().map(|problem| problem.rule).collect())
 }
 
-fn is_placed(problem: &Problem, lines: &[&str]) -> bool {
+fn has_valid_position(problem: &Problem, lines: &[&str]) -> bool {
     if problem.line == 0 {
         return matches!(problem.rule, Rule::NotUtf8 | Rule::TooLarge);
     }
-    lines.get(problem.line - 1).is_some_and(|line| {
-        let width = line.chars().count() + 1;
-        let end = problem.end as usize;
-        problem.column >= 1 && end <= width && problem.column <= end
-    })
-}
-
-fn keep(path: &Path, folder: &Path, seed: u64, number: u64) -> std::io::Result<()> {
-    std::fs::copy(path, folder.join(format!("seed-{seed}-input-{number}.yaml"))).map(|_| ())
+    let Some(line) = lines.get(problem.line - 1) else { return false };
+    let width = line.chars().count() + 1;
+    let end = problem.end as usize;
+    problem.column >= 1 && end <= width && problem.column <= end
 }

@@ -1,13 +1,12 @@
-//! The few commands of Pulsar's protocol that carry load: single messages, and a flow of them.
-//! Topics and numbers come in; frames come out, and what the broker's frames mean.
-//! It must never take an error of the broker for an answer.
+//! A minimal Pulsar client for the load generator: it publishes and consumes unbatched messages.
 
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use super::{Failure, Heard, PAYLOAD, Role, Speaks, ask};
+use self::Field::{Bytes, Varint};
+use super::{BoxError, Client, DecodedFrame, PAYLOAD_BYTES, Role, round_trip};
 
-/// Messages that a consumer may be sent, and after how many it asks for as many again.
+/// A consumer's flow control permits. It replenishes them when half are used.
 const PERMITS: u64 = 2000;
 
 const CONNECT: u64 = 2;
@@ -23,17 +22,17 @@ const PRODUCER_SUCCESS: u64 = 17;
 const PING: u64 = 18;
 const PONG: u64 = 19;
 const LOOKUP: u64 = 23;
-const LOOKUP_ANSWER: u64 = 24;
+const LOOKUP_RESPONSE: u64 = 24;
 
 #[derive(Debug, Default)]
-pub struct Pulsar {
-    /// Messages since a consumer has asked for more.
-    taken: u64,
+pub struct PulsarClient {
+    used_permits: u64,
 }
 
+/// A protobuf field's number and value.
 enum Field<'a> {
-    Number(u64, u64),
-    Text(u64, &'a [u8]),
+    Varint(u64, u64),
+    Bytes(u64, &'a [u8]),
 }
 
 pub fn varint(mut number: u64) -> Vec<u8> {
@@ -46,113 +45,109 @@ pub fn varint(mut number: u64) -> Vec<u8> {
     bytes
 }
 
-fn fields(fields: &[Field<'_>]) -> Vec<u8> {
-    let one = |field: &Field<'_>| match field {
-        Field::Number(field, number) => [varint(field << 3), varint(*number)].concat(),
-        Field::Text(field, text) => {
-            [&varint(field << 3 | 2)[..], &varint(text.len() as u64), text].concat()
+fn encode_fields(fields: &[Field<'_>]) -> Vec<u8> {
+    let encode = |field: &Field<'_>| match field {
+        Varint(number, value) => [varint(number << 3), varint(*value)].concat(),
+        Bytes(number, bytes) => {
+            [&varint(number << 3 | 2)[..], &varint(bytes.len() as u64), bytes].concat()
         }
     };
-    fields.iter().flat_map(one).collect()
+    fields.iter().flat_map(encode).collect()
 }
 
-/// A command, and what stands behind it.
-fn command(kind: u64, body: &[Field<'_>], behind: &[u8]) -> Vec<u8> {
-    let base = fields(&[Field::Number(1, kind), Field::Text(kind, &fields(body))]);
-    let whole = (4 + base.len() + behind.len()) as u32;
-    [&whole.to_be_bytes()[..], &(base.len() as u32).to_be_bytes(), &base, behind].concat()
+fn encode_command(kind: u64, fields: &[Field<'_>], payload: &[u8]) -> Vec<u8> {
+    let command = encode_fields(&[Varint(1, kind), Bytes(kind, &encode_fields(fields))]);
+    let length = (4 + command.len() + payload.len()) as u32;
+    [&length.to_be_bytes()[..], &(command.len() as u32).to_be_bytes(), &command, payload].concat()
 }
 
-/// The type of a command: it is its first field.
-fn kind(frame: &[u8]) -> Option<u64> {
+/// Reads the command's type, which is its first field.
+fn command_kind(frame: &[u8]) -> Option<u64> {
     frame.get(5).map(|kind| u64::from(*kind))
 }
 
-async fn expect(stream: &mut TcpStream, said: &[u8], wanted: u64) -> Result<(), Failure> {
-    let answer = ask(stream, said).await?;
-    match kind(&answer) {
-        Some(kind) if kind == wanted => Ok(()),
-        other => {
-            let text = String::from_utf8_lossy(&answer);
-            Err(format!("the broker answers with {other:?}, not {wanted}: {text:?}").into())
-        }
+async fn call(stream: &mut TcpStream, request: &[u8], expected: u64) -> Result<(), BoxError> {
+    let response = round_trip(stream, request).await?;
+    let kind = command_kind(&response);
+    if kind == Some(expected) {
+        return Ok(());
     }
+    let text = String::from_utf8_lossy(&response);
+    Err(format!("the broker answers with {kind:?}, not {expected}: {text:?}").into())
 }
 
-impl Speaks for Pulsar {
+impl Client for PulsarClient {
     async fn open(
         &mut self,
         stream: &mut TcpStream,
         topic: &str,
         role: Role,
-    ) -> Result<(), Failure> {
-        use Field::{Number, Text};
-        let topic = format!("persistent://public/default/{topic}");
-        let topic = Text(1, topic.as_bytes());
-        let connect = command(CONNECT, &[Text(1, b"load"), Number(4, 19)], &[]);
-        expect(stream, &connect, CONNECTED).await?;
-        let Text(_, name) = topic else { return Ok(()) };
-        let lookup = command(LOOKUP, &[Text(1, name), Number(2, 1)], &[]);
-        expect(stream, &lookup, LOOKUP_ANSWER).await?;
+    ) -> Result<(), BoxError> {
+        let topic = format!("persistent://public/default/{topic}").into_bytes();
+        let connect = encode_command(CONNECT, &[Bytes(1, b"load"), Varint(4, 19)], &[]);
+        call(stream, &connect, CONNECTED).await?;
+        let lookup = encode_command(LOOKUP, &[Bytes(1, &topic), Varint(2, 1)], &[]);
+        call(stream, &lookup, LOOKUP_RESPONSE).await?;
         if role == Role::Producer {
-            let producer = command(PRODUCER, &[Text(1, name), Number(2, 1), Number(3, 2)], &[]);
-            return expect(stream, &producer, PRODUCER_SUCCESS).await;
+            let fields = [Bytes(1, &topic), Varint(2, 1), Varint(3, 2)];
+            return call(stream, &encode_command(PRODUCER, &fields, &[]), PRODUCER_SUCCESS).await;
         }
-        // Exclusive, from the earliest message, under a name that nobody had.
-        let subscription = super::now().to_string();
-        let subscribe = [
-            Text(1, name),
-            Text(2, subscription.as_bytes()),
-            Number(3, 0),
-            Number(4, 1),
-            Number(5, 2),
-            Number(13, 1),
+        // A new exclusive subscription that starts at the earliest message.
+        let subscription = super::now_ns().to_string();
+        let fields = [
+            Bytes(1, &topic),
+            Bytes(2, subscription.as_bytes()),
+            Varint(3, 0),
+            Varint(4, 1),
+            Varint(5, 2),
+            Varint(13, 1),
         ];
-        expect(stream, &command(SUBSCRIBE, &subscribe, &[]), SUCCESS).await?;
-        Ok(stream.write_all(&flow(PERMITS)).await?)
+        call(stream, &encode_command(SUBSCRIBE, &fields, &[]), SUCCESS).await?;
+        Ok(stream.write_all(&encode_flow(PERMITS)).await?)
     }
 
-    fn message(&self, number: u32, now: u64) -> Vec<u8> {
-        use Field::{Number, Text};
-        let number = u64::from(number);
-        let metadata = fields(&[Text(1, b"load"), Number(2, number), Number(3, 1)]);
-        let mut behind = (metadata.len() as u32).to_be_bytes().to_vec();
-        behind.extend(metadata);
-        behind.resize(behind.len() + PAYLOAD - 8, b'x');
-        behind.extend(now.to_be_bytes());
-        command(SEND, &[Number(1, 1), Number(2, number)], &behind)
+    fn encode_publish(&self, sequence: u32, send_time: u64) -> Vec<u8> {
+        let sequence = u64::from(sequence);
+        let metadata = encode_fields(&[Bytes(1, b"load"), Varint(2, sequence), Varint(3, 1)]);
+        let mut payload = (metadata.len() as u32).to_be_bytes().to_vec();
+        payload.extend(metadata);
+        payload.resize(payload.len() + PAYLOAD_BYTES - 8, b'x');
+        payload.extend(send_time.to_be_bytes());
+        encode_command(SEND, &[Varint(1, 1), Varint(2, sequence)], &payload)
     }
 
-    fn hear(&mut self, frame: &[u8]) -> Result<Heard, Failure> {
-        match kind(frame) {
+    fn decode(&mut self, frame: &[u8]) -> Result<DecodedFrame, BoxError> {
+        let mut decoded = DecodedFrame::default();
+        match command_kind(frame) {
             Some(SEND_RECEIPT) => {
-                // Length, type, the receipt's head, producer 1, and the number behind its tag.
-                let digits = frame[4 + 2 + 2 + 2 + 1..].iter();
-                let mut number = 0;
-                for (place, byte) in digits.enumerate() {
-                    number |= u32::from(byte & 0x7f) << (7 * place);
+                // Skips the length, type, receipt header, producer id and the sequence id's tag.
+                let varint_bytes = frame[4 + 2 + 2 + 2 + 1..].iter();
+                let mut sequence = 0;
+                for (index, byte) in varint_bytes.enumerate() {
+                    sequence |= u32::from(byte & 0x7f) << (7 * index);
                     if byte & 0x80 == 0 {
                         break;
                     }
                 }
-                Ok(Heard { confirmed: Some(number), ..Heard::default() })
+                decoded.acked = Some(sequence);
             }
             Some(MESSAGE) => {
-                let sent = u64::from_be_bytes(frame[frame.len() - 8..].try_into()?);
-                self.taken += 1;
-                let mut heard = Heard { sent: vec![sent], ..Heard::default() };
-                if self.taken == PERMITS / 2 {
-                    self.taken = 0;
-                    heard.answer = flow(PERMITS / 2);
+                decoded.send_times = vec![u64::from_be_bytes(frame[frame.len() - 8..].try_into()?)];
+                self.used_permits += 1;
+                if self.used_permits == PERMITS / 2 {
+                    self.used_permits = 0;
+                    decoded.reply = encode_flow(PERMITS / 2);
                 }
-                Ok(heard)
             }
-            Some(PING) => Ok(Heard { answer: command(PONG, &[], &[]), ..Heard::default() }),
-            other => Err(format!("the broker says {other:?} in the middle of the load").into()),
+            Some(PING) => decoded.reply = encode_command(PONG, &[], &[]),
+            kind => {
+                return Err(format!("the broker says {kind:?} in the middle of the load").into());
+            }
         }
+        Ok(decoded)
     }
 }
 
-fn flow(permits: u64) -> Vec<u8> {
-    command(FLOW, &[Field::Number(1, 1), Field::Number(2, permits)], &[])
+fn encode_flow(permits: u64) -> Vec<u8> {
+    encode_command(FLOW, &[Varint(1, 1), Varint(2, permits)], &[])
 }
