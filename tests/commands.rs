@@ -4,9 +4,9 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod golden_file;
 #[path = "runs/program.rs"]
 #[allow(dead_code)]
-mod golden_file;
 mod program;
 mod story;
 mod world;

@@ -27,6 +27,10 @@ pub fn violations(sources: &[Source]) -> Complaints {
             let Some(path) = path.strip_prefix("crate::") else { continue };
             let target = path.split_once("::").map_or(path, |(first, _)| first);
             let place = source.at(*line);
+            if target == "compat" {
+                // Only a re-export can name it, because unit tests build the library without it.
+                continue;
+            }
             if rank(target).is_some() {
                 graph.entry(module).or_default().entry(target).or_insert(place);
             } else if module != "lib" {

@@ -3,12 +3,13 @@
 /// Top-level modules, lowest first. A module may depend only on those before it.
 pub const LAYERS: &[&str] = &[
     "names", "wait", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict",
-    "reports", "saved", "env", "brokers", "workers", "effects", "faults", "run", "drivers", "cli", "lib",
-    "main",
+    "reports", "saved", "env", "process", "containers", "proxy", "brokers", "workers", "effects",
+    "faults", "run", "drivers", "cli", "compat", "lib", "main",
 ];
 
 /// Modules that control servers or processes. No pure module may reach them.
-pub const LIVE: [&str; 5] = ["env", "brokers", "workers", "faults", "run"];
+pub const LIVE: &[&str] =
+    &["env", "process", "containers", "proxy", "brokers", "workers", "effects", "faults", "run"];
 
 /// Modules that give the same answer for the same input, today and from disk.
 pub const PURE: &[&str] = &[
@@ -47,14 +48,14 @@ pub const IMPURE_PATHS: [&str; 6] = [
 /// Where a library is at home; elsewhere it is not named.
 pub const HOMES: &[(&str, &[&str])] = &[
     ("serde_saphyr", &["src/suite/", "src/workers/manifest"]),
-    ("granit_parser", &["src/suite/loading/compose/"]),
+    ("granit_parser", &["src/suite/loading/expand/"]),
     ("annotate_snippets", &["src/suite/", "src/workers/manifest"]),
     ("quick_junit", &["src/reports/junit.rs"]),
     ("indicatif", &["src/reports/progress.rs"]),
     ("maud", &["src/reports/html/"]),
-    ("sqlx", &["src/env/"]),
-    ("testcontainers", &["src/env/"]),
-    ("bollard", &["src/env/"]),
+    ("sqlx", &["src/effects/postgres/"]),
+    ("testcontainers", &["src/containers/"]),
+    ("bollard", &["src/containers/", "src/env/docker", "src/process/container.rs"]),
     ("rdkafka", &["src/brokers/kafka"]),
 ];
 
