@@ -2,48 +2,50 @@
 
 use std::future::pending;
 use std::io::{ErrorKind, Result};
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
-use super::carry::{Connection, Ends};
+use super::carry::{Connection, PendingReceipt};
 use super::lane::Line;
+use super::lock;
 #[cfg(feature = "servers")]
 use crate::spec::frame::FrameAction;
 use crate::wait;
 use crate::wire::{BrokerError, Failing, Frame, Way};
 
-/// A frame that a fault wants.
+/// A fault to inject at a frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Strike {
+    /// The id of the fault.
     pub fault: String,
+    /// The action to apply to the frame.
     pub does: Does,
 }
 
-/// What happens to a frame.
+/// What the proxy does with a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Does {
-    /// It does not arrive; what stands behind it does.
+    /// Discards the frame. Later frames are forwarded.
     Drop,
-    /// It arrives twice.
+    /// Forwards the frame twice.
     Duplicate,
-    /// It arrives later, and so does all that stands behind it.
+    /// Delays the frame and the traffic behind it.
     Delay(Duration),
-    /// The connection is reset in its place.
+    /// Resets the connection instead of forwarding the frame.
     SeverBefore,
-    /// It arrives, and then the connection is reset.
+    /// Forwards the frame, then closes the connection.
     SeverAfter,
-    /// It waits for its lane's owner, and so does all that stands behind it. What is for the worker
-    /// does not go on then: nobody is there any more.
+    /// Holds the frame and the traffic behind it until [`super::ProxyHooks::hold`] returns. A frame
+    /// for the worker is then discarded, because the worker has been killed.
     Hold,
-    /// The same, and then the connection is reset in its place: the server is gone.
+    /// Holds the frame, then resets the connection instead of forwarding it, as if the server died.
     HoldAndSever,
-    /// The server does not get it, and the worker gets an answer as if it had.
+    /// Discards the request and sends the worker a success response.
     Forget,
-    /// It is the first that no longer arrives: the owner parts the worker from its servers.
+    /// Discards the frame and all later traffic. The unit then disconnects the worker's process.
     PartBefore,
-    /// It is the last that arrives.
+    /// Like `PartBefore`, but forwards this frame first.
     PartAfter,
-    /// The frame waits for the fault, then is forwarded in either direction.
+    /// Like `Hold`, but the frame is then forwarded in either direction.
     Pause,
     /// The request gets this error response. The receipt follows once the response is sent.
     Error(BrokerError),
@@ -86,71 +88,72 @@ impl Does {
     }
 }
 
-impl Connection {
+impl Connection<'_> {
     /// Applies a fault to a frame. If its receipt is due, returns how often it was forwarded.
-    pub(super) async fn strike(
+    pub(super) async fn apply_action(
         &self,
-        way: Way,
-        line: &Line,
-        strike: &Strike,
+        direction: Way,
+        control: &Line,
+        injection: &Strike,
         frame: &Frame,
-        ends: &Ends<'_>,
     ) -> Result<Option<u32>> {
-        let mut held = None;
-        let copies = match strike.does {
+        let mut hold_guard = None;
+        let copies = match injection.does {
             Does::Drop | Does::SeverBefore | Does::PartBefore => 0,
             Does::SeverAfter | Does::PartAfter => 1,
             Does::Duplicate => 2,
-            Does::Delay(time) => {
-                wait::late(Instant::now() + time).await;
+            Does::Delay(delay) => {
+                wait::late(Instant::now() + delay).await;
                 1
             }
             Does::Hold | Does::HoldAndSever => {
-                held = Some(self.holding.lock().await);
-                line.hold(strike, frame).await;
-                u32::from(strike.does == Does::Hold && way == Way::ToServer)
+                hold_guard = Some(self.hold_lock.lock().await);
+                control.hold(injection, frame).await;
+                u32::from(injection.does == Does::Hold && direction == Way::ToServer)
             }
             Does::Pause => {
-                let _held = self.holding.lock().await;
-                line.hold(strike, frame).await;
+                let _hold_guard = self.hold_lock.lock().await;
+                control.hold(injection, frame).await;
                 // The worker may have exited by now, and the fault still needs its receipt.
-                return Ok(Some(u32::from(self.write(way, &frame.bytes, ends).await.is_ok())));
+                let is_forwarded = self.write(direction, &frame.bytes).await.is_ok();
+                return Ok(Some(u32::from(is_forwarded)));
             }
-            Does::Error(error) => match self.fail(frame, error) {
+            Does::Error(error) => match self.inject_error(frame, error) {
                 Some(Failing::Response(response)) => {
-                    self.write(Way::ToWorker, &response, ends).await?;
+                    self.write(Way::ToWorker, &response).await?;
                     0
                 }
                 Some(Failing::Request(request)) => {
-                    let receipt = (strike.clone(), frame.clone(), u32::from(error.is_applied()));
-                    self.failing.lock().await.insert(frame.id, receipt);
-                    return self.write(way, &request, ends).await.map(|()| None);
+                    let receipt = PendingReceipt {
+                        injection: injection.clone(),
+                        request: frame.clone(),
+                        copies: u32::from(error.is_applied()),
+                    };
+                    self.pending_receipts.lock().await.insert(frame.id, receipt);
+                    return self.write(direction, &request).await.map(|()| None);
                 }
-                None => return self.write(way, &frame.bytes, ends).await.map(|()| None),
+                None => return self.write(direction, &frame.bytes).await.map(|()| None),
             },
-            Does::Forget => match self.answer(frame) {
-                Some(answer) => {
-                    self.write(Way::ToWorker, &answer, ends).await?;
+            Does::Forget => match self.success_response(frame) {
+                Some(response) => {
+                    self.write(Way::ToWorker, &response).await?;
                     0
                 }
                 None => 1,
             },
         };
         for _ in 0..copies {
-            self.write(way, &frame.bytes, ends).await?;
+            self.write(direction, &frame.bytes).await?;
         }
-        drop(held);
+        drop(hold_guard);
         Ok(Some(copies))
     }
 
-    fn fail(&self, request: &Frame, error: BrokerError) -> Option<Failing> {
-        let conversation = self.conversation.as_ref()?;
-        conversation.lock().unwrap_or_else(PoisonError::into_inner).fail(request, error)
+    fn inject_error(&self, request: &Frame, error: BrokerError) -> Option<Failing> {
+        lock(self.parser.as_ref()?).fail(request, error)
     }
 
-    /// What the server would have said to a frame.
-    fn answer(&self, frame: &Frame) -> Option<Vec<u8>> {
-        let conversation = self.conversation.as_ref()?;
-        conversation.lock().unwrap_or_else(PoisonError::into_inner).answer(frame)
+    fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {
+        lock(self.parser.as_ref()?).answer(request)
     }
 }

@@ -1,12 +1,13 @@
-//! Carries the bytes of one connection that a unit has a say in, or that is recorded.
-//! Two sockets come in; what one side says goes to the other, as the unit's lane lets it.
-//! It must never hold more than one frame a direction, so that a slow reader slows the writer down.
+//! Forwards the bytes of a connection that is subject to faults or is being captured.
+//!
+//! Each direction writes before it reads again, and keeps at most one incomplete frame, so a slow
+//! receiver slows the sender down.
 
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::io::{Error, ErrorKind, Result};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
@@ -16,265 +17,272 @@ use tokio::sync::Mutex as AsyncMutex;
 
 use super::action::Strike;
 use super::lane::{Condition, Line, Pace};
+use super::lock;
 use super::tape::Tape;
 use crate::wait;
 use crate::wire::{Conversation, Frame, Way};
 
-/// What is read at once.
-pub(super) const CHUNK: usize = 64 * 1024;
+pub(super) const BUFFER_BYTES: usize = 64 * 1024;
 
-/// A connection while it lasts.
-pub(super) struct Connection {
-    line: Option<Line>,
-    tape: Option<Tape>,
-    /// Only where somebody wants to see frames.
-    pub conversation: Option<Mutex<Conversation>>,
-    /// Taken while a frame is held: whatever ends the connection waits for it.
-    pub holding: AsyncMutex<()>,
-    /// Whether it was counted among those that a slow link has met.
-    is_slowed: AtomicBool,
-    /// Receipts that wait for their error response, by correlation id.
-    pub failing: AsyncMutex<BTreeMap<Option<u64>, (Strike, Frame, u32)>>,
-}
-
-/// Where bytes go on. An answer in the place of the server comes from the other direction.
-pub(super) struct Ends<'a> {
+/// The state that both directions of a connection share.
+pub(super) struct Connection<'a> {
+    control: Option<&'a Line>,
+    capture: Option<&'a Tape>,
     to_server: AsyncMutex<WriteHalf<'a>>,
+    /// Both directions write here, because a fake response is sent when its request is read.
     to_worker: AsyncMutex<WriteHalf<'a>>,
+    /// `None` if the unit needs no frames.
+    pub parser: Option<Mutex<Conversation>>,
+    /// Locked while a frame is held, so that an I/O error cannot end the connection meanwhile.
+    pub hold_lock: AsyncMutex<()>,
+    /// Ensures that a throttled connection counts as affected only once.
+    was_throttled: AtomicBool,
+    /// By the request's correlation id.
+    pub pending_receipts: AsyncMutex<BTreeMap<Option<u64>, PendingReceipt>>,
 }
 
-impl<'a> Ends<'a> {
-    fn of(&self, way: Way) -> &AsyncMutex<WriteHalf<'a>> {
-        match way {
-            Way::ToServer => &self.to_server,
-            Way::ToWorker => &self.to_worker,
-        }
-    }
+/// The receipt of an injected error, which is due once the worker has been sent the response.
+pub(super) struct PendingReceipt {
+    pub injection: Strike,
+    pub request: Frame,
+    pub copies: u32,
 }
 
-/// What has become of bytes that were read.
 #[derive(Default)]
-struct Taken {
-    /// They may go on, and have not yet.
-    late: Vec<u8>,
-    /// Whole frames that may be struck.
+struct ParsedChunk {
+    /// Bytes that no fault intercepts, but that could not be written at once.
+    unwritten: Vec<u8>,
+    /// Complete frames that a fault may apply to.
     frames: Vec<Frame>,
-    /// Whether a frame goes on whose end has not come.
-    is_midway: bool,
+    /// Whether a frame is being forwarded whose end has not arrived.
+    is_mid_frame: bool,
 }
 
-/// Carries both directions until both have ended, or the lane or a strike ends them.
-///
-/// # Errors
-/// When a side is gone, or was reset on purpose.
-pub(super) async fn both(
+/// Forwards both directions until both reach EOF. Fails if a peer is gone or a fault ends the
+/// connection.
+pub(super) async fn forward_connection(
     mut worker: TcpStream,
     mut server: TcpStream,
-    line: Option<Line>,
-    tape: Option<Tape>,
+    control: Option<Line>,
+    capture: Option<Tape>,
 ) -> Result<()> {
-    let followed = line.as_ref().filter(|line| line.is_followed());
-    let conversation =
-        followed.map(|line| Mutex::new(Conversation::with(line.server(), line.wanted())));
-    let (holding, is_slowed) = (AsyncMutex::default(), AtomicBool::new(false));
-    let failing = AsyncMutex::default();
-    let connection = Connection { line, tape, conversation, holding, is_slowed, failing };
-    let ended = {
+    let end_condition = {
         let (from_worker, to_worker) = worker.split();
         let (from_server, to_server) = server.split();
-        let ends =
-            Ends { to_server: AsyncMutex::new(to_server), to_worker: AsyncMutex::new(to_worker) };
-        let carried = async {
+        let connection = Connection::new(control.as_ref(), capture.as_ref(), to_server, to_worker);
+        let forwarding = async {
             tokio::try_join!(
-                connection.carry(Way::ToServer, from_worker, &ends),
-                connection.carry(Way::ToWorker, from_server, &ends),
+                connection.forward(Way::ToServer, from_worker),
+                connection.forward(Way::ToWorker, from_server),
             )
         };
         tokio::select! {
-            carried = carried => match carried {
+            outcome = forwarding => match outcome {
                 Ok(_) => return Ok(()),
                 Err(error) if error.kind() == ErrorKind::ConnectionAborted => Condition::Refused,
                 Err(error) => return Err(error),
             },
-            condition = connection.broken() => condition,
+            condition = connection.wait_until_broken() => condition,
         }
     };
-    match ended {
-        Condition::Parted => close(&mut server).await,
-        _ => drop(server.set_zero_linger()),
+    // Dropping a socket with zero linger resets its connection.
+    if end_condition == Condition::Parted {
+        close_gracefully(&mut server).await;
+    } else {
+        let _ = server.set_zero_linger();
     }
     drop(server);
-    if let (Condition::HalfOpen | Condition::Parted, Some(line)) = (ended, &connection.line) {
-        line.whole().await;
+    let worker_notices_late = matches!(end_condition, Condition::HalfOpen | Condition::Parted);
+    if worker_notices_late && let Some(control) = &control {
+        control.whole().await;
     }
     let _ = worker.set_zero_linger();
     Err(Error::new(ErrorKind::ConnectionAborted, "connection reset by fault injection"))
 }
 
-/// Ends a connection so that the server reads all that was sent: a reset could take it back.
-async fn close(server: &mut TcpStream) {
+/// Lets the server read everything that was sent, which a reset could discard.
+async fn close_gracefully(server: &mut TcpStream) {
     if server.shutdown().await.is_ok() {
-        // What it still has to say is for nobody.
         let _ = copy(server, &mut sink()).await;
     }
 }
 
-impl Connection {
-    /// Comes back when the lane ends the connection; never, where no unit has a say in it.
-    async fn broken(&self) -> Condition {
-        let Some(line) = &self.line else { return pending().await };
-        let condition = line.broken().await;
-        line.note_met();
+impl<'a> Connection<'a> {
+    fn new(
+        control: Option<&'a Line>,
+        capture: Option<&'a Tape>,
+        to_server: WriteHalf<'a>,
+        to_worker: WriteHalf<'a>,
+    ) -> Self {
+        let parser = control
+            .filter(|control| control.is_followed())
+            .map(|control| Mutex::new(Conversation::with(control.server(), control.wanted())));
+        Self {
+            control,
+            capture,
+            to_server: AsyncMutex::new(to_server),
+            to_worker: AsyncMutex::new(to_worker),
+            parser,
+            hold_lock: AsyncMutex::default(),
+            was_throttled: AtomicBool::new(false),
+            pending_receipts: AsyncMutex::default(),
+        }
+    }
+
+    fn writer(&self, direction: Way) -> &AsyncMutex<WriteHalf<'a>> {
+        match direction {
+            Way::ToServer => &self.to_server,
+            Way::ToWorker => &self.to_worker,
+        }
+    }
+
+    /// Waits for a network fault that ends the connection.
+    async fn wait_until_broken(&self) -> Condition {
+        let Some(control) = self.control else { return pending().await };
+        let condition = control.broken().await;
+        control.note_met();
         condition
     }
 
-    async fn carry(&self, way: Way, from: ReadHalf<'_>, ends: &Ends<'_>) -> Result<()> {
-        let carried = self.carry_on(way, from, ends).await;
-        if carried.is_err() {
-            // A worker that is gone ends its connection, and a frame of it may still be to arrive.
-            let _ = self.holding.lock().await;
+    async fn forward(&self, direction: Way, reader: ReadHalf<'_>) -> Result<()> {
+        let outcome = self.forward_until_eof(direction, reader).await;
+        if outcome.is_err() {
+            // A killed worker's connection fails, but its held frame must still reach the server.
+            let _ = self.hold_lock.lock().await;
         }
-        carried
+        outcome
     }
 
-    async fn carry_on(&self, way: Way, mut from: ReadHalf<'_>, ends: &Ends<'_>) -> Result<()> {
-        let mut chunk = vec![0; CHUNK];
-        // Kept while a frame is midway: an answer from the other direction may not come in between.
-        let mut kept = None;
+    async fn forward_until_eof(&self, direction: Way, mut reader: ReadHalf<'_>) -> Result<()> {
+        let mut buffer = vec![0; BUFFER_BYTES];
+        // The writer stays locked in the middle of a frame, so that no fake response can split it.
+        let mut locked_writer = None;
         loop {
-            let size = from.read(&mut chunk).await?;
-            let bytes = &chunk[..size];
-            if let Some(tape) = &self.tape {
-                tape.record(way, bytes);
+            let size = reader.read(&mut buffer).await?;
+            let bytes = &buffer[..size];
+            if let Some(capture) = self.capture {
+                capture.record(direction, bytes);
             }
-            match &self.conversation {
-                Some(conversation) if size > 0 => {
-                    let mut to = match kept.take() {
-                        Some(to) => to,
-                        None => ends.of(way).lock().await,
+            match &self.parser {
+                Some(parser) if size > 0 => {
+                    let mut writer = match locked_writer.take() {
+                        Some(writer) => writer,
+                        None => self.writer(direction).lock().await,
                     };
-                    let Taken { late, frames, is_midway } =
-                        self.take(conversation, way, bytes, &to);
-                    self.write_to(&mut to, way, &late).await?;
-                    kept = is_midway.then_some(to);
-                    self.pass(way, frames, ends).await?;
+                    let chunk = self.write_through_and_parse(parser, direction, bytes, &writer);
+                    self.send(&mut writer, direction, &chunk.unwritten).await?;
+                    locked_writer = chunk.is_mid_frame.then_some(writer);
+                    self.forward_frames(direction, chunk.frames).await?;
                 }
-                Some(conversation) => {
-                    kept = None;
-                    let rest = rest(conversation, way);
-                    self.write(way, &rest, ends).await?;
+                Some(parser) => {
+                    locked_writer = None;
+                    let incomplete_frame = lock(parser).rest(direction);
+                    self.write(direction, &incomplete_frame).await?;
                 }
-                None => self.write(way, bytes, ends).await?,
+                None => self.write(direction, bytes).await?,
             }
             if size == 0 {
-                self.open(way).await;
-                return ends.of(way).lock().await.shutdown().await;
+                // A network fault delays the EOF too.
+                if let Some(control) = self.control {
+                    control.open(direction).await;
+                }
+                return self.writer(direction).lock().await.shutdown().await;
             }
         }
     }
 
-    /// Reads bytes after the kernel has those that nobody wants: they do not wait for that. Nothing
-    /// is awaited here, and what the lane knows is locked, so that no answer is read before.
-    fn take(
+    /// Writes the bytes that no fault intercepts before parsing, so that parsing adds no latency.
+    /// This holds the unit's event index and never awaits, so no response is parsed before its
+    /// request.
+    fn write_through_and_parse(
         &self,
-        conversation: &Mutex<Conversation>,
-        way: Way,
+        parser: &Mutex<Conversation>,
+        direction: Way,
         bytes: &[u8],
-        to: &WriteHalf<'_>,
-    ) -> Taken {
-        let Some(line) = &self.line else { return Taken::default() };
-        let mut conversation = conversation.lock().unwrap_or_else(PoisonError::into_inner);
-        let was_followed = conversation.lost().is_none();
-        let (late, frames) = line.with_known(|known| {
-            let free = conversation.hear(way, bytes);
-            // What cannot be written now can be later, and so can an error be told.
-            let is_now = !free.is_empty() && line.is_whole();
-            let gone = if is_now { to.try_write(free).unwrap_or(0) } else { 0 };
-            line.note_passed(way, gone);
-            (free[gone..].to_vec(), conversation.frames(way, known))
+        writer: &WriteHalf<'_>,
+    ) -> ParsedChunk {
+        let Some(control) = self.control else { return ParsedChunk::default() };
+        let mut parser = lock(parser);
+        let was_decoding = parser.lost().is_none();
+        let (unwritten, frames) = control.with_known(|event_index| {
+            let forwardable = parser.hear(direction, bytes);
+            let can_write = !forwardable.is_empty() && control.is_whole();
+            // The caller writes the remainder, and gets any error then.
+            let written = if can_write { writer.try_write(forwardable).unwrap_or(0) } else { 0 };
+            control.note_passed(direction, written);
+            (forwardable[written..].to_vec(), parser.frames(direction, event_index))
         });
-        line.saw(way, conversation.glimpses());
-        line.asked_for(conversation.resources());
-        if was_followed && let Some(error) = conversation.lost() {
+        control.saw(direction, parser.glimpses());
+        control.asked_for(parser.resources());
+        if was_decoding && let Some(error) = parser.lost() {
             tracing::warn!(%error, "stopped decoding a proxied connection");
         }
-        Taken { late, frames, is_midway: conversation.is_midway(way) }
+        ParsedChunk { unwritten, frames, is_mid_frame: parser.is_midway(direction) }
     }
 
-    /// Frames go on together, up to one that is struck.
-    async fn pass(&self, way: Way, frames: Vec<Frame>, ends: &Ends<'_>) -> Result<()> {
-        let Some(line) = &self.line else { return Ok(()) };
-        let mut together = Vec::new();
+    /// Applies faults to their frames, and writes the frames between them in batches.
+    async fn forward_frames(&self, direction: Way, frames: Vec<Frame>) -> Result<()> {
+        let Some(control) = self.control else { return Ok(()) };
+        let mut batch = Vec::new();
         for frame in frames {
-            let failed = match way {
-                Way::ToWorker => self.failing.lock().await.remove(&frame.id),
+            let receipt = match direction {
+                Way::ToWorker => self.pending_receipts.lock().await.remove(&frame.id),
                 Way::ToServer => None,
             };
-            if let Some((strike, request, passed)) = failed {
-                together.extend_from_slice(&frame.bytes);
-                self.write(way, &std::mem::take(&mut together), ends).await?;
-                line.struck(strike, &request, passed);
+            if let Some(receipt) = receipt {
+                batch.extend_from_slice(&frame.bytes);
+                self.write(direction, &std::mem::take(&mut batch)).await?;
+                control.struck(receipt.injection, &receipt.request, receipt.copies);
                 continue;
             }
-            let Some(strike) = line.strike(&frame) else {
-                together.extend_from_slice(&frame.bytes);
+            let Some(injection) = control.strike(&frame) else {
+                batch.extend_from_slice(&frame.bytes);
                 continue;
             };
-            self.write(way, &std::mem::take(&mut together), ends).await?;
-            let Some(passed) = self.strike(way, line, &strike, &frame, ends).await? else {
-                continue;
-            };
-            let does = strike.does;
-            line.struck(strike, &frame, passed);
-            does.end_connection().await?;
+            self.write(direction, &std::mem::take(&mut batch)).await?;
+            let copies = self.apply_action(direction, control, &injection, &frame).await?;
+            if let Some(copies) = copies {
+                let action = injection.does;
+                control.struck(injection, &frame, copies);
+                action.end_connection().await?;
+            }
         }
-        self.write(way, &together, ends).await
+        self.write(direction, &batch).await
     }
 
-    pub(super) async fn write(&self, way: Way, bytes: &[u8], ends: &Ends<'_>) -> Result<()> {
+    pub(super) async fn write(&self, direction: Way, bytes: &[u8]) -> Result<()> {
         if bytes.is_empty() {
             return Ok(());
         }
-        self.write_to(&mut *ends.of(way).lock().await, way, bytes).await
+        self.send(&mut *self.writer(direction).lock().await, direction, bytes).await
     }
 
-    async fn write_to(&self, to: &mut WriteHalf<'_>, way: Way, bytes: &[u8]) -> Result<()> {
-        let Some(line) = &self.line else { return to.write_all(bytes).await };
-        let mut rest = bytes;
-        while !rest.is_empty() {
-            line.open(way).await;
-            let pace = line.pace();
-            let most = pace.map_or(usize::MAX, |pace| pace.piece.max(1) as usize);
-            let (piece, behind) = rest.split_at(rest.len().min(most));
-            to.write_all(piece).await?;
-            line.note_passed(way, piece.len());
-            if let Some(pace) = pace {
-                self.slow_down(line, pace, piece.len()).await;
+    /// Writes as the network condition allows: after a block is lifted, or at a limited rate.
+    async fn send(&self, writer: &mut WriteHalf<'_>, direction: Way, data: &[u8]) -> Result<()> {
+        let Some(control) = self.control else { return writer.write_all(data).await };
+        let mut remaining = data;
+        while !remaining.is_empty() {
+            control.open(direction).await;
+            let limit = control.pace();
+            let max_piece = limit.map_or(usize::MAX, |limit| limit.piece.max(1) as usize);
+            let (piece, after_piece) = remaining.split_at(remaining.len().min(max_piece));
+            writer.write_all(piece).await?;
+            control.note_passed(direction, piece.len());
+            if let Some(limit) = limit {
+                self.throttle(control, limit, piece.len()).await;
             }
-            rest = behind;
+            remaining = after_piece;
         }
         Ok(())
     }
 
-    /// Lets the time pass that a piece takes on a slow link.
-    async fn slow_down(&self, line: &Line, pace: Pace, bytes: usize) {
-        if !self.is_slowed.swap(true, Ordering::Relaxed) {
-            line.note_met();
+    /// Sleeps for as long as these bytes take at the limited rate.
+    async fn throttle(&self, control: &Line, limit: Pace, bytes: usize) {
+        if !self.was_throttled.swap(true, Ordering::Relaxed) {
+            control.note_met();
         }
-        line.note_slowed(bytes);
-        let took = Duration::from_secs_f64(bytes as f64 / f64::from(pace.bytes.max(1)));
-        wait::late(Instant::now() + took).await;
+        control.note_slowed(bytes);
+        let delay = Duration::from_secs_f64(bytes as f64 / f64::from(limit.bytes.max(1)));
+        wait::late(Instant::now() + delay).await;
     }
-
-    /// Comes back when bytes, or their end, may go this way.
-    async fn open(&self, way: Way) {
-        if let Some(line) = &self.line {
-            line.open(way).await;
-        }
-    }
-}
-
-/// The beginning of a frame that never came to its end.
-fn rest(conversation: &Mutex<Conversation>, way: Way) -> Vec<u8> {
-    conversation.lock().unwrap_or_else(PoisonError::into_inner).rest(way)
 }

@@ -1,185 +1,199 @@
-//! A lane: one unit's own connections on a link that it shares with others, and their fate.
-//! A condition of the link or a strike at a frame comes in; the unit's connections follow it.
-//! It must never reach a connection of another unit: the kernel says whose process holds a socket.
+//! Lets one unit inject faults into its own connections on a shared proxy, and observe their
+//! frames. A connection belongs to the unit if the kernel reports that one of its processes owns
+//! the client socket.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use super::action::Strike;
+use super::lock;
 use crate::env::Traffic;
 use crate::env::sockets::Holder;
 use crate::evidence::event::Process;
 use crate::names::ServerKind;
 use crate::wire::{Frame, Glimpse, Known, Resource, Way};
 
-/// The unit behind a lane.
+/// The proxy's callbacks into a unit.
 #[async_trait]
 pub trait Owner: Send + Sync {
-    /// Which of its worker processes holds the other end of a connection.
-    fn process_of(&self, holder: &Holder) -> Option<Process>;
-    /// Kinds of frames that may not go on before `strike` has seen them. Others need not be shown.
+    /// The unit's process that owns a client socket, if any.
+    fn process_of(&self, socket_owner: &Holder) -> Option<Process>;
+    /// The frame kinds to intercept and pass to `strike`. Other kinds may bypass it.
     fn wants(&self, server: ServerKind) -> BTreeSet<String>;
-    /// Whether `saw` is to be told of frames that have gone on. The unit's connections to a server
-    /// of which it neither wants nor watches anything are not followed.
+    /// Whether to parse the traffic for `saw`, even if no frame kind is intercepted.
     fn watches(&self, _server: ServerKind) -> bool {
         false
     }
-    /// These frames were read.
+    /// Reports parsed frames that carry events, whether or not they were forwarded.
     fn saw(&self, _server: ServerKind, _process: &Process, _way: Way, _frames: Vec<Glimpse>) {}
-    /// A process has asked a broker for this topic or group.
+    /// Reports that a process has asked a broker for this topic or group.
     fn asked_for(&self, _process: &Process, _resource: Resource) {}
-    /// What is to happen to a frame before it goes on; nothing, as a rule.
+    /// Returns the fault to inject at an intercepted frame, if any.
     fn strike(&self, server: ServerKind, process: &Process, frame: &Frame) -> Option<Strike>;
-    /// A frame waits for the sake of a strike, until this comes back.
-    async fn hold(&self, _strike: &Strike, _process: &Process, _frame: &Frame) {}
-    /// A strike was carried out: the frame went on so many times.
-    fn struck(&self, strike: Strike, process: &Process, frame: &Frame, passed: u32);
+    /// Runs while the proxy holds a frame. Returning releases the frame.
+    async fn hold(&self, _injection: &Strike, _process: &Process, _frame: &Frame) {}
+    /// Reports that a fault was injected, and how many copies of the frame were forwarded.
+    fn struck(&self, injection: Strike, process: &Process, frame: &Frame, copies: u32);
 }
 
-/// In what state a link is.
+/// The simulated state of the network between a process and a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Condition {
-    /// Everything passes.
+    /// Healthy: all traffic is forwarded.
     #[default]
     Whole,
-    /// Connections are reset, and so is every new one.
+    /// Existing and new connections are reset.
     Refused,
-    /// Nothing passes and nothing is lost, as when a network is gone and TCP tries again.
+    /// Traffic is blocked but not lost, as when TCP retransmits after a network outage.
     Silent,
-    /// The same for one direction.
+    /// Like `Silent`, in one direction.
     SilentTo(Way),
-    /// The server sees its connections end. The worker sees nothing until the link is whole.
+    /// The server's side is reset. The worker notices only when the fault is healed.
     HalfOpen,
-    /// To the server its connections end in good order, behind all that has passed; nothing passes
-    /// any more, and the worker sees nothing until the link is whole.
+    /// The server's side is closed gracefully, after the bytes already forwarded. Later traffic is
+    /// blocked, and the worker notices only when the fault is healed.
     Parted,
-    /// Everything passes, slowly.
+    /// Traffic is throttled.
     Slow(Pace),
 }
 
-/// How fast bytes pass, for each connection and direction.
+/// A bandwidth limit for each connection and direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Pace {
-    /// A second, at most.
+    /// The most bytes per second.
     pub bytes: u32,
-    /// In one piece, at most.
+    /// The most bytes per write.
     pub piece: u32,
 }
 
-/// Whose connections are in a condition.
+/// The connections that a network condition applies to: all of the unit's, or one process's.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Whose {
     All,
     Of(Process),
 }
 
-/// Conditions of a unit's connections: of all of them, and of those of single processes beside it.
 #[derive(Debug)]
 struct Conditions {
-    all: Condition,
-    own: BTreeMap<Process, Condition>,
-    /// Whose was changed last: what passes is counted for these.
-    last: Whose,
+    unit_wide: Condition,
+    /// These override `unit_wide`.
+    by_process: BTreeMap<Process, Condition>,
+    /// The scope of the latest change. Only bytes to these processes are counted.
+    last_scope: Whose,
 }
 
 impl Conditions {
-    fn of(&self, process: &Process) -> Condition {
-        self.own.get(process).copied().unwrap_or(self.all)
+    fn get(&self, process: &Process) -> Condition {
+        self.by_process.get(process).copied().unwrap_or(self.unit_wide)
     }
 
-    fn counts(&self, process: &Process) -> bool {
-        match &self.last {
+    fn is_in_last_scope(&self, process: &Process) -> bool {
+        match &self.last_scope {
             Whose::All => true,
-            Whose::Of(one) => one == process,
+            Whose::Of(target) => target == process,
         }
     }
 
-    fn set(&mut self, whose: Whose, condition: Condition) {
-        match &whose {
-            Whose::All => self.all = condition,
-            Whose::Of(process) if condition == Condition::Whole => drop(self.own.remove(process)),
-            Whose::Of(process) => drop(self.own.insert(process.clone(), condition)),
+    fn set(&mut self, scope: Whose, condition: Condition) {
+        match &scope {
+            Whose::All => self.unit_wide = condition,
+            Whose::Of(process) if condition == Condition::Whole => {
+                self.by_process.remove(process);
+            }
+            Whose::Of(process) => {
+                self.by_process.insert(process.clone(), condition);
+            }
         }
-        self.last = whose;
+        self.last_scope = scope;
     }
 }
 
-/// One unit's connections on one link.
+/// One unit's proxied connections to one server or cluster.
 pub struct Lane {
     server: ServerKind,
-    owner: Box<dyn Owner>,
-    condition: watch::Sender<Conditions>,
-    /// What all of its connections together have told.
-    known: Mutex<Known>,
-    met: AtomicU64,
-    to_workers: AtomicU64,
-    slowed: AtomicU64,
+    hooks: Box<dyn Owner>,
+    conditions: watch::Sender<Conditions>,
+    /// Shared, because a Kafka client fetches on one connection and commits on another.
+    event_index: Mutex<Known>,
+    affected_connections: AtomicU64,
+    bytes_to_workers: AtomicU64,
+    throttled_bytes: AtomicU64,
 }
 
 impl std::fmt::Debug for Lane {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Lane").field("server", &self.server).finish_non_exhaustive()
+        f.debug_struct("UnitConnections").field("server", &self.server).finish_non_exhaustive()
     }
 }
 
 impl Lane {
-    pub(super) fn new(server: ServerKind, owner: Box<dyn Owner>) -> Self {
+    pub(super) fn new(server: ServerKind, hooks: Box<dyn Owner>) -> Self {
         Self {
             server,
-            owner,
-            condition: watch::Sender::new(Conditions {
-                all: Condition::Whole,
-                own: BTreeMap::new(),
-                last: Whose::All,
+            hooks,
+            conditions: watch::Sender::new(Conditions {
+                unit_wide: Condition::Whole,
+                by_process: BTreeMap::new(),
+                last_scope: Whose::All,
             }),
-            known: Mutex::default(),
-            met: AtomicU64::new(0),
-            to_workers: AtomicU64::new(0),
-            slowed: AtomicU64::new(0),
+            event_index: Mutex::default(),
+            affected_connections: AtomicU64::new(0),
+            bytes_to_workers: AtomicU64::new(0),
+            throttled_bytes: AtomicU64::new(0),
         }
     }
 
-    /// Puts connections into a condition; others stay in theirs.
-    pub fn set(&self, whose: Whose, condition: Condition) {
-        self.condition.send_modify(|now| now.set(whose, condition));
+    /// Sets the condition of the connections in `scope`. Others keep theirs.
+    pub fn set(&self, scope: Whose, condition: Condition) {
+        self.conditions.send_modify(|conditions| conditions.set(scope, condition));
     }
 
-    /// What was seen until now.
     pub fn traffic(&self) -> Traffic {
         Traffic {
-            met: self.met.load(Ordering::Relaxed),
-            to_workers: self.to_workers.load(Ordering::Relaxed),
-            slowed: self.slowed.load(Ordering::Relaxed),
+            met: self.affected_connections.load(Ordering::Relaxed),
+            to_workers: self.bytes_to_workers.load(Ordering::Relaxed),
+            slowed: self.throttled_bytes.load(Ordering::Relaxed),
         }
     }
 
-    pub(super) fn line(self: &Arc<Self>, holder: &Holder) -> Option<Line> {
-        let process = self.owner.process_of(holder)?;
-        let condition = self.condition.subscribe();
-        Some(Line { lane: Arc::clone(self), process, condition })
+    pub(super) fn control_for(self: &Arc<Self>, socket_owner: &Holder) -> Option<Line> {
+        let process = self.hooks.process_of(socket_owner)?;
+        let conditions = self.conditions.subscribe();
+        Some(Line { unit: Arc::clone(self), process, conditions })
     }
 }
 
-/// One connection of a worker, on its unit's lane.
+/// One connection's access to its unit: the network condition, the hooks and the counters.
 #[derive(Debug, Clone)]
 pub(super) struct Line {
-    lane: Arc<Lane>,
+    unit: Arc<Lane>,
     process: Process,
-    condition: watch::Receiver<Conditions>,
+    conditions: watch::Receiver<Conditions>,
 }
 
 impl Line {
     fn condition(&self) -> Condition {
-        self.condition.borrow().of(&self.process)
+        self.conditions.borrow().get(&self.process)
     }
 
     pub fn is_refused(&self) -> bool {
         self.condition() == Condition::Refused
+    }
+
+    pub fn is_whole(&self) -> bool {
+        self.condition() == Condition::Whole
+    }
+
+    pub fn pace(&self) -> Option<Pace> {
+        match self.condition() {
+            Condition::Slow(limit) => Some(limit),
+            _ => None,
+        }
     }
 
     /// Resets a connection that has just been accepted.
@@ -188,110 +202,93 @@ impl Line {
         let _ = worker.set_zero_linger();
     }
 
-    pub fn note_met(&self) {
-        self.lane.met.fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// Comes back when the connection is to end, and says in which way.
+    /// Waits for a condition that ends the connection, and returns it.
     pub async fn broken(&self) -> Condition {
-        let ends = |condition| {
+        let ends_connection = |condition| {
             matches!(condition, Condition::Refused | Condition::HalfOpen | Condition::Parted)
         };
-        self.when(ends).await
+        self.wait_for(ends_connection).await
     }
 
-    /// Comes back when bytes may go this way.
-    pub async fn open(&self, way: Way) {
-        let passes = |condition| !stops(condition, way);
-        if !passes(self.condition()) {
+    pub async fn open(&self, direction: Way) {
+        let is_open = |condition| !is_blocked(condition, direction);
+        if !is_open(self.condition()) {
             self.note_met();
-            self.when(passes).await;
+            self.wait_for(is_open).await;
         }
     }
 
-    pub fn is_whole(&self) -> bool {
-        self.condition() == Condition::Whole
-    }
-
-    /// How fast bytes may pass, if that is limited now.
-    pub fn pace(&self) -> Option<Pace> {
-        match self.condition() {
-            Condition::Slow(pace) => Some(pace),
-            _ => None,
-        }
-    }
-
-    pub fn note_slowed(&self, bytes: usize) {
-        self.lane.slowed.fetch_add(bytes as u64, Ordering::Relaxed);
-    }
-
-    /// Comes back when the link is whole again.
     pub async fn whole(&self) {
-        self.when(|condition| condition == Condition::Whole).await;
+        self.wait_for(|condition| condition == Condition::Whole).await;
     }
 
-    async fn when(&self, is: impl Fn(Condition) -> bool) -> Condition {
-        let mut changes = self.condition.clone();
-        let reached = changes.wait_for(|now| is(now.of(&self.process))).await;
-        // The sender lives as long as the lane, which this line keeps.
-        reached.map(|now| now.of(&self.process)).unwrap_or_default()
+    async fn wait_for(&self, predicate: impl Fn(Condition) -> bool) -> Condition {
+        let mut receiver = self.conditions.clone();
+        let reached = receiver.wait_for(|current| predicate(current.get(&self.process))).await;
+        // The channel cannot close, because `self.unit` owns the sender.
+        reached.map(|current| current.get(&self.process)).unwrap_or_default()
     }
 
     pub fn server(&self) -> ServerKind {
-        self.lane.server
+        self.unit.server
     }
 
-    /// Kinds of frames that may not go on unseen.
     pub fn wanted(&self) -> BTreeSet<String> {
-        self.lane.owner.wants(self.lane.server)
+        self.unit.hooks.wants(self.unit.server)
     }
 
-    /// Whether frames are to be read at all.
     pub fn is_followed(&self) -> bool {
-        let Lane { owner, server, .. } = &*self.lane;
-        owner.watches(*server) || !owner.wants(*server).is_empty()
+        self.unit.hooks.watches(self.unit.server) || !self.wanted().is_empty()
     }
 
-    pub fn saw(&self, way: Way, frames: Vec<Glimpse>) {
+    /// Locks the unit's event index while `action` runs.
+    pub fn with_known<T>(&self, action: impl FnOnce(&mut Known) -> T) -> T {
+        action(&mut lock(&self.unit.event_index))
+    }
+
+    pub fn saw(&self, direction: Way, frames: Vec<Glimpse>) {
         if !frames.is_empty() {
-            self.lane.owner.saw(self.lane.server, &self.process, way, frames);
+            self.unit.hooks.saw(self.unit.server, &self.process, direction, frames);
         }
     }
 
     pub fn asked_for(&self, resources: Vec<Resource>) {
         for resource in resources {
-            self.lane.owner.asked_for(&self.process, resource);
+            self.unit.hooks.asked_for(&self.process, resource);
         }
     }
 
-    /// What the lane's connections have told; locked for the time of one look.
-    pub fn with_known<T>(&self, look: impl FnOnce(&mut Known) -> T) -> T {
-        look(&mut self.lane.known.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-
     pub fn strike(&self, frame: &Frame) -> Option<Strike> {
-        self.lane.owner.strike(self.lane.server, &self.process, frame)
+        self.unit.hooks.strike(self.unit.server, &self.process, frame)
     }
 
-    pub async fn hold(&self, strike: &Strike, frame: &Frame) {
-        self.lane.owner.hold(strike, &self.process, frame).await;
+    pub async fn hold(&self, injection: &Strike, frame: &Frame) {
+        self.unit.hooks.hold(injection, &self.process, frame).await;
     }
 
-    pub fn struck(&self, strike: Strike, frame: &Frame, passed: u32) {
-        self.lane.owner.struck(strike, &self.process, frame, passed);
+    pub fn struck(&self, injection: Strike, frame: &Frame, copies: u32) {
+        self.unit.hooks.struck(injection, &self.process, frame, copies);
     }
 
-    pub fn note_passed(&self, way: Way, bytes: usize) {
-        if way == Way::ToWorker && self.condition.borrow().counts(&self.process) {
-            self.lane.to_workers.fetch_add(bytes as u64, Ordering::Relaxed);
+    pub fn note_met(&self) {
+        self.unit.affected_connections.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub fn note_slowed(&self, bytes: usize) {
+        self.unit.throttled_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    pub fn note_passed(&self, direction: Way, bytes: usize) {
+        if direction == Way::ToWorker && self.conditions.borrow().is_in_last_scope(&self.process) {
+            self.unit.bytes_to_workers.fetch_add(bytes as u64, Ordering::Relaxed);
         }
     }
 }
 
-fn stops(condition: Condition, way: Way) -> bool {
+fn is_blocked(condition: Condition, direction: Way) -> bool {
     match condition {
         Condition::Silent | Condition::Parted => true,
-        Condition::SilentTo(other) => other == way,
+        Condition::SilentTo(blocked_direction) => blocked_direction == direction,
         Condition::Whole | Condition::Refused | Condition::HalfOpen | Condition::Slow(_) => false,
     }
 }

@@ -1,6 +1,7 @@
-//! A link: the runner's own TCP proxy, the only address of a server that workers ever learn.
-//! Connections of workers come in; they go on, byte for byte, to the server behind it.
-//! It must never change, drop or reorder a byte unless a unit wants it, and then only its own.
+//! The TCP proxy between workers and a server, where network and frame faults are injected.
+//!
+//! Workers get only proxy addresses. Units share a proxy, which forwards all bytes unchanged unless
+//! a unit injects a fault into its own connections.
 
 mod action;
 mod carry;
@@ -9,7 +10,7 @@ mod tape;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use tokio::io::copy_bidirectional_with_sizes;
@@ -17,88 +18,80 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 pub use self::action::{Does, Strike};
-use self::carry::CHUNK;
+use self::carry::BUFFER_BYTES;
 use self::lane::Line;
 pub use self::lane::{Condition, Lane, Owner, Pace, Whose};
+use self::tape::Tape;
 pub use self::tape::WIRE;
-use super::EnvError;
-use super::sockets::Holder;
+use crate::env::EnvError;
+use crate::env::sockets::Holder;
 use crate::names::ServerKind;
 use crate::wait;
 
-/// Until the next try after a connection that could not be accepted.
-const AFTER_REFUSAL: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// A listener bound before its server starts, because the server advertises its address.
+/// A proxy's port. It is bound before the server starts, because the server advertises it.
 #[derive(Debug)]
 pub struct BoundLink {
     listener: TcpListener,
     port: u16,
 }
 
-/// A link that passes connections on, until it is dropped.
+/// A running proxy in front of one server. Dropping it stops it.
 #[derive(Debug)]
 pub struct Link {
     port: u16,
-    shared: Arc<Shared>,
+    shared: Arc<ProxyState>,
     task: tokio::task::JoinHandle<()>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct ProxyState {
     port: u16,
     server: ServerKind,
-    /// Where the server itself listens.
-    behind: SocketAddr,
-    connections: AtomicU64,
-    /// Units that want a say in their own connections.
-    lanes: Mutex<Vec<Weak<Lane>>>,
+    server_address: SocketAddr,
+    connection_count: AtomicU64,
+    units: Mutex<Vec<Weak<Lane>>>,
 }
 
 impl BoundLink {
-    /// Binds a listener on 127.0.0.1 at this port; 0 lets the kernel choose a free one.
-    ///
-    /// # Errors
-    /// When it cannot be bound.
+    /// Binds this port on 127.0.0.1. With 0, the kernel chooses a free one.
     pub async fn bind(port: u16) -> Result<Self, EnvError> {
-        let what = format!("cannot bind the proxy to 127.0.0.1:{port}");
-        let error = |e: std::io::Error| EnvError::new(&what, e);
+        let message = format!("cannot bind the proxy to 127.0.0.1:{port}");
+        let error = |e: std::io::Error| EnvError::new(&message, e);
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(error)?;
-        let port = listener.local_addr().map_err(error)?.port();
-        Ok(Self { listener, port })
+        Self::from_listener(listener).map_err(error)
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn from_listener(listener: TcpListener) -> std::io::Result<Self> {
         Ok(Self { port: listener.local_addr()?.port(), listener })
     }
 
-    /// The port that the server has to advertise.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Starts to pass connections on to the server on 127.0.0.1 at `behind`.
-    pub fn open(self, server: ServerKind, behind: u16) -> Link {
-        let shared = Arc::new(Shared {
+    /// Starts forwarding connections to `server_port` on 127.0.0.1.
+    pub fn open(self, server: ServerKind, server_port: u16) -> Link {
+        let shared = Arc::new(ProxyState {
             port: self.port,
             server,
-            behind: SocketAddr::from((Ipv4Addr::LOCALHOST, behind)),
-            connections: AtomicU64::new(0),
-            lanes: Mutex::default(),
+            server_address: SocketAddr::from((Ipv4Addr::LOCALHOST, server_port)),
+            connection_count: AtomicU64::new(0),
+            units: Mutex::default(),
         });
-        let task = tokio::spawn(accept(self.listener, Arc::clone(&shared)));
+        let task = tokio::spawn(accept_connections(self.listener, Arc::clone(&shared)));
         Link { port: self.port, shared, task }
     }
 }
 
 impl Link {
-    /// Where workers connect.
+    /// The port that workers connect to.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Accepts the same connections on another port too.
+    /// Opens a second port for the same server and units.
     #[cfg(feature = "servers")]
     pub(crate) async fn alias(&self, port: u16) -> Result<Self, EnvError> {
         // `localhost` can resolve to ::1 first, where another server would get the connections.
@@ -111,7 +104,7 @@ impl Link {
             let fix = format!("{e}; stop the server that uses this port");
             EnvError::new(format!("cannot listen on the fixed port {port}"), fix)
         })?;
-        let task = tokio::spawn(accept(listener, Arc::clone(&self.shared)));
+        let task = tokio::spawn(accept_connections(listener, Arc::clone(&self.shared)));
         Ok(Self { port, shared: Arc::clone(&self.shared), task })
     }
 
@@ -122,24 +115,24 @@ impl Link {
         let _ = (&mut self.task).await;
     }
 
-    /// Connections accepted so far.
+    /// The number of connections accepted so far.
     pub fn connections(&self) -> u64 {
-        self.shared.connections.load(Ordering::Relaxed)
+        self.shared.connection_count.load(Ordering::Relaxed)
     }
 
-    /// Gives a unit a say in the connections that its workers open from now on, as long as it
-    /// keeps the lane. All others stay untouched.
-    pub fn lane(&self, owner: Box<dyn Owner>) -> Arc<Lane> {
-        let lane = Arc::new(Lane::new(self.shared.server, owner));
-        self.admit(&lane);
-        lane
+    /// Lets a unit control the connections that its workers open from now on, for as long as it
+    /// keeps the result.
+    pub fn lane(&self, hooks: Box<dyn Owner>) -> Arc<Lane> {
+        let unit = Arc::new(Lane::new(self.shared.server, hooks));
+        self.admit(&unit);
+        unit
     }
 
-    /// The same for a lane that a link to another broker of the cluster has given.
-    pub fn admit(&self, lane: &Arc<Lane>) {
-        let mut lanes = self.shared.lanes.lock().unwrap_or_else(PoisonError::into_inner);
-        lanes.retain(|lane| lane.strong_count() > 0);
-        lanes.push(Arc::downgrade(lane));
+    /// Adds a unit that is registered with the proxy of another broker in the same cluster.
+    pub fn admit(&self, unit: &Arc<Lane>) {
+        let mut units = lock(&self.shared.units);
+        units.retain(|registered| registered.strong_count() > 0);
+        units.push(Arc::downgrade(unit));
     }
 }
 
@@ -149,30 +142,32 @@ impl Drop for Link {
     }
 }
 
-impl Shared {
-    /// The unit's side of a new connection, if one of its workers has opened it.
-    fn line_of(&self, worker: &TcpStream) -> Option<Line> {
-        let lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let lanes: Vec<Arc<Lane>> = lanes.iter().filter_map(Weak::upgrade).collect();
-        let peer = worker.peer_addr().ok().filter(|_| !lanes.is_empty())?;
-        let holder = Holder::at(peer, worker.local_addr().ok()?)?;
-        lanes.iter().find_map(|lane| lane.line(&holder))
+impl ProxyState {
+    /// Returns `None` unless the connection comes from a worker of a registered unit.
+    fn control_for(&self, worker: &TcpStream) -> Option<Line> {
+        let units = lock(&self.units).clone();
+        let units: Vec<Arc<Lane>> = units.iter().filter_map(Weak::upgrade).collect();
+        if units.is_empty() {
+            return None;
+        }
+        let socket_owner = Holder::at(worker.peer_addr().ok()?, worker.local_addr().ok()?)?;
+        units.iter().find_map(|unit| unit.control_for(&socket_owner))
     }
 }
 
-async fn accept(listener: TcpListener, shared: Arc<Shared>) {
+async fn accept_connections(listener: TcpListener, shared: Arc<ProxyState>) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
                 Ok((worker, _)) => {
-                    let number = shared.connections.fetch_add(1, Ordering::Relaxed);
-                    connections.spawn(pass(worker, Arc::clone(&shared), number));
+                    let number = shared.connection_count.fetch_add(1, Ordering::Relaxed);
+                    connections.spawn(serve_connection(worker, Arc::clone(&shared), number));
                 }
                 Err(error) => {
                     tracing::warn!(%error, "the proxy could not accept a connection");
-                    // What is lacking now will be lacking in a moment, too.
-                    wait::late(Instant::now() + AFTER_REFUSAL).await;
+                    // A shortage, such as of file descriptors, would fail an immediate retry too.
+                    wait::late(Instant::now() + ACCEPT_RETRY_DELAY).await;
                 }
             },
             Some(_) = connections.join_next() => {}
@@ -180,28 +175,33 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
     }
 }
 
-async fn pass(mut worker: TcpStream, shared: Arc<Shared>, number: u64) {
-    let line = shared.line_of(&worker);
-    if let Some(line) = &line
-        && line.is_refused()
+async fn serve_connection(mut worker: TcpStream, shared: Arc<ProxyState>, number: u64) {
+    let control = shared.control_for(&worker);
+    if let Some(control) = &control
+        && control.is_refused()
     {
-        line.refuse(worker);
+        control.refuse(worker);
         return;
     }
-    // A server that is not there must look to the worker as it does without a link: closed.
-    let Ok(mut server) = TcpStream::connect(shared.behind).await else { return };
-    let _ = (worker.set_nodelay(true), server.set_nodelay(true));
-    let tape = tape::Tape::of(shared.server, shared.port, number);
-    let outcome = match (line, tape) {
-        (None, None) => {
-            let copied = copy_bidirectional_with_sizes(&mut worker, &mut server, CHUNK, CHUNK);
-            copied.await.map(|_| ())
-        }
-        (line, tape) => carry::both(worker, server, line, tape).await,
+    // If the server is down, the worker must see a closed connection, as it would without a proxy.
+    let Ok(mut server) = TcpStream::connect(shared.server_address).await else { return };
+    let _ = worker.set_nodelay(true);
+    let _ = server.set_nodelay(true);
+    let capture = Tape::of(shared.server, shared.port, number);
+    let outcome = if control.is_none() && capture.is_none() {
+        copy_bidirectional_with_sizes(&mut worker, &mut server, BUFFER_BYTES, BUFFER_BYTES)
+            .await
+            .map(drop)
+    } else {
+        carry::forward_connection(worker, server, control, capture).await
     };
     if let Err(error) = outcome {
         tracing::debug!(%error, "a proxied connection closed");
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(all(test, feature = "servers"))]
