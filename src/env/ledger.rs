@@ -1,6 +1,7 @@
-//! The ledger: the Postgres database behind the workers, as the runner reads it from outside.
-//! A unit's schema comes in; effects, inbox rows, audit trail and blocked backends come out.
-//! It must never write a domain row, and never use a connection that a worker could have touched.
+//! The PostgreSQL database in which workers store their effects. This module creates a schema for
+//! each unit, and reads its effects, audit table and sessions.
+//!
+//! The runner only observes the workers' rows, on its own connections that bypass the proxy.
 
 pub(crate) mod audit;
 pub mod moving;
@@ -19,8 +20,8 @@ use sqlx::postgres::{PgArguments, PgConnectOptions, PgPoolOptions, PgRow};
 use sqlx::query::Query;
 use sqlx::{AssertSqlSafe, ConnectOptions as _, Connection, PgPool, Postgres, Row};
 
-use super::container::{Addresses, ServerSpec};
-use super::{BlockedPair, EnvError};
+use crate::env::container::{Addresses, ServerSpec};
+use crate::env::{BlockedPair, EnvError};
 use crate::evidence::event::{AuditRow, Process, ReadWhy};
 use crate::names::ServerKind;
 
@@ -30,42 +31,42 @@ const WORKER: &str = "ackproof_worker";
 const WORKER_PASSWORD: &str = "ackproof-worker";
 const DATABASE: &str = "ackproof";
 const PORT: u16 = 5432;
-const ROLES: &str = include_str!("../../fixtures/schema/roles.sql");
-const TABLES: &str = include_str!("../../fixtures/schema/consumer.sql");
-const HANDLING: &str = include_str!("../../fixtures/schema/handling.sql");
-const SNAPSHOTS: &str = include_str!("../../fixtures/schema/snapshots.sql");
-const AUDIT: &str = include_str!("../../fixtures/schema/audit.sql");
-/// What one change adds to the rows that were inserted and not deleted again.
-const STANDING: &str = "((op = 'INSERT')::int - (op = 'DELETE')::int)";
-/// A connection may take its time, where servers that boot leave no core to the database.
-const TO_CONNECT: Duration = Duration::from_secs(15);
-/// On a machine without a free core a try may not come back, while the database answers others;
-/// after this many it is in trouble.
-const TRIES_TO_CONNECT: usize = 3;
+const ROLES_SQL: &str = include_str!("../../fixtures/schema/roles.sql");
+/// Run in each unit's schema, in this order.
+const UNIT_SCHEMA_SQL: [&str; 4] = [
+    include_str!("../../fixtures/schema/consumer.sql"),
+    include_str!("../../fixtures/schema/handling.sql"),
+    include_str!("../../fixtures/schema/snapshots.sql"),
+    include_str!("../../fixtures/schema/audit.sql"),
+];
+/// How an audited change alters the number of rows: 1, 0 or -1.
+const ROW_DELTA: &str = "((op = 'INSERT')::int - (op = 'DELETE')::int)";
+/// Generous, because starting brokers can take all the CPU from the database.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+/// On an overloaded machine, one attempt can hang while the database serves other connections.
+const CONNECT_ATTEMPTS: usize = 3;
 
-/// The container of a Postgres pin; images built here and the official one take the same.
-/// `settings` are by the database's own names; they replace the fast defaults.
+/// The container for a PostgreSQL pin. It suits both the locally built and the official image.
+/// `settings` are PostgreSQL parameters, and override the defaults here.
 pub fn server_spec(
     pin: &str,
     settings: &BTreeMap<String, String>,
     addresses: Addresses,
 ) -> ServerSpec {
-    let data = String::from("/var/lib/postgresql/tooldata");
-    let setting = |text: &str| [String::from("-c"), text.to_owned()];
-    let mut command = vec![String::from("postgres")];
-    // A killed process loses nothing without fsync; only a lost machine would. A worker's death
-    // must be noticed by its backend, or the final reads would wait for a statement nobody reads.
-    for text in [
+    let data_path = String::from("/var/lib/postgresql/tooldata");
+    let defaults = [
+        // Only a machine crash loses data without fsync. A killed process does not.
         "fsync=off",
         "max_connections=400",
+        // A backend must notice a killed worker, or the final reads would wait for its statement.
         "client_connection_check_interval=500",
         "shared_buffers=16MB",
-    ] {
-        command.extend(setting(text));
-    }
-    // Of two values for one name the last counts.
-    for (name, value) in settings {
-        command.extend(setting(&format!("{name}={value}")));
+    ];
+    let overrides = settings.iter().map(|(name, value)| format!("{name}={value}"));
+    let mut command = vec![String::from("postgres")];
+    // The last value of a parameter wins.
+    for setting in defaults.into_iter().map(String::from).chain(overrides) {
+        command.extend([String::from("-c"), setting]);
     }
     ServerSpec {
         kind: ServerKind::Postgres,
@@ -77,45 +78,50 @@ pub fn server_spec(
             ("POSTGRES_USER", OWNER.to_owned()),
             ("POSTGRES_PASSWORD", OWNER_PASSWORD.to_owned()),
             ("POSTGRES_DB", DATABASE.to_owned()),
-            // The default makes a client hash its password 4,096 times, which takes one that is not
-            // optimized seconds on a busy machine: 30 s and more were seen.
+            // The default, SCRAM, hashes the password 4,096 times. That has taken an unoptimised
+            // client over 30 s on a busy machine.
             ("POSTGRES_HOST_AUTH_METHOD", String::from("password")),
-            // No version reads the files of another one: each has its own beside them.
-            ("PGDATA", format!("{data}/{pin}")),
+            // Versions cannot read each other's files, so each has its own directory.
+            ("PGDATA", format!("{data_path}/{pin}")),
         ]
         .map(|(name, value)| (name.to_owned(), value))
         .into(),
         ports: vec![(addresses.behind_link, PORT)],
         seat: None,
-        data_path: data,
+        data_path,
         full_disk: &["No space left on device"],
         contents: "$(readlink -f \"$(command -v postgres)\")",
         attest_command: None,
     }
 }
 
-/// The observer's own connections to one database server, never through a link.
+/// The runner's connection pool for one PostgreSQL server.
 #[derive(Debug, Clone)]
 pub struct Ledger {
     pool: PgPool,
 }
 
-/// A statement with what is bound to it.
-type Question<'q> = Query<'q, Postgres, PgArguments>;
+type PgQuery<'q> = Query<'q, Postgres, PgArguments>;
 
-/// One unit's schema in the ledger.
+/// One unit's schema, in the shared database or in a dedicated one.
 #[derive(Debug, Clone)]
 pub struct UnitLedger {
     pool: PgPool,
     schema: String,
-    /// What every `application_name` of the unit's workers starts with.
+    /// The start of the `application_name` or login of each of the unit's processes.
     prefix: String,
-    /// The unit's own database, if it has one, and connections from which to drop it.
-    database: Option<(String, PgPool)>,
+    dedicated: Option<DedicatedDatabase>,
+}
+
+#[derive(Debug, Clone)]
+struct DedicatedDatabase {
+    name: String,
+    /// Connects to the shared database, because a session cannot drop the one that it uses.
+    shared_pool: PgPool,
 }
 
 impl Ledger {
-    /// Makes a pool for the server at this port; connects lazily.
+    /// Creates a pool for the server on this local port. It connects on first use.
     pub fn at(port: u16) -> Self {
         let options = PgConnectOptions::new_without_pgpass()
             .host("127.0.0.1")
@@ -126,19 +132,16 @@ impl Ledger {
             .application_name("ackproof-observer")
             // A long read of a large table is expected, and needs no warning.
             .disable_statement_logging()
-            // A story may let others commit to memory alone; the unit's tables are to outlive that.
+            // A scenario may turn off synchronous commits, but its tables must survive a crash.
             .options([("synchronous_commit", "on"), ("jit", "off")]);
         let pool = PgPoolOptions::new()
             .max_connections(16)
-            .acquire_timeout(TO_CONNECT)
+            .acquire_timeout(CONNECT_TIMEOUT)
             .connect_lazy_with(options);
         Self { pool }
     }
 
-    /// One try to be answered by the real server (not the one of a first start's set-up).
-    ///
-    /// # Errors
-    /// When no query is answered.
+    /// Tries one query. The temporary server that initialises a new container does not answer it.
     pub async fn probe_ready(&self) -> Result<(), EnvError> {
         sqlx::query("SELECT 1")
             .execute(&self.pool)
@@ -147,10 +150,6 @@ impl Ledger {
             .map_err(|e| EnvError::new("the database is not responding", e))
     }
 
-    /// The version that the server answers.
-    ///
-    /// # Errors
-    /// When it does not answer.
     pub async fn version(&self) -> Result<String, EnvError> {
         let row = sqlx::query("SHOW server_version")
             .fetch_one(&self.pool)
@@ -161,270 +160,249 @@ impl Ledger {
         Ok(text.split_whitespace().next().unwrap_or(&text).to_owned())
     }
 
-    /// Creates the role of all workers; done once a server.
-    ///
-    /// # Errors
-    /// When the database refuses.
+    /// Creates the role that all workers share. Call it once per server.
     pub async fn prepare(&self) -> Result<(), EnvError> {
-        let error = |e| EnvError::new("cannot create the worker role", e);
-        sqlx::raw_sql(ROLES).execute(&self.pool).await.map_err(error)?;
-        let password = format!("ALTER ROLE {WORKER} PASSWORD '{WORKER_PASSWORD}'");
-        sqlx::raw_sql(AssertSqlSafe(password)).execute(&self.pool).await.map_err(error)?;
-        Ok(())
+        let message = "cannot create the worker role";
+        self.execute(ROLES_SQL.to_owned(), message).await?;
+        self.execute(format!("ALTER ROLE {WORKER} PASSWORD '{WORKER_PASSWORD}'"), message).await
     }
 
-    /// Creates a unit's schema with domain tables, the runner-owned audit trail, and an outbox for
-    /// each application.
-    ///
-    /// # Errors
-    /// When the database refuses (for example because it is full).
+    /// Creates a unit's schema: the workers' tables, the audit table and an outbox per application.
     pub async fn unit(
         &self,
         schema: &str,
         prefix: &str,
         applications: &[&str],
     ) -> Result<UnitLedger, EnvError> {
-        let what = format!("cannot create schema {schema}");
-        let error = |e: sqlx::Error| EnvError::new(&what, e);
-        let mut session = session(&self.pool).await.map_err(error)?;
-        let mut transaction = session.begin().await.map_err(error)?;
-        let script = format!("CREATE SCHEMA {schema}; SET LOCAL search_path = {schema};");
-        let parts = [TABLES, HANDLING, SNAPSHOTS, AUDIT].map(String::from);
-        for sql in std::iter::once(script).chain(parts) {
+        let message = format!("cannot create schema {schema}");
+        let error = |e: sqlx::Error| EnvError::new(&message, e);
+        let mut connection = acquire_with_retry(&self.pool).await.map_err(error)?;
+        let mut transaction = connection.begin().await.map_err(error)?;
+        let create_schema = format!("CREATE SCHEMA {schema}; SET LOCAL search_path = {schema};");
+        for sql in std::iter::once(create_schema).chain(UNIT_SCHEMA_SQL.map(String::from)) {
             sqlx::raw_sql(AssertSqlSafe(sql)).execute(&mut *transaction).await.map_err(error)?;
         }
-        outbox::create(&mut transaction, applications).await.map_err(error)?;
+        outbox::create_tables(&mut transaction, applications).await.map_err(error)?;
         transaction.commit().await.map_err(error)?;
         Ok(UnitLedger {
             pool: self.pool.clone(),
             schema: schema.to_owned(),
             prefix: prefix.to_owned(),
-            database: None,
+            dedicated: None,
         })
     }
 
-    /// Closes all connections.
     pub async fn close(&self) {
         self.pool.close().await;
     }
+
+    async fn execute(&self, sql: String, error_message: &str) -> Result<(), EnvError> {
+        let outcome = sqlx::raw_sql(AssertSqlSafe(sql)).execute(&self.pool).await;
+        outcome.map(drop).map_err(|e| EnvError::new(error_message, e))
+    }
 }
 
-/// A connection of the pool; asked for again where a try does not come back.
-async fn session(pool: &PgPool) -> sqlx::Result<PoolConnection<Postgres>> {
-    let mut tries = 1;
+async fn acquire_with_retry(pool: &PgPool) -> sqlx::Result<PoolConnection<Postgres>> {
+    let mut attempts = 1;
     loop {
         match pool.acquire().await {
-            Err(sqlx::Error::PoolTimedOut) if tries < TRIES_TO_CONNECT => tries += 1,
+            Err(sqlx::Error::PoolTimedOut) if attempts < CONNECT_ATTEMPTS => attempts += 1,
             outcome => return outcome,
         }
     }
 }
 
-/// Where workers reach the database: the link, with the role that has no right on the audit trail.
-pub fn worker_url(link: u16) -> String {
-    format!("postgres://{WORKER}:{WORKER_PASSWORD}@127.0.0.1:{link}/{DATABASE}")
+/// The workers' URL for the shared database. Their role has no access to the audit table.
+pub fn worker_url(proxy_port: u16) -> String {
+    worker_url_for(DATABASE, proxy_port)
+}
+
+fn worker_url_for(database: &str, proxy_port: u16) -> String {
+    format!("postgres://{WORKER}:{WORKER_PASSWORD}@127.0.0.1:{proxy_port}/{database}")
 }
 
 impl UnitLedger {
-    pub(crate) fn worker_url(&self, link: u16) -> String {
-        format!("postgres://{WORKER}:{WORKER_PASSWORD}@127.0.0.1:{link}/{}", self.database())
+    pub(crate) fn worker_url(&self, proxy_port: u16) -> String {
+        worker_url_for(self.database(), proxy_port)
     }
 
-    /// Name of the schema that the unit's workers use.
     pub fn schema(&self) -> &str {
         &self.schema
     }
 
-    /// The committed effects of an event for a destination: rows inserted and not deleted again.
-    /// A program's effect can also be an update or a delete, so each of its transactions counts.
-    ///
-    /// # Errors
-    /// When the database does not answer.
+    /// Counts an event's committed effects for a destination: inserted rows minus deleted ones.
+    /// A service's effect can also be an update or a delete, so each of its transactions counts.
     pub async fn effects(&self, event: &str, destination: &str) -> Result<u64, EnvError> {
         let sql = format!(
-            "SELECT greatest(sum({STANDING}), \
+            "SELECT greatest(sum({ROW_DELTA}), \
                  count(DISTINCT txid) FILTER (WHERE target IS NOT NULL)) \
              FROM {}.audit_rows WHERE event_id = $1 AND destination = $2 \
              AND left(entry_event_id, 64) IN (left($1, 64), '')",
             self.schema
         );
-        let question = sqlx::query(AssertSqlSafe(sql)).bind(event).bind(destination);
-        self.count(question.persistent(false), "count effects").await
+        let query = sqlx::query(AssertSqlSafe(sql)).bind(event).bind(destination);
+        self.fetch_count(query.persistent(false), "count effects").await
     }
 
-    /// The committed effects of the whole unit: rows inserted and not deleted again, and at least
-    /// one for each event for which a program has changed a row.
-    ///
-    /// # Errors
-    /// When the database does not answer.
+    /// Counts the unit's committed effects: inserted rows minus deleted ones, and at least one for
+    /// each event for which a service has changed a row.
     pub async fn effects_in_all(&self) -> Result<u64, EnvError> {
         self.count_effects(&mut audit::EffectCount::default()).await
     }
 
-    /// Pages that the database reads to find out whether an event was handled, in the table where
-    /// the destination remembers that, and the rows in the log of all handlings.
-    ///
-    /// # Errors
-    /// When the database does not answer.
+    /// Measures the lookup of whether an event has been processed. Returns the number of pages that
+    /// it reads, and the number of rows in the processing logs.
     pub async fn look_up(&self, event: &str, destination: &str) -> Result<(u64, u64), EnvError> {
         let error = |e: sqlx::Error| self.error("run EXPLAIN on a lookup", &e);
         let schema = &self.schema;
-        let mut session = self.pool.begin().await.map_err(error)?;
-        // A small table would be read from end to end, and a clean one without its rows.
-        let plain = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; \
-                     SET LOCAL enable_indexonlyscan = off";
-        sqlx::raw_sql(plain).execute(&mut *session).await.map_err(error)?;
-        let log = format!(
+        let mut transaction = self.pool.begin().await.map_err(error)?;
+        // Otherwise a small table would be scanned, and a vacuumed one read from its index alone.
+        let force_index_scan = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; \
+                                SET LOCAL enable_indexonlyscan = off";
+        sqlx::raw_sql(force_index_scan).execute(&mut *transaction).await.map_err(error)?;
+        let count_query = sqlx::query(AssertSqlSafe(format!(
             "SELECT (SELECT count(*) FROM {schema}.handling_log), \
              (SELECT count(*) FROM {schema}.merged_log)"
-        );
-        let log = sqlx::query(AssertSqlSafe(log)).fetch_one(&mut *session).await.map_err(error)?;
-        let (apart, merged) = (unsigned(log.get(0)), unsigned(log.get(1)));
-        let table = if merged > 0 { "merged_log" } else { "handled" };
-        let question = format!(
+        )));
+        let counts = count_query.fetch_one(&mut *transaction).await.map_err(error)?;
+        let handling_log_rows = unsigned(counts.get(0));
+        let merged_log_rows = unsigned(counts.get(1));
+        let table = if merged_log_rows > 0 { "merged_log" } else { "handled" };
+        let explain = format!(
             "EXPLAIN (ANALYZE, BUFFERS, TIMING off) SELECT event_id FROM {schema}.{table} \
              WHERE event_id = $1 AND destination = $2"
         );
         let mut pages = 0;
-        // The first time it reads about the table as well.
+        // The first execution also reads the table's metadata, so only the second one counts.
         for _ in 0..2 {
-            let plan = sqlx::query(AssertSqlSafe(question.clone())).bind(event).bind(destination);
-            let plan = plan.fetch_all(&mut *session).await.map_err(error)?;
-            pages = pages_of(plan.iter().map(|line| line.get(0)));
+            let query = sqlx::query(AssertSqlSafe(explain.clone())).bind(event).bind(destination);
+            let plan = query.fetch_all(&mut *transaction).await.map_err(error)?;
+            pages = pages_accessed(plan.iter().map(|line| line.get(0)));
         }
-        Ok((pages, apart + merged))
+        Ok((pages, handling_log_rows + merged_log_rows))
     }
 
-    /// The audit trail of the effects in its own order.
-    ///
-    /// # Errors
-    /// When the database does not answer.
-    pub async fn audit(&self, why: ReadWhy) -> Result<Vec<AuditRow>, EnvError> {
+    /// The audit rows of all effects, in commit order.
+    pub async fn audit(&self, read_kind: ReadWhy) -> Result<Vec<AuditRow>, EnvError> {
         let mut rows = Vec::new();
-        self.stream_audit(why, |row| rows.push(row)).await?;
+        self.stream_audit(read_kind, |row| rows.push(row)).await?;
         Ok(rows)
     }
 
-    /// How many distinct events a redriver has recorded as republished.
-    ///
-    /// # Errors
-    /// When the database does not answer.
+    /// Counts the distinct events that a redriver has recorded as republished.
     pub async fn redriven(&self) -> Result<u64, EnvError> {
         let sql = format!("SELECT count(DISTINCT event_id) FROM {}.redrive_progress", self.schema);
-        self.count(sqlx::query(AssertSqlSafe(sql)), "count redriven dead letters").await
+        self.fetch_count(sqlx::query(AssertSqlSafe(sql)), "count redriven dead letters").await
     }
 
-    /// Backends of this unit's workers that wait for each other, by the database's own word.
-    ///
-    /// # Errors
-    /// When the database does not answer.
+    /// The unit's workers that wait for each other's locks, according to PostgreSQL.
     pub async fn blocked(&self) -> Result<Vec<BlockedPair>, EnvError> {
         let sql = "SELECT w.application_name, b.application_name \
                    FROM pg_stat_activity w, unnest(pg_blocking_pids(w.pid)) AS p(pid) \
                    JOIN pg_stat_activity b ON b.pid = p.pid \
                    WHERE starts_with(w.application_name, $1) AND w.wait_event_type = 'Lock'";
-        let rows = self.ask(sqlx::query(sql).bind(&self.prefix), "list lock waits").await?;
+        let rows = self.fetch(sqlx::query(sql).bind(&self.prefix), "list lock waits").await?;
         Ok(rows
             .iter()
             .filter_map(|row| {
-                let waiter = self.process(&row.get::<String, _>(0))?;
-                let blocker = self.process(&row.get::<String, _>(1))?;
+                let waiter = self.parse_process(&row.get::<String, _>(0))?;
+                let blocker = self.parse_process(&row.get::<String, _>(1))?;
                 Some(BlockedPair { waiter, blocker })
             })
             .collect())
     }
 
-    /// Backends that still serve this unit's workers.
-    ///
-    /// # Errors
-    /// When the database does not answer.
+    /// Counts the backends that still serve the unit's workers.
     pub async fn backends(&self) -> Result<u32, EnvError> {
         let sql = "SELECT count(*) FROM pg_stat_activity \
                    WHERE starts_with(application_name, $1) OR starts_with(usename::text, $1) \
                    OR datname = $2 AND usename <> current_user";
-        let own = self.database.as_ref().map(|(name, _)| name);
-        let left =
-            self.count(sqlx::query(sql).bind(&self.prefix).bind(own), "count backends").await?;
-        Ok(u32::try_from(left).unwrap_or(u32::MAX))
+        let dedicated_name = self.dedicated.as_ref().map(|database| &database.name);
+        let query = sqlx::query(sql).bind(&self.prefix).bind(dedicated_name);
+        let count = self.fetch_count(query, "count backends").await?;
+        Ok(u32::try_from(count).unwrap_or(u32::MAX))
     }
 
-    /// Drops the schema with everything in it.
-    ///
-    /// # Errors
-    /// When the database refuses.
+    /// Drops the unit's dedicated database, or its schemas in the shared one.
     pub async fn remove(&self) -> Result<(), EnvError> {
-        if let Some((name, server)) = &self.database {
+        if let Some(DedicatedDatabase { name, shared_pool }) = &self.dedicated {
             self.pool.close().await;
-            let sql = format!("DROP DATABASE {} WITH (FORCE)", programs::identifier(name));
-            let dropped = sqlx::raw_sql(AssertSqlSafe(sql)).execute(server).await;
-            return dropped.map(drop).map_err(|e| self.error("drop the database", &e));
+            let sql = format!("DROP DATABASE {} WITH (FORCE)", quote_identifier(name));
+            let outcome = sqlx::raw_sql(AssertSqlSafe(sql)).execute(shared_pool).await;
+            return outcome.map(drop).map_err(|e| self.error("drop the database", &e));
         }
-        let sql = format!("DROP SCHEMA IF EXISTS {}, {} CASCADE", self.schema, self.programs());
-        sqlx::raw_sql(AssertSqlSafe(sql))
-            .execute(&self.pool)
-            .await
-            .map(drop)
-            .map_err(|e| self.error("drop the schema", &e))
+        let service_schema = self.service_schema();
+        let sql = format!("DROP SCHEMA IF EXISTS {}, {service_schema} CASCADE", self.schema);
+        self.execute(sql, "drop the schema").await
     }
 
-    async fn rows(&self, sql: String, what: &str) -> Result<Vec<PgRow>, EnvError> {
-        self.ask(sqlx::query(AssertSqlSafe(sql)), what).await
+    async fn execute(&self, sql: String, purpose: &str) -> Result<(), EnvError> {
+        let outcome = sqlx::raw_sql(AssertSqlSafe(sql)).execute(&self.pool).await;
+        outcome.map(drop).map_err(|e| self.error(purpose, &e))
+    }
+
+    async fn fetch(&self, query: PgQuery<'_>, purpose: &str) -> Result<Vec<PgRow>, EnvError> {
+        let error = |e: sqlx::Error| self.error(purpose, &e);
+        let mut connection = acquire_with_retry(&self.pool).await.map_err(error)?;
+        query.fetch_all(&mut *connection).await.map_err(error)
+    }
+
+    async fn fetch_sql(&self, sql: String, purpose: &str) -> Result<Vec<PgRow>, EnvError> {
+        self.fetch(sqlx::query(AssertSqlSafe(sql)), purpose).await
+    }
+
+    async fn fetch_count(&self, query: PgQuery<'_>, purpose: &str) -> Result<u64, EnvError> {
+        let rows = self.fetch(query, purpose).await?;
+        Ok(rows.first().map_or(0, |row| unsigned(row.get::<i64, _>(0))))
     }
 
     /// Passes each row to `sink` as it arrives.
     async fn stream(
         &self,
         sql: String,
-        what: &str,
+        purpose: &str,
         mut sink: impl FnMut(PgRow) + Send,
     ) -> Result<(), EnvError> {
-        let error = |e: sqlx::Error| self.error(what, &e);
-        let mut session = session(&self.pool).await.map_err(error)?;
-        let mut rows = sqlx::query::<Postgres>(AssertSqlSafe(sql)).fetch(&mut *session);
+        let error = |e: sqlx::Error| self.error(purpose, &e);
+        let mut connection = acquire_with_retry(&self.pool).await.map_err(error)?;
+        let mut rows = sqlx::query::<Postgres>(AssertSqlSafe(sql)).fetch(&mut *connection);
         while let Some(row) = rows.try_next().await.map_err(error)? {
             sink(row);
         }
         Ok(())
     }
 
-    /// The number in the first column of the first row.
-    async fn count(&self, question: Question<'_>, what: &str) -> Result<u64, EnvError> {
-        let rows = self.ask(question, what).await?;
-        Ok(rows.first().map_or(0, |row| unsigned(row.get::<i64, _>(0))))
+    fn error(&self, purpose: &str, error: &sqlx::Error) -> EnvError {
+        EnvError::new(format!("database schema {}: cannot {purpose}", self.schema), error)
     }
 
-    async fn ask(&self, question: Question<'_>, what: &str) -> Result<Vec<PgRow>, EnvError> {
-        let error = |e: sqlx::Error| self.error(what, &e);
-        let mut session = session(&self.pool).await.map_err(error)?;
-        question.fetch_all(&mut *session).await.map_err(error)
-    }
-
-    fn error(&self, what: &str, error: &sqlx::Error) -> EnvError {
-        EnvError::new(format!("database schema {}: cannot {what}", self.schema), error)
-    }
-
-    /// `u03.consumer-1/2` without the unit's prefix.
-    fn own_name(&self, application: String) -> String {
+    /// Turns `u03.consumer-1/2` into `consumer-1/2`.
+    fn without_unit_prefix(&self, application: String) -> String {
         application.strip_prefix(&self.prefix).map(str::to_owned).unwrap_or(application)
     }
 
-    fn process(&self, application: &str) -> Option<Process> {
+    fn parse_process(&self, application: &str) -> Option<Process> {
         let (worker, incarnation) = application.strip_prefix(&self.prefix)?.rsplit_once('/')?;
         Some(Process { worker: worker.to_owned(), incarnation: incarnation.parse().ok()? })
     }
 }
 
-/// Pages, found in memory or not, by the first line of a plan that counts them: that of the whole.
-fn pages_of(plan: impl Iterator<Item = String>) -> u64 {
-    let mut counted = plan.filter_map(|line| {
-        let counts = line.trim().strip_prefix("Buffers: shared ")?.to_owned();
-        let read = |part: &str| {
-            let number = part.strip_prefix("hit=").or_else(|| part.strip_prefix("read="))?;
-            number.parse::<u64>().ok()
-        };
-        Some(counts.split(' ').filter_map(read).sum())
-    });
-    counted.next().unwrap_or(0)
+/// Adds up the buffer hits and reads of a query plan. Its first `Buffers` line has the totals.
+fn pages_accessed(plan: impl Iterator<Item = String>) -> u64 {
+    let parse_pages = |field: &str| {
+        let number = field.strip_prefix("hit=").or_else(|| field.strip_prefix("read="))?;
+        number.parse::<u64>().ok()
+    };
+    for line in plan {
+        if let Some(fields) = line.trim().strip_prefix("Buffers: shared ") {
+            return fields.split(' ').filter_map(parse_pages).sum();
+        }
+    }
+    0
+}
+
+fn quote_identifier(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 fn unsigned(value: i64) -> u64 {
@@ -438,32 +416,34 @@ mod tests {
 
     use sqlx::postgres::PgPoolOptions;
 
-    use super::{TRIES_TO_CONNECT, pages_of, session};
+    use super::{CONNECT_ATTEMPTS, acquire_with_retry, pages_accessed};
 
     #[tokio::test]
-    async fn a_connection_that_does_not_come_back_is_asked_for_again_but_not_for_ever() {
-        let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let port = silent.local_addr().expect("an address").port();
-        let came = std::thread::spawn(move || {
-            silent.incoming().take(TRIES_TO_CONNECT).filter_map(Result::ok).collect::<Vec<_>>()
+    async fn connect_timeouts_are_retried_a_limited_number_of_times() {
+        let silent_server = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let port = silent_server.local_addr().expect("an address").port();
+        let accept_thread = std::thread::spawn(move || {
+            let connections = silent_server.incoming().take(CONNECT_ATTEMPTS);
+            connections.filter_map(Result::ok).collect::<Vec<_>>()
         });
         let pool = PgPoolOptions::new()
             .acquire_timeout(Duration::from_millis(50))
-            .connect_lazy(&format!("postgres://nobody@127.0.0.1:{port}/none"));
-        let error = session(&pool.expect("a pool")).await.expect_err("nobody answers");
+            .connect_lazy(&format!("postgres://nobody@127.0.0.1:{port}/none"))
+            .expect("a pool");
+        let error = acquire_with_retry(&pool).await.expect_err("the server never responds");
         assert!(matches!(error, sqlx::Error::PoolTimedOut), "{error}");
-        assert_eq!(came.join().expect("listened").len(), TRIES_TO_CONNECT);
+        assert_eq!(accept_thread.join().expect("accepted").len(), CONNECT_ATTEMPTS);
     }
 
     #[test]
-    fn pages_are_those_of_the_whole_plan() {
+    fn pages_are_read_from_the_first_buffers_line() {
         let plan = [
             "Index Scan using handled_pkey on handled (actual rows=1 loops=1)",
             "  Buffers: shared hit=2 read=1 dirtied=4",
             "Planning:",
             "  Buffers: shared hit=90",
         ];
-        assert_eq!(pages_of(plan.into_iter().map(String::from)), 3);
-        assert_eq!(pages_of(std::iter::empty()), 0);
+        assert_eq!(pages_accessed(plan.into_iter().map(String::from)), 3);
+        assert_eq!(pages_accessed(std::iter::empty()), 0);
     }
 }

@@ -1,6 +1,4 @@
-//! Outboxes in the ledger: the tables of a unit's applications, and what became of their rows.
-//! Names of applications come in; tables, counts and the committed trail of the rows come out.
-//! It must never write a row, nor read what is not committed.
+//! Creates the outbox tables of a unit's applications, and reads their committed rows.
 
 use sqlx::{AssertSqlSafe, PgConnection, Row};
 
@@ -9,92 +7,80 @@ use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::names::RowStatus;
 
-const TABLES: &str = include_str!("../../../fixtures/schema/outbox.sql");
-/// The table of an application is called so, with its name behind.
-const PREFIX: &str = "outbox_";
+const OUTBOX_SQL: &str = include_str!("../../../fixtures/schema/outbox.sql");
+const TABLE_PREFIX: &str = "outbox_";
 
-/// Name of the table that is the outbox of an application.
 pub fn table(application: &str) -> String {
-    format!("{PREFIX}{application}")
+    format!("{TABLE_PREFIX}{application}")
 }
 
-/// Creates an outbox for each application, and their orders.
-pub(super) async fn create(
+/// Creates the `orders` table, and an outbox for each application.
+pub(super) async fn create_tables(
     connection: &mut PgConnection,
     applications: &[&str],
 ) -> Result<(), sqlx::Error> {
     for application in applications {
-        sqlx::raw_sql(TABLES).execute(&mut *connection).await?;
-        let own = format!("ALTER TABLE outbox RENAME TO \"{}\"", table(application));
-        sqlx::raw_sql(AssertSqlSafe(own)).execute(&mut *connection).await?;
+        sqlx::raw_sql(OUTBOX_SQL).execute(&mut *connection).await?;
+        let rename = format!("ALTER TABLE outbox RENAME TO \"{}\"", table(application));
+        sqlx::raw_sql(AssertSqlSafe(rename)).execute(&mut *connection).await?;
     }
     Ok(())
 }
 
 impl UnitLedger {
-    /// Orders that applications have committed for an event.
-    ///
-    /// # Errors
-    /// When the database does not answer.
+    /// Counts the orders that applications have committed for an event.
     pub async fn orders(&self, event: &str) -> Result<u64, EnvError> {
-        self.rows_of(event, "orders", "true").await
+        self.count_rows(event, "orders", "true").await
     }
 
-    /// Outbox rows of an event that are marked as published.
-    ///
-    /// # Errors
-    /// When the database does not answer.
     pub async fn published(&self, application: &str, event: &str) -> Result<u64, EnvError> {
-        self.rows_of(event, &table(application), "status = 'PUBLISHED'").await
+        self.count_rows(event, &table(application), "status = 'PUBLISHED'").await
     }
 
-    /// Rows of an outbox that a relay still has to publish: those behind a dead one of their own
-    /// aggregate wait for an operator.
-    ///
-    /// # Errors
-    /// When the database does not answer.
+    /// Counts the rows that a relay still has to publish. Rows behind a dead row of the same
+    /// aggregate are excluded, because they wait for an operator.
     pub async fn waiting(&self, application: &str) -> Result<u64, EnvError> {
         let table = table(application);
-        let which = format!(
+        let condition = format!(
             "status IN ('PENDING', 'FAILED') AND NOT EXISTS (
                 SELECT FROM {}.\"{table}\" AS dead WHERE dead.status = 'DEAD'
                 AND dead.aggregate_id = own.aggregate_id AND dead.id < own.id)",
             self.schema
         );
-        self.rows_of("", &table, &which).await
+        self.count_rows("", &table, &condition).await
     }
 
-    /// Committed rows that a condition takes; of any event where none is given.
-    async fn rows_of(&self, event: &str, table: &str, which: &str) -> Result<u64, EnvError> {
+    /// An empty `event` matches every event. `condition` can refer to the table as `own`.
+    async fn count_rows(&self, event: &str, table: &str, condition: &str) -> Result<u64, EnvError> {
         let sql = format!(
-            "SELECT count(*) FROM {}.\"{table}\" AS own WHERE $1 IN ('', event_id) AND {which}",
+            "SELECT count(*) FROM {}.\"{table}\" AS own WHERE $1 IN ('', event_id) AND {condition}",
             self.schema
         );
-        let question = sqlx::query(AssertSqlSafe(sql)).bind(event);
-        self.count(question, &format!("count rows of {table}")).await
+        let query = sqlx::query(AssertSqlSafe(sql)).bind(event);
+        self.fetch_count(query, &format!("count rows of {table}")).await
     }
 
-    /// What applications and relays have committed, in the order of the audit trail.
-    ///
-    /// # Errors
-    /// When the database does not answer, or has a status that there is not.
+    /// The changes to orders and outbox rows, in commit order. Fails on an unknown row status.
     pub async fn outbox_trail(&self) -> Result<Vec<Event>, EnvError> {
         let sql = format!(
             "SELECT relation, event_id, txid, lower(\"row\" ->> 'status') FROM {}.audit \
              WHERE destination = '' AND target IS NULL ORDER BY seq",
             self.schema
         );
-        let rows = self.rows(sql, "read the outbox audit rows").await?;
-        let change = |row: &sqlx::postgres::PgRow| {
-            let (relation, event, transaction) = (row.get::<String, _>(0), row.get(1), row.get(2));
-            let Some(outbox) = relation.strip_prefix(PREFIX) else {
-                return Ok(Event::Ordered { event, transaction });
-            };
-            let status: String = row.get(3);
-            let status: RowStatus = serde_json::from_value(status.into())
-                .map_err(|e| EnvError::new(format!("invalid row in {relation}"), e))?;
-            Ok(Event::OutboxRow { outbox: outbox.to_owned(), event, status, transaction })
-        };
-        rows.iter().map(change).collect()
+        let rows = self.fetch_sql(sql, "read the outbox audit rows").await?;
+        rows.iter().map(to_history_record).collect()
     }
+}
+
+fn to_history_record(audit_row: &sqlx::postgres::PgRow) -> Result<Event, EnvError> {
+    let relation: String = audit_row.get(0);
+    let event = audit_row.get(1);
+    let transaction = audit_row.get(2);
+    let Some(outbox) = relation.strip_prefix(TABLE_PREFIX) else {
+        return Ok(Event::Ordered { event, transaction });
+    };
+    let status: String = audit_row.get(3);
+    let status: RowStatus = serde_json::from_value(status.into())
+        .map_err(|e| EnvError::new(format!("invalid row in {relation}"), e))?;
+    Ok(Event::OutboxRow { outbox: outbox.to_owned(), event, status, transaction })
 }

@@ -1,4 +1,4 @@
-//! The database of black-box programs: its owner, schema, logins and audit triggers.
+//! Sets up the database of unmodified services: its owner role, schema, logins and audit triggers.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +7,25 @@ use sqlx::postgres::{PgDatabaseError, PgErrorPosition, PgPoolOptions};
 use sqlx::{AssertSqlSafe, Connection, PgConnection};
 
 use super::script::{Script, Statement};
-use super::{DATABASE, Ledger, TO_CONNECT, UnitLedger, WORKER_PASSWORD, session};
+use super::{
+    CONNECT_TIMEOUT, DATABASE, DedicatedDatabase, Ledger, UnitLedger, WORKER_PASSWORD,
+    acquire_with_retry, quote_identifier,
+};
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 
-/// Installed in the unit's schema, in this order, when the first program needs it.
-const SERVICE_SCHEMA: [&str; 4] = [
+/// Installed in the unit's schema, in this order, when the first service needs it.
+const SERVICE_AUDIT_SQL: [&str; 4] = [
     include_str!("../../../fixtures/schema/service_audit.sql"),
     include_str!("../../../fixtures/schema/programs.sql"),
     include_str!("../../../fixtures/schema/effect_tables.sql"),
     include_str!("../../../fixtures/schema/state.sql"),
 ];
+// SQLSTATE codes.
+const DUPLICATE_OBJECT: &str = "42710";
+const UNIQUE_VIOLATION: &str = "23505";
 
-/// The tables of one program.
+/// The tables in which one service stores its effects.
 pub(crate) struct ProgramTables<'a> {
     pub(crate) worker: &'a str,
     /// The event id column of each table.
@@ -27,7 +33,7 @@ pub(crate) struct ProgramTables<'a> {
     pub(crate) destination: &'a str,
 }
 
-/// Where a process finds its tables, by the parts of a URL.
+/// The database credentials of one service process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
     pub user: String,
@@ -36,15 +42,14 @@ pub struct Login {
 }
 
 impl Login {
-    /// The same as a URL, through the link at this port.
-    pub fn url(&self, link: u16) -> String {
+    pub fn url(&self, proxy_port: u16) -> String {
         let Self { user, password, database } = self;
-        format!("postgres://{user}:{password}@127.0.0.1:{link}/{database}")
+        format!("postgres://{user}:{password}@127.0.0.1:{proxy_port}/{database}")
     }
 }
 
 impl Ledger {
-    /// Like [`Self::unit`], in a new database.
+    /// Like [`Self::create_unit_schema`], in a new database.
     pub(crate) async fn unit_in(
         &self,
         database: &str,
@@ -52,29 +57,24 @@ impl Ledger {
         prefix: &str,
         applications: &[&str],
     ) -> Result<UnitLedger, EnvError> {
-        let name = identifier(database);
+        let name = quote_identifier(database);
+        let message = format!("cannot create database {database}");
         // A fixed name may be `postgres`, which every server has.
-        for sql in [
-            format!("DROP DATABASE IF EXISTS {name} WITH (FORCE)"),
-            format!("CREATE DATABASE {name}"),
-        ] {
-            let done = sqlx::raw_sql(AssertSqlSafe(sql)).execute(&self.pool).await;
-            done.map_err(|e| EnvError::new(format!("cannot create database {database}"), e))?;
-        }
+        self.execute(format!("DROP DATABASE IF EXISTS {name} WITH (FORCE)"), &message).await?;
+        self.execute(format!("CREATE DATABASE {name}"), &message).await?;
         let options = (*self.pool.connect_options()).clone().database(database);
-        let pool = PgPoolOptions::new().max_connections(3).acquire_timeout(TO_CONNECT);
-        let own = Self { pool: pool.connect_lazy_with(options) };
-        let database = Some((database.to_owned(), self.pool.clone()));
-        Ok(UnitLedger { database, ..own.unit(schema, prefix, applications).await? })
+        let pool_options = PgPoolOptions::new().max_connections(3).acquire_timeout(CONNECT_TIMEOUT);
+        let new_database = Self { pool: pool_options.connect_lazy_with(options) };
+        let mut unit = new_database.unit(schema, prefix, applications).await?;
+        let shared_pool = self.pool.clone();
+        unit.dedicated = Some(DedicatedDatabase { name: database.to_owned(), shared_pool });
+        Ok(unit)
     }
 }
 
 impl UnitLedger {
-    /// Runs the script of a program in a schema that is for programs alone, and watches its tables:
-    /// in each the column that has the event, for a destination.
-    ///
-    /// # Errors
-    /// When the database refuses the script, or a table or column is not there.
+    /// Runs a service's schema script, then audits the tables in `effects`, which maps each table
+    /// to its event id column. Fails if one of those tables or columns does not exist.
     pub async fn watch(
         &self,
         script: &str,
@@ -88,27 +88,31 @@ impl UnitLedger {
         self.watch_all(&[ProgramTables { worker: "", effects, destination }], None).await
     }
 
-    async fn execute(&self, sql: String, what: &str) -> Result<(), EnvError> {
-        let done = sqlx::raw_sql(AssertSqlSafe(sql)).execute(&self.pool).await;
-        done.map(drop).map_err(|e| self.error(what, &e))
+    async fn role_exists(&self, role: &str, purpose: &str) -> Result<bool, EnvError> {
+        let query = sqlx::query("SELECT count(*) FROM pg_roles WHERE rolname = $1").bind(role);
+        Ok(self.fetch_count(query, purpose).await? > 0)
     }
 
-    /// Creates the role that owns the programs' tables, unless it exists.
+    /// Creates the role that owns the services' tables, unless it exists. It has the same name as
+    /// the unit's schema.
     async fn create_owner(&self) -> Result<(), EnvError> {
-        let (owner, own) = (&self.schema, self.programs());
-        let exists = sqlx::query("SELECT count(*) FROM pg_roles WHERE rolname = $1").bind(owner);
-        if self.count(exists, "find the owner role").await? > 0 {
+        let owner = &self.schema;
+        if self.role_exists(owner, "find the owner role").await? {
             return Ok(());
         }
-        let owned = match &self.database {
-            Some((name, _)) => format!("ALTER DATABASE {} OWNER TO {owner}", identifier(name)),
-            None => format!("CREATE SCHEMA {own} AUTHORIZATION {owner}"),
+        let grant_ownership = match &self.dedicated {
+            Some(database) => {
+                format!("ALTER DATABASE {} OWNER TO {owner}", quote_identifier(&database.name))
+            }
+            None => format!("CREATE SCHEMA {} AUTHORIZATION {owner}", self.service_schema()),
         };
-        // Functions keep this path. Unless `pg_temp` is last, a program's temporary tables would
+        // Functions keep this path. Unless `pg_temp` is last, a service's temporary tables would
         // hide the audit tables.
-        let path = format!("SET LOCAL search_path = {owner}, pg_temp");
-        let objects = SERVICE_SCHEMA.concat();
-        let sql = format!("BEGIN; CREATE ROLE {owner}; {owned}; {path}; {objects} COMMIT");
+        let set_path = format!("SET LOCAL search_path = {owner}, pg_temp");
+        let audit_sql = SERVICE_AUDIT_SQL.concat();
+        let sql = format!(
+            "BEGIN; CREATE ROLE {owner}; {grant_ownership}; {set_path}; {audit_sql} COMMIT"
+        );
         self.execute(sql, "create the owner role").await
     }
 
@@ -126,42 +130,42 @@ impl UnitLedger {
     pub(crate) async fn apply(&self, script: &Script) -> Result<(), EnvError> {
         let error = |e: sqlx::Error| self.error(&format!("run {}", script.file), &e);
         // A script can change any session setting, so this connection never returns to the pool.
-        let mut connection = session(&self.pool).await.map_err(error)?.detach();
-        let enter = format!(
+        let mut connection = acquire_with_retry(&self.pool).await.map_err(error)?.detach();
+        let set_role = format!(
             "SET ROLE {}; SET search_path = {}; SET client_min_messages = error",
             self.schema,
-            self.programs()
+            self.service_schema()
         );
-        sqlx::raw_sql(AssertSqlSafe(enter)).execute(&mut connection).await.map_err(error)?;
+        sqlx::raw_sql(AssertSqlSafe(set_role)).execute(&mut connection).await.map_err(error)?;
         for statement in &script.statements {
-            match run(&mut connection, statement).await {
-                Err(e) if !is_existing_role(statement, &e) => {
-                    return Err(located(&script.file, statement, &e));
-                }
-                _ => {}
+            if let Err(e) = run_statement(&mut connection, statement).await
+                && !is_duplicate_role(statement, &e)
+            {
+                return Err(error_with_line(&script.file, statement, &e));
             }
         }
         // Commits a transaction that the script left open.
-        let end = sqlx::raw_sql("SET client_min_messages = error; COMMIT");
-        end.execute(&mut connection).await.map_err(error)?;
+        let commit = sqlx::raw_sql("SET client_min_messages = error; COMMIT");
+        commit.execute(&mut connection).await.map_err(error)?;
         connection.close().await.map_err(error)
     }
 
-    /// Audits the tables of every program. With `others`, the rest count for that destination.
+    /// Audits the effect tables of these services. With `default_destination`, all other tables are
+    /// audited too, and count for that destination.
     pub(crate) async fn watch_all(
         &self,
-        programs: &[ProgramTables<'_>],
-        others: Option<&str>,
+        services: &[ProgramTables<'_>],
+        default_destination: Option<&str>,
     ) -> Result<(), EnvError> {
         let sql = format!("SELECT {}.watch($1::text::jsonb, $2)", self.schema);
-        let effects = effects_json(&self.prefix, programs).to_string();
-        let query = sqlx::query(AssertSqlSafe(sql)).bind(effects).bind(others);
-        self.ask(query, "audit the program's tables").await.map(drop)
+        let effects = effects_json(&self.prefix, services).to_string();
+        let query = sqlx::query(AssertSqlSafe(sql)).bind(effects).bind(default_destination);
+        self.fetch(query, "audit the program's tables").await.map(drop)
     }
 
-    /// Fails if the audit table counts rows that the programs' `effects` tables no longer have.
+    /// Fails if the audit table counts rows that the services' `effects` tables no longer have.
     pub(super) async fn verify_effect_tables(&self) -> Result<(), EnvError> {
-        // A unit without programs lacks the function.
+        // A unit without services lacks the function.
         let function = format!("{}.verify_effect_tables()", self.schema);
         let sql = format!(
             "DO $$ BEGIN IF to_regprocedure('{function}') IS NOT NULL THEN PERFORM {function}; \
@@ -182,7 +186,7 @@ impl UnitLedger {
         self.execute(sql, "advance sequences").await
     }
 
-    /// Copies the programs' effects, unaudited, to where a reference redriver checks its canaries.
+    /// Copies the services' effects, unaudited, to where a reference redriver checks its canaries.
     pub(crate) async fn mirror_effects(&self) -> Result<(), EnvError> {
         let sql = format!(
             "SELECT set_config('session_replication_role', 'replica', true); \
@@ -194,17 +198,13 @@ impl UnitLedger {
         self.execute(sql, "copy the program's effects").await
     }
 
-    /// Whether a session of the unit waits for a lock.
     pub(crate) async fn has_lock_wait(&self) -> Result<bool, EnvError> {
         let sql = "SELECT count(*) FROM pg_stat_activity \
                    WHERE datname = current_database() AND wait_event_type = 'Lock'";
-        Ok(self.count(sqlx::query(sql), "list lock waits").await? > 0)
+        Ok(self.fetch_count(sqlx::query(sql), "list lock waits").await? > 0)
     }
 
-    /// A login for one process, which finds the tables of programs and nothing else.
-    ///
-    /// # Errors
-    /// When the database refuses.
+    /// Creates a login for one process. It has access only to the services' tables.
     pub async fn login(&self, process: &Process) -> Result<Login, EnvError> {
         let user = format!("{}{}.{}", self.prefix, process.worker, process.incarnation);
         self.admit(&user, WORKER_PASSWORD).await?;
@@ -214,40 +214,35 @@ impl UnitLedger {
     /// Lets a user log in and act as the owner.
     pub(crate) async fn admit(&self, user: &str, password: &str) -> Result<(), EnvError> {
         self.create_owner().await?;
-        let (role, owner, own) = (identifier(user), &self.schema, self.programs());
-        let exists = sqlx::query("SELECT count(*) FROM pg_roles WHERE rolname = $1").bind(user);
-        let verb = if self.count(exists, "find a role").await? > 0 { "ALTER" } else { "CREATE" };
+        let role = quote_identifier(user);
+        let owner = &self.schema;
+        let schema = self.service_schema();
+        let command = if self.role_exists(user, "find a role").await? { "ALTER" } else { "CREATE" };
         let password = password.replace('\\', "\\\\").replace('\'', "''");
         let sql = format!(
-            "{verb} ROLE {role} LOGIN PASSWORD E'{password}'; GRANT {owner} TO {role};
-             ALTER ROLE {role} SET role = {owner}; ALTER ROLE {role} SET search_path = {own}"
+            "{command} ROLE {role} LOGIN PASSWORD E'{password}'; GRANT {owner} TO {role};
+             ALTER ROLE {role} SET role = {owner}; ALTER ROLE {role} SET search_path = {schema}"
         );
         self.execute(sql, "create the program's login role").await
     }
 
     pub(crate) fn database(&self) -> &str {
-        self.database.as_ref().map_or(DATABASE, |(name, _)| name)
+        self.dedicated.as_ref().map_or(DATABASE, |database| database.name.as_str())
     }
 
-    /// The programs' default schema.
-    pub(super) fn programs(&self) -> String {
-        match self.database {
+    /// The services' default schema.
+    pub(super) fn service_schema(&self) -> String {
+        match self.dedicated {
             Some(_) => String::from("public"),
             None => format!("{}_programs", self.schema),
         }
     }
 }
 
-pub(super) fn identifier(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\"\""))
-}
-
-async fn run(connection: &mut PgConnection, statement: &Statement) -> sqlx::Result<()> {
+async fn run_statement(connection: &mut PgConnection, statement: &Statement) -> sqlx::Result<()> {
     let Some(data) = &statement.data else {
-        return sqlx::raw_sql(AssertSqlSafe(statement.sql.clone()))
-            .execute(connection)
-            .await
-            .map(drop);
+        let query = sqlx::raw_sql(AssertSqlSafe(statement.sql.clone()));
+        return query.execute(connection).await.map(drop);
     };
     let mut copy = connection.copy_in_raw(&statement.sql).await?;
     copy.send(data.as_bytes()).await?;
@@ -255,34 +250,34 @@ async fn run(connection: &mut PgConnection, statement: &Statement) -> sqlx::Resu
 }
 
 /// Roles belong to the server, so another unit may have created this one.
-fn is_existing_role(statement: &Statement, error: &sqlx::Error) -> bool {
+fn is_duplicate_role(statement: &Statement, error: &sqlx::Error) -> bool {
     let code = error.as_database_error().and_then(|error| error.code());
     let object = statement.sql.split_whitespace().nth(1).map(str::to_lowercase);
-    matches!(code.as_deref(), Some("42710" | "23505"))
+    matches!(code.as_deref(), Some(DUPLICATE_OBJECT | UNIQUE_VIOLATION))
         && matches!(object.as_deref(), Some("role" | "user"))
 }
 
-fn located(file: &str, statement: &Statement, error: &sqlx::Error) -> EnvError {
-    let own = error.as_database_error().and_then(|e| e.try_downcast_ref::<PgDatabaseError>());
-    let before = match own.and_then(PgDatabaseError::position) {
-        Some(PgErrorPosition::Original(at)) => at.saturating_sub(1),
+fn error_with_line(file: &str, statement: &Statement, error: &sqlx::Error) -> EnvError {
+    let pg_error = error.as_database_error().and_then(|e| e.try_downcast_ref::<PgDatabaseError>());
+    let offset = match pg_error.and_then(PgDatabaseError::position) {
+        Some(PgErrorPosition::Original(position)) => position.saturating_sub(1),
         _ => 0,
     };
-    let line = statement.line + statement.sql.chars().take(before).filter(|c| *c == '\n').count();
-    let message = own.map_or_else(|| error.to_string(), |own| own.message().to_owned());
+    let line = statement.line + statement.sql.chars().take(offset).filter(|c| *c == '\n').count();
+    let message = pg_error.map_or_else(|| error.to_string(), |e| e.message().to_owned());
     EnvError::new(format!("{file}:{line}"), message)
 }
 
 /// The `effects` argument of the SQL function `watch`. Logins are given without their incarnation.
-fn effects_json(prefix: &str, programs: &[ProgramTables<'_>]) -> Value {
-    let mut all = Vec::new();
-    for ProgramTables { worker, effects, destination } in programs {
+fn effects_json(prefix: &str, services: &[ProgramTables<'_>]) -> Value {
+    let mut entries = Vec::new();
+    for ProgramTables { worker, effects, destination } in services {
         let login = format!("{prefix}{worker}");
-        all.extend(effects.iter().map(|(table, column)| {
+        entries.extend(effects.iter().map(|(table, column)| {
             json!({"login": login, "table": table, "column": column, "destination": destination})
         }));
     }
-    Value::Array(all)
+    Value::Array(entries)
 }
 
 #[cfg(test)]
@@ -290,16 +285,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_programs_are_audited() {
-        let [a, b] = ["a", "b"].map(|table| BTreeMap::from([(table.to_owned(), "id".to_owned())]));
-        let programs = [
-            ProgramTables { worker: "x", effects: &a, destination: "one" },
-            ProgramTables { worker: "y", effects: &b, destination: "two" },
+    fn the_tables_of_every_service_are_audited() {
+        let effects_in = |table: &str| BTreeMap::from([(table.to_owned(), "id".to_owned())]);
+        let services = [
+            ProgramTables { worker: "x", effects: &effects_in("a"), destination: "one" },
+            ProgramTables { worker: "y", effects: &effects_in("b"), destination: "two" },
         ];
         let expected = json!([
             {"login": "u1.x", "table": "a", "column": "id", "destination": "one"},
             {"login": "u1.y", "table": "b", "column": "id", "destination": "two"},
         ]);
-        assert_eq!(effects_json("u1.", &programs), expected);
+        assert_eq!(effects_json("u1.", &services), expected);
     }
 }

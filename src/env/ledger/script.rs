@@ -7,7 +7,7 @@ use regex::Regex;
 
 use crate::names::encoding::decode;
 
-const FOLDER_DEPTH_MAX: usize = 8;
+const MAX_FOLDER_DEPTH: usize = 8;
 
 fn regex(pattern: &str) -> Regex {
     Regex::new(pattern).expect("a constant pattern")
@@ -19,7 +19,7 @@ static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
         \$(?:[^\W\d]\w*)?\$|\w[\w$]*|.)"#,
     )
 });
-/// Like `pg_restore --no-owner --no-acl`, into a database that exists.
+/// Statements to skip, like `pg_restore --no-owner --no-acl` into an existing database.
 static SKIPPED: LazyLock<Regex> = LazyLock::new(|| {
     regex(
         r#"(?isx)^(?:GRANT\s|REVOKE\s|ALTER\s+DEFAULT\s+PRIVILEGES|SET\s+SESSION\s+AUTHORIZATION
@@ -27,12 +27,14 @@ static SKIPPED: LazyLock<Regex> = LazyLock::new(|| {
         |ALTER\s.*\sOWNER\s+TO\s+(?:\w+|"[^"]+")\s*;?$)"#,
     )
 });
+/// `RENAME COLUMN owner TO x` matches `SKIPPED`, but must run.
 static RENAME: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i)\sRENAME\s"));
 static COPY: LazyLock<Regex> = LazyLock::new(|| regex(r"(?is)^COPY\s.*\sFROM\s+STDIN\b"));
 static COPY_END: LazyLock<Regex> = LazyLock::new(|| regex(r"(?m)^\\\.\r?$"));
 /// The rollback section of goose, dbmate and sql-migrate.
-static DOWN: LazyLock<Regex> =
+static ROLLBACK_MARKER: LazyLock<Regex> =
     LazyLock::new(|| regex(r"(?i)^--\s*(?:\+goose\s+|migrate:|\+migrate\s+)down"));
+/// The name of a migration that rolls back another one.
 static UNDO_FILE: LazyLock<Regex> =
     LazyLock::new(|| regex(r"^U\d.*__|(?i)(?:^|[.-])(?:down|undo|rollback)\.sql$"));
 
@@ -53,39 +55,50 @@ pub(crate) struct Statement {
 /// Reads a file, or the forward migrations of a folder in version order.
 pub(crate) fn read(path: &str) -> Result<Vec<Script>, String> {
     let mut files = Vec::new();
-    let error = |file: &Path, e: String| format!("cannot read schema `{}`: {e}", file.display());
-    collect(Path::new(path), 0, &mut files).map_err(|e| error(Path::new(path), e.to_string()))?;
+    let root = Path::new(path);
+    collect_files(root, 0, &mut files).map_err(|e| read_error(root, e))?;
     if files.is_empty() {
         return Err(format!("schema folder `{path}` has no .sql files; use a migration command"));
     }
-    files.sort_by_cached_key(|file| version(file.strip_prefix(path).unwrap_or(file)));
-    let read = |file: &PathBuf| {
-        let bytes = std::fs::read(file).map_err(|e| error(file, e.to_string()))?;
-        if bytes.starts_with(b"PGDMP") {
-            let fix = "it is a pg_dump archive; convert it with `pg_restore --file schema.sql`";
-            return Err(error(file, fix.to_owned()));
-        }
-        Script::parse(&file.to_string_lossy(), &decode(&bytes).map_err(|e| error(file, e))?)
-    };
-    files.iter().map(read).collect()
+    files.sort_by_cached_key(|file| version_key(file.strip_prefix(path).unwrap_or(file)));
+    files.iter().map(|file| read_file(file)).collect()
 }
 
-fn collect(path: &Path, depth: usize, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    if depth > FOLDER_DEPTH_MAX {
-        return Err(std::io::Error::other(format!("more than {FOLDER_DEPTH_MAX} nested folders")));
-    } else if path.is_dir() {
+fn read_file(file: &Path) -> Result<Script, String> {
+    let bytes = std::fs::read(file).map_err(|e| read_error(file, e))?;
+    if bytes.starts_with(b"PGDMP") {
+        let fix = "it is a pg_dump archive; convert it with `pg_restore --file schema.sql`";
+        return Err(read_error(file, fix));
+    }
+    let text = decode(&bytes).map_err(|e| read_error(file, e))?;
+    Script::parse(&file.to_string_lossy(), &text)
+}
+
+fn read_error(file: &Path, cause: impl std::fmt::Display) -> String {
+    format!("cannot read schema `{}`: {cause}", file.display())
+}
+
+fn collect_files(path: &Path, depth: usize, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
+    if depth > MAX_FOLDER_DEPTH {
+        return Err(std::io::Error::other(format!("more than {MAX_FOLDER_DEPTH} nested folders")));
+    }
+    if path.is_dir() {
         for entry in std::fs::read_dir(path)? {
-            collect(&entry?.path(), depth + 1, files)?;
+            collect_files(&entry?.path(), depth + 1, files)?;
         }
-    } else if depth == 0 || name.to_lowercase().ends_with(".sql") && !UNDO_FILE.is_match(&name) {
+    } else if depth == 0 || is_forward_migration(path) {
         files.push(path.to_owned());
     }
     Ok(())
 }
 
+fn is_forward_migration(file: &Path) -> bool {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    name.to_lowercase().ends_with(".sql") && !UNDO_FILE.is_match(&name)
+}
+
 /// Sorts by leading version numbers. Files without any, such as Flyway's `R__`, come last.
-fn version(file: &Path) -> (bool, Vec<u128>, PathBuf) {
+fn version_key(file: &Path) -> (bool, Vec<u128>, PathBuf) {
     let numbers = file.iter().flat_map(|part| {
         let part = part.to_str().unwrap_or_default().trim_start_matches(['V', 'v']);
         part.split(['.', '_', '-']).map_while(|number| number.parse().ok())
@@ -94,34 +107,15 @@ fn version(file: &Path) -> (bool, Vec<u128>, PathBuf) {
     (numbers.is_empty(), numbers, file.to_owned())
 }
 
-/// The length of the next token. Comments and quoted text are single tokens.
-fn token(text: &str) -> usize {
-    let first = TOKEN.find(text).map_or(text, |found| found.as_str());
-    if first == "/*" {
-        let (mut depth, mut at) = (1, 2);
-        while depth > 0 && at < text.len() {
-            match text.as_bytes()[at..] {
-                [b'/', b'*', ..] => (depth, at) = (depth + 1, at + 2),
-                [b'*', b'/', ..] => (depth, at) = (depth - 1, at + 2),
-                _ => at += 1,
-            }
-        }
-        return at;
-    }
-    if first.len() > 1 && first.starts_with('$') {
-        return text[first.len()..].find(first).map_or(text.len(), |at| at + 2 * first.len());
-    }
-    first.len()
-}
-
 impl Script {
     pub(crate) fn parse(file: &str, text: &str) -> Result<Self, String> {
-        let (mut statements, mut rest) = (Vec::new(), text.trim_start_matches('\u{feff}'));
+        let mut statements = Vec::new();
+        let mut rest = text.trim_start_matches('\u{feff}');
         let mut line = 1;
-        while !rest.is_empty() && !DOWN.is_match(rest) {
-            let mut length = token(rest);
-            let first = &rest[..length];
-            if let Some(command) = first.strip_prefix('\\') {
+        while !rest.is_empty() && !ROLLBACK_MARKER.is_match(rest) {
+            let mut length = token_length(rest);
+            let token = &rest[..length];
+            if let Some(command) = token.strip_prefix('\\') {
                 let harmless = ["restrict", "unrestrict", "c", "connect", "echo", "set"];
                 let name = command.split_whitespace().next().unwrap_or_default();
                 if !harmless.contains(&name) {
@@ -130,9 +124,10 @@ impl Script {
                          migration command"
                     ));
                 }
-            } else if !is_blank(first) {
-                length = statement(rest);
-                let (sql, mut data) = (rest[..length].to_owned(), None);
+            } else if !is_space_or_comment(token) {
+                length = statement_length(rest);
+                let sql = rest[..length].to_owned();
+                let mut data = None;
                 if COPY.is_match(&sql) {
                     let rows = rest[length..].split_once('\n').map_or("", |(_, rows)| rows);
                     let end = COPY_END.find(rows).map_or(rows.len()..rows.len(), |end| end.range());
@@ -150,28 +145,64 @@ impl Script {
     }
 }
 
-fn is_blank(token: &str) -> bool {
-    token.trim().is_empty() || token.starts_with("--") || token.starts_with("/*")
-}
-
 /// The length of the next statement. Rules and `BEGIN ATOMIC` bodies contain semicolons.
-fn statement(text: &str) -> usize {
-    let (mut at, mut depth, mut previous) = (0, 0_u32, String::new());
-    while at < text.len() && !DOWN.is_match(&text[at..]) {
-        let length = token(&text[at..]);
-        let word = text[at..at + length].to_ascii_lowercase();
-        at += length;
-        match word.as_str() {
+fn statement_length(text: &str) -> usize {
+    let mut end = 0;
+    let mut depth = 0_u32;
+    let mut previous_token = String::new();
+    while end < text.len() && !ROLLBACK_MARKER.is_match(&text[end..]) {
+        let length = token_length(&text[end..]);
+        let token = text[end..end + length].to_ascii_lowercase();
+        end += length;
+        match token.as_str() {
             ";" if depth == 0 => break,
             "(" | "case" => depth += 1,
-            "atomic" if previous == "begin" => depth += 1,
+            "atomic" if previous_token == "begin" => depth += 1,
             ")" | "end" => depth = depth.saturating_sub(1),
-            _ if is_blank(&word) => continue,
+            _ if is_space_or_comment(&token) => continue,
             _ => {}
         }
-        previous = word;
+        previous_token = token;
     }
-    at
+    end
+}
+
+/// The length of the next token. Comments and quoted text are single tokens.
+fn token_length(text: &str) -> usize {
+    let token = TOKEN.find(text).map_or(text, |matched| matched.as_str());
+    if token == "/*" {
+        return block_comment_length(text);
+    }
+    let is_dollar_quote = token.len() > 1 && token.starts_with('$');
+    if is_dollar_quote {
+        let body_length = text[token.len()..].find(token);
+        return body_length.map_or(text.len(), |length| length + 2 * token.len());
+    }
+    token.len()
+}
+
+/// Block comments nest in PostgreSQL.
+fn block_comment_length(text: &str) -> usize {
+    let mut depth = 1;
+    let mut end = 2;
+    while depth > 0 && end < text.len() {
+        match text.as_bytes()[end..] {
+            [b'/', b'*', ..] => {
+                depth += 1;
+                end += 2;
+            }
+            [b'*', b'/', ..] => {
+                depth -= 1;
+                end += 2;
+            }
+            _ => end += 1,
+        }
+    }
+    end
+}
+
+fn is_space_or_comment(token: &str) -> bool {
+    token.trim().is_empty() || token.starts_with("--") || token.starts_with("/*")
 }
 
 #[cfg(test)]
@@ -194,8 +225,9 @@ mod tests {
             kept.join("\n")
         );
         let statements = Script::parse("f", &text).expect("valid").statements;
-        let found: Vec<_> = statements.iter().map(|own| (own.line, own.sql.trim())).collect();
-        assert_eq!(found, (3..).zip(kept).chain([(9, "SELECT 2")]).collect::<Vec<_>>());
+        let actual: Vec<_> =
+            statements.iter().map(|statement| (statement.line, statement.sql.trim())).collect();
+        assert_eq!(actual, (3..).zip(kept).chain([(9, "SELECT 2")]).collect::<Vec<_>>());
         assert_eq!(statements[3].data.as_deref(), Some("1\t';\n"));
         assert!(Script::parse("f", "\n\\i other.sql").is_err_and(|e| e.starts_with("f:2:")));
     }
@@ -208,16 +240,18 @@ mod tests {
             std::fs::write(folder.path().join(name), "").expect("a file");
         }
         let scripts = read(&folder.path().to_string_lossy()).expect("readable");
-        let names: Vec<_> = scripts.iter().filter_map(|own| own.file.rsplit('/').next()).collect();
+        let names: Vec<_> =
+            scripts.iter().filter_map(|script| script.file.rsplit('/').next()).collect();
         assert_eq!(names, forward);
     }
 
     #[test]
-    fn any_text_is_split_into_its_own_parts() {
+    fn statements_are_non_empty_substrings_of_any_input() {
         let pieces = r#"(COPY t FROM stdin;|\\\.|[;'"$()/*\nEé -]){0,40}"#;
         let result = TestRunner::deterministic().run(&pieces, |text| {
-            for own in Script::parse("f", &text).into_iter().flat_map(|own| own.statements) {
-                assert!(!own.sql.is_empty() && text.contains(&own.sql));
+            let Ok(script) = Script::parse("f", &text) else { return Ok(()) };
+            for statement in script.statements {
+                assert!(!statement.sql.is_empty() && text.contains(&statement.sql));
             }
             Ok(())
         });

@@ -1,4 +1,4 @@
-//! Reads the tables that handlers write beside their effects.
+//! Reads the tables that the reference workers write besides their effects, such as the inbox.
 
 use sqlx::Row;
 use sqlx::postgres::PgRow;
@@ -7,14 +7,14 @@ use super::UnitLedger;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
 
-/// A table, its columns, and what a row of these is in a history.
-type Table = (&'static str, &'static str, fn(&PgRow) -> Event);
+/// A table's name, the columns to select, and the conversion of a row to a history record.
+type HandlerTable = (&'static str, &'static str, fn(&PgRow) -> Event);
 
-const REDRIVEN: &str =
+const REDRIVE_COLUMNS: &str =
     "redrive_id, event_id, (extract(epoch FROM republished_at) * 1000000)::bigint";
 
 /// In the order in which they are read.
-const TABLES: [Table; 7] = [
+const HANDLER_TABLES: [HandlerTable; 7] = [
     ("inbox", "event_id, destination, fingerprint, nullif(result, '')", |row| Event::InboxRow {
         event: row.get(0),
         destination: row.get(1),
@@ -31,7 +31,7 @@ const TABLES: [Table; 7] = [
         destination: row.get(1),
         reason: row.get(2),
     }),
-    ("redrive_progress", REDRIVEN, |row| Event::RedriveRow {
+    ("redrive_progress", REDRIVE_COLUMNS, |row| Event::RedriveRow {
         redrive: row.get(0),
         event: row.get(1),
         at_us: Some(row.get(2)),
@@ -55,7 +55,6 @@ const TABLES: [Table; 7] = [
     }),
 ];
 
-/// The inbox rows to read.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Inbox {
     All,
@@ -64,30 +63,26 @@ pub(crate) enum Inbox {
 }
 
 impl UnitLedger {
-    /// All rows of these tables.
-    ///
-    /// # Errors
-    /// When the database does not answer.
+    /// All rows of the inbox and the other handler tables, as history records.
     pub async fn tables(&self) -> Result<Vec<Event>, EnvError> {
-        let mut events = Vec::new();
-        self.stream_tables(Inbox::All, |row| events.push(row)).await?;
-        Ok(events)
+        let mut records = Vec::new();
+        self.stream_tables(Inbox::All, |record| records.push(record)).await?;
+        Ok(records)
     }
 
-    /// Passes the rows of these tables to `sink`.
     pub(crate) async fn stream_tables(
         &self,
         inbox: Inbox,
         mut sink: impl FnMut(Event) + Send,
     ) -> Result<(), EnvError> {
-        for (table, columns, recorded) in TABLES {
-            let only = match (table, inbox) {
+        let schema = &self.schema;
+        for (table, columns, to_record) in HANDLER_TABLES {
+            let filter = match (table, inbox) {
                 ("inbox", Inbox::Superseded) => "WHERE result = 'superseded'",
                 _ => "",
             };
-            let sql =
-                format!("SELECT {columns} FROM {}.{table} {only} ORDER BY {columns}", self.schema);
-            self.stream(sql, &format!("read {table}"), |row| sink(recorded(&row))).await?;
+            let sql = format!("SELECT {columns} FROM {schema}.{table} {filter} ORDER BY {columns}");
+            self.stream(sql, &format!("read {table}"), |row| sink(to_record(&row))).await?;
         }
         Ok(())
     }
