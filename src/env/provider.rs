@@ -1,6 +1,7 @@
-//! The provider: a service outside of the story's database that charges for events, over HTTP.
-//! Requests of workers come in; each goes into the history with what was charged, and is answered.
-//! It must never charge twice under one key, nor once only for two requests without one.
+//! A mock HTTP payment provider, whose charges are effects outside the database transaction.
+//!
+//! `POST /charges/EVENT` makes a charge, unless its `Idempotency-Key` has been used before.
+//! `GET /charges/EVENT` reports whether the event was charged. Charges are recorded in the history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,55 +10,54 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
-use super::EnvError;
+use crate::env::EnvError;
 use crate::evidence::Recorder;
 use crate::evidence::event::Event;
 
-/// Bytes of a request at most: a line, a few headers, no body.
-const REQUEST_MAX: u64 = 8 * 1024;
+/// A request has a few headers and no body.
+const MAX_REQUEST_BYTES: u64 = 8 * 1024;
 
-/// Events whose first charge nobody hears of.
+/// The events whose first charge request gets no response.
 #[derive(Debug, Default)]
 pub struct FirstCharge {
-    /// It is made at once.
+    /// The charge is made at once.
     pub silent: BTreeSet<String>,
-    /// It is made once somebody has asked again.
+    /// The charge is made at the next request for the event.
     pub late: BTreeSet<String>,
 }
 
-/// One unit's provider, while the unit runs.
+/// One unit's payment provider. Dropping it closes its port.
 #[derive(Debug)]
 pub struct Provider {
     port: u16,
-    serving: JoinHandle<()>,
+    accept_task: JoinHandle<()>,
 }
 
 impl Provider {
-    /// Opens a provider that treats the first charge of some events in its own way.
-    ///
-    /// # Errors
-    /// When there is no port for it.
-    pub async fn open(recorder: Recorder, first: FirstCharge) -> Result<Self, EnvError> {
+    pub async fn open(recorder: Recorder, faults: FirstCharge) -> Result<Self, EnvError> {
         let error = |e| EnvError::new("cannot open a port for the provider service", e);
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.map_err(error)?;
         let port = listener.local_addr().map_err(error)?.port();
-        let (keys, charged, begun) = (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
-        let books = Books { recorder, first, keys, charged, begun };
-        let books = Arc::new(Mutex::new(books));
-        let serving = tokio::spawn(async move {
+        let charges = Arc::new(Mutex::new(Charges {
+            recorder,
+            faults,
+            idempotency_keys: BTreeSet::new(),
+            charged_events: BTreeSet::new(),
+            deferred: BTreeMap::new(),
+        }));
+        let accept_task = tokio::spawn(async move {
             while let Ok((worker, _)) = listener.accept().await {
-                let books = Arc::clone(&books);
+                let charges = Arc::clone(&charges);
                 tokio::spawn(async move {
-                    if let Err(error) = serve(worker, &books).await {
+                    if let Err(error) = serve_request(worker, &charges).await {
                         tracing::debug!(%error, "cannot send the provider's response to a worker");
                     }
                 });
             }
         });
-        Ok(Self { port, serving })
+        Ok(Self { port, accept_task })
     }
 
-    /// Where workers reach it.
     pub fn port(&self) -> u16 {
         self.port
     }
@@ -65,99 +65,100 @@ impl Provider {
 
 impl Drop for Provider {
     fn drop(&mut self) {
-        self.serving.abort();
+        self.accept_task.abort();
     }
 }
 
-/// Who hears the answer to a charge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Heard {
-    ByWorker,
-    ByNobody,
+enum Response {
+    Sent,
+    Withheld,
 }
 
-struct Books {
+struct Charges {
     recorder: Recorder,
-    first: FirstCharge,
-    keys: BTreeSet<String>,
-    charged: BTreeSet<String>,
-    /// Charges that were asked for and not made yet, with their keys.
-    begun: BTreeMap<String, Option<String>>,
+    faults: FirstCharge,
+    idempotency_keys: BTreeSet<String>,
+    charged_events: BTreeSet<String>,
+    /// The idempotency key of each `late` charge that has not been made yet, by event.
+    deferred: BTreeMap<String, Option<String>>,
 }
 
-impl Books {
-    /// The answer to a request; none where nobody is to hear it.
-    fn answer(&mut self, method: &str, event: &str, key: Option<String>) -> Option<&'static str> {
+impl Charges {
+    /// Returns the HTTP status, or `None` to withhold the response.
+    fn handle(&mut self, method: &str, event: &str, key: Option<String>) -> Option<&'static str> {
         match method {
             "POST" => {
-                self.catch_up(event);
-                self.charge(event, key)
+                self.apply_deferred(event);
+                self.handle_post(event, key)
             }
             "GET" => {
-                let is_charged = self.charged.contains(event);
-                self.catch_up(event);
+                // The first lookup misses a late charge.
+                let is_charged = self.charged_events.contains(event);
+                self.apply_deferred(event);
                 Some(if is_charged { "200 OK" } else { "404 Not Found" })
             }
             _ => Some("405 Method Not Allowed"),
         }
     }
 
-    fn charge(&mut self, event: &str, key: Option<String>) -> Option<&'static str> {
-        if self.first.late.remove(event) {
-            self.begun.insert(event.to_owned(), key);
+    fn handle_post(&mut self, event: &str, key: Option<String>) -> Option<&'static str> {
+        if self.faults.late.remove(event) {
+            self.deferred.insert(event.to_owned(), key);
             return None;
         }
-        let heard = if self.first.silent.remove(event) { Heard::ByNobody } else { Heard::ByWorker };
-        let status = if self.book(event, key, heard) { "201 Created" } else { "200 OK" };
-        (heard == Heard::ByWorker).then_some(status)
+        if self.faults.silent.remove(event) {
+            self.charge(event, key, Response::Withheld);
+            return None;
+        }
+        let is_new = self.charge(event, key, Response::Sent);
+        Some(if is_new { "201 Created" } else { "200 OK" })
     }
 
-    /// Makes the charge that somebody has given up on.
-    fn catch_up(&mut self, event: &str) {
-        if let Some(key) = self.begun.remove(event) {
-            self.book(event, key, Heard::ByNobody);
+    fn apply_deferred(&mut self, event: &str) {
+        if let Some(key) = self.deferred.remove(event) {
+            self.charge(event, key, Response::Withheld);
         }
     }
 
-    /// Whether it was a new charge.
-    fn book(&mut self, event: &str, key: Option<String>, heard: Heard) -> bool {
-        let charged = key.as_ref().is_none_or(|key| self.keys.insert(key.clone()));
+    /// Returns whether the charge is new. Without an idempotency key, it always is.
+    fn charge(&mut self, event: &str, key: Option<String>, response: Response) -> bool {
+        let is_new = key.as_ref().is_none_or(|key| self.idempotency_keys.insert(key.clone()));
         let event = event.to_owned();
-        self.charged.insert(event.clone());
-        let answered = heard == Heard::ByWorker;
-        self.recorder.record(Event::ChargeAsked { event, key, charged, answered });
-        charged
+        self.charged_events.insert(event.clone());
+        let answered = response == Response::Sent;
+        self.recorder.record(Event::ChargeAsked { event, key, charged: is_new, answered });
+        is_new
     }
 }
 
-/// `POST /charges/EVENT`, with or without `Idempotency-Key`, charges; `GET` asks whether it did.
-async fn serve(mut worker: TcpStream, books: &Mutex<Books>) -> std::io::Result<()> {
-    let (from, mut to) = worker.split();
-    let mut lines = BufReader::new(from.take(REQUEST_MAX)).lines();
-    let asked = lines.next_line().await?.unwrap_or_default();
+async fn serve_request(mut worker: TcpStream, charges: &Mutex<Charges>) -> std::io::Result<()> {
+    let (reader, mut writer) = worker.split();
+    let mut lines = BufReader::new(reader.take(MAX_REQUEST_BYTES)).lines();
+    let request_line = lines.next_line().await?.unwrap_or_default();
     let mut key = None;
-    while let Some(line) = lines.next_line().await?.filter(|line| !line.is_empty()) {
-        if let Some((name, value)) = line.split_once(':')
+    while let Some(header) = lines.next_line().await?.filter(|line| !line.is_empty()) {
+        if let Some((name, value)) = header.split_once(':')
             && name.eq_ignore_ascii_case("idempotency-key")
         {
             key = Some(value.trim().to_owned());
         }
     }
-    let mut words = asked.split(' ');
+    let mut words = request_line.split(' ');
     let method = words.next().unwrap_or_default();
     let event = words.next().and_then(|path| path.strip_prefix("/charges/"));
     let status = match event {
         Some(event) => {
-            books.lock().unwrap_or_else(PoisonError::into_inner).answer(method, event, key)
+            charges.lock().unwrap_or_else(PoisonError::into_inner).handle(method, event, key)
         }
         None => Some("404 Not Found"),
     };
     let Some(status) = status else {
-        // The connection stays open until the worker has had enough.
+        // Keeps the connection open until the worker times out.
         return lines.next_line().await.map(drop);
     };
-    let answer = format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
-    to.write_all(answer.as_bytes()).await
+    let response = format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
+    writer.write_all(response.as_bytes()).await
 }
 
 #[cfg(test)]
@@ -166,35 +167,38 @@ mod tests {
 
     use super::*;
 
-    async fn asked(provider: &Provider, request: &str) -> String {
-        let mut stream = TcpStream::connect(("127.0.0.1", provider.port())).await.expect("a line");
-        stream.write_all(format!("{request}\r\n\r\n").as_bytes()).await.expect("asked");
-        stream.shutdown().await.expect("nothing more to say");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.expect("an answer");
-        answer.lines().next().unwrap_or_default().to_owned()
+    /// Returns the status line, which is empty if there was no response.
+    async fn send(provider: &Provider, request: &str) -> String {
+        let address = ("127.0.0.1", provider.port());
+        let mut stream = TcpStream::connect(address).await.expect("connected");
+        stream.write_all(format!("{request}\r\n\r\n").as_bytes()).await.expect("written");
+        stream.shutdown().await.expect("shut down");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.expect("read");
+        response.lines().next().unwrap_or_default().to_owned()
     }
 
     #[tokio::test]
-    async fn a_key_is_charged_once_and_silence_is_no_refusal() {
+    async fn a_key_is_charged_once_and_a_request_without_a_response_is_still_charged() {
         let folder = tempfile::TempDir::new().expect("a folder");
         let path = folder.path().join("h.ndjson");
         let recorder = Recorder::create(&path, Instant::now()).expect("a history");
-        let one = |event: &str| BTreeSet::from([event.to_owned()]);
-        let first = FirstCharge { silent: one("e-2"), late: one("e-3") };
-        let provider = Provider::open(recorder.clone(), first).await.expect("a provider");
+        let only = |event: &str| BTreeSet::from([event.to_owned()]);
+        let faults = FirstCharge { silent: only("e-2"), late: only("e-3") };
+        let provider = Provider::open(recorder.clone(), faults).await.expect("a provider");
         let keyed = "POST /charges/e-1 HTTP/1.1\r\nidempotency-key: e-1";
-        assert_eq!(asked(&provider, "GET /charges/e-1 HTTP/1.1").await, "HTTP/1.1 404 Not Found");
-        assert_eq!(asked(&provider, keyed).await, "HTTP/1.1 201 Created");
-        assert_eq!(asked(&provider, keyed).await, "HTTP/1.1 200 OK");
-        assert_eq!(asked(&provider, "POST /charges/e-2 HTTP/1.1").await, "");
-        assert_eq!(asked(&provider, "GET /charges/e-2 HTTP/1.1").await, "HTTP/1.1 200 OK");
-        assert_eq!(asked(&provider, "POST /charges/e-2 HTTP/1.1").await, "HTTP/1.1 201 Created");
-        assert_eq!(asked(&provider, "PUT /charges/e-1 HTTP/1.1").await.len(), 31);
+        assert_eq!(send(&provider, "GET /charges/e-1 HTTP/1.1").await, "HTTP/1.1 404 Not Found");
+        assert_eq!(send(&provider, keyed).await, "HTTP/1.1 201 Created");
+        assert_eq!(send(&provider, keyed).await, "HTTP/1.1 200 OK");
+        assert_eq!(send(&provider, "POST /charges/e-2 HTTP/1.1").await, "");
+        assert_eq!(send(&provider, "GET /charges/e-2 HTTP/1.1").await, "HTTP/1.1 200 OK");
+        assert_eq!(send(&provider, "POST /charges/e-2 HTTP/1.1").await, "HTTP/1.1 201 Created");
+        let status = send(&provider, "PUT /charges/e-1 HTTP/1.1").await;
+        assert_eq!(status, "HTTP/1.1 405 Method Not Allowed");
         let late = "POST /charges/e-3 HTTP/1.1\r\nidempotency-key: e-3";
-        assert_eq!(asked(&provider, late).await, "");
-        assert_eq!(asked(&provider, "GET /charges/e-3 HTTP/1.1").await, "HTTP/1.1 404 Not Found");
-        assert_eq!(asked(&provider, late).await, "HTTP/1.1 200 OK");
+        assert_eq!(send(&provider, late).await, "");
+        assert_eq!(send(&provider, "GET /charges/e-3 HTTP/1.1").await, "HTTP/1.1 404 Not Found");
+        assert_eq!(send(&provider, late).await, "HTTP/1.1 200 OK");
         recorder.seal().expect("a sealed history");
         let history = std::fs::read_to_string(&path).expect("a history");
         assert_eq!(history.matches("\"charged\":true").count(), 4, "{history}");
