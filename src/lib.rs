@@ -88,7 +88,8 @@ pub mod saved;
 pub mod reports;
 
 #[cfg(feature = "servers")]
-pub(crate) mod drivers;
+#[doc(hidden)]
+pub mod drivers;
 
 #[cfg(feature = "servers")]
 #[doc(hidden)]

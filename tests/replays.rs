@@ -12,7 +12,6 @@ mod pulsar;
 mod story;
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use ackproof::checks::{CheckSpec, FindingResult, Scope};

@@ -44,9 +44,9 @@ mod validity;
 
 use ackproof::checks::{Bound, FindingResult};
 use ackproof::evidence::event::{Event, Exit, FaultStage, ReadWhy};
-use ackproof::faults::FaultSpec;
 use ackproof::names::{Cause, EventSet, Outcome, Point};
 use ackproof::plan::UnitKind;
+use ackproof::spec::FaultSpec;
 use ackproof::suite::manifest::Lack;
 
 use story::*;

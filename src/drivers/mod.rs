@@ -4,8 +4,8 @@
 pub(crate) mod bisect;
 pub(crate) mod chaos;
 pub(crate) mod generated;
-pub(crate) mod pipeline;
-pub(crate) mod planning;
+pub mod pipeline;
+pub mod planning;
 mod run_command;
 pub(crate) mod service;
 pub(crate) mod stderr;

@@ -4,8 +4,7 @@ pub(crate) mod embedded;
 
 use std::path::PathBuf;
 
-use super::image::RECIPES;
-use super::settings;
+use super::settings::{self, RECIPES};
 
 /// The checkout that `ACKPROOF_ROOT` names, or else the embedded files, unpacked into the cache.
 pub fn root() -> Option<PathBuf> {

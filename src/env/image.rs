@@ -13,7 +13,7 @@ pub(crate) use self::releases::releases;
 use super::EnvError;
 use super::container::ServerSpec;
 use super::engine::Engine;
-pub(crate) use super::settings::RECIPES;
+use super::settings::RECIPES;
 use super::{checkout, settings, tool};
 
 /// The source of an image that a pin names.

@@ -2,7 +2,7 @@
 //! Evidence on disk and the ends of units go in; the answer and the verdicts are compared.
 //! It must never depend on the order in which subject and baseline end.
 
-use ackproof::cli::fail_fast::FirstFailure;
+use ackproof::drivers::pipeline::fail_fast::FirstFailure;
 use ackproof::names::{Cause, Outcome};
 use ackproof::run::execute::Onward;
 

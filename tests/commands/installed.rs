@@ -163,10 +163,13 @@ fn exported_suites_are_valid_with_one_exported_worker() {
 fn the_shipped_lock_matches_every_built_in_worker() {
     let user = User::new();
     user.run("export suites", 0);
-    let lock = ackproof::cli::lock::Lock::read(&user.path("suites/pins.lock")).unwrap();
+    let lock =
+        ackproof::drivers::pipeline::pins_lock::Lock::read(&user.path("suites/pins.lock")).unwrap();
     for name in ["go", "java", "node", "python", "rust"] {
         user.run(&format!("export {name} {name}"), 0);
-        let manifests = ackproof::cli::select::manifests(&user.path(name), "--workers").unwrap();
+        let manifests =
+            ackproof::drivers::planning::worker_dirs::manifests(&user.path(name), "--workers")
+                .unwrap();
         let (manifest, folder) = &manifests[0];
         let hash = ackproof::workers::build::lock_hash(manifest, folder).unwrap();
         assert_eq!(hash, lock.workers[name].lock_files, "{name}");

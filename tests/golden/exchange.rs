@@ -5,11 +5,11 @@
 use ackproof::checks::Scope;
 use ackproof::evidence::cursor::Cursor;
 use ackproof::evidence::event::{ContainerState, Event, FaultStage, ReadWhy};
-use ackproof::faults::FaultSpec;
-use ackproof::faults::cut::Server;
-use ackproof::faults::restart::HowDown;
-use ackproof::faults::swap::{End, Ending, PathSpec, SwapSpec};
 use ackproof::names::{Grade, Properties, ServerKind, TopicRole};
+use ackproof::spec::FaultSpec;
+use ackproof::spec::cut::Server;
+use ackproof::spec::restart::HowDown;
+use ackproof::spec::swap::{End, Ending, PathSpec, SwapSpec};
 use ackproof::suite::time::Time;
 
 use super::{Group, scope};

@@ -3,9 +3,9 @@
 //! It must never count a process that nobody but itself has seen there.
 
 use ackproof::evidence::event::{At, Event, FaultStage, ProbeWhen};
-use ackproof::faults::barrier::BarrierSpec;
-use ackproof::faults::{EventRef, FaultSpec, PointTrigger};
 use ackproof::names::{Cause, Outcome, Point};
+use ackproof::spec::barrier::BarrierSpec;
+use ackproof::spec::{EventRef, FaultSpec, PointTrigger};
 use ackproof::verdict::CellReport;
 
 use crate::receipts::instead;

@@ -3,8 +3,8 @@
 //! It must never accept what the worker only announced.
 
 use ackproof::evidence::event::{Event, Exit, FaultStage, ProbeWhen};
-use ackproof::faults::FaultSpec;
 use ackproof::names::{Cause, Outcome, Point, Role};
+use ackproof::spec::FaultSpec;
 use ackproof::verdict::CellReport;
 
 use crate::story::*;

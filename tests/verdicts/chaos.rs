@@ -2,8 +2,8 @@
 
 use ackproof::checks::{CheckSpec, FindingResult, Scope};
 use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
-use ackproof::faults::FaultSpec;
 use ackproof::names::{CallOutcome, Cause, Outcome, ServerKind};
+use ackproof::spec::FaultSpec;
 use serde_json::json;
 
 use crate::receipts::instead;

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ackproof::crash::{How, exchange, recording, spread};
 use ackproof::evidence::event::Event;
-use ackproof::faults::FaultSpec;
-use ackproof::faults::frame::{AfterFrame, FrameAction, FrameSpec, Since, Which};
 use ackproof::names::{Outcome, ServerKind};
 use ackproof::plan::{CrashPoint, Moment, UnitKind};
+use ackproof::spec::FaultSpec;
+use ackproof::spec::frame::{AfterFrame, FrameAction, FrameSpec, Since, Which};
 use ackproof::verdict::crash_map::Harm;
 
 use crate::story::*;

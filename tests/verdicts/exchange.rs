@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 
 use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
-use ackproof::faults::FaultSpec;
-use ackproof::faults::cut::Server;
-use ackproof::faults::frame::{FrameTrigger, Which};
-use ackproof::faults::restart::HowDown;
-use ackproof::faults::swap::{End, Ending, PathSpec, SwapSpec};
 use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Role, ServerKind};
+use ackproof::spec::FaultSpec;
+use ackproof::spec::cut::Server;
+use ackproof::spec::frame::{FrameTrigger, Which};
+use ackproof::spec::restart::HowDown;
+use ackproof::spec::swap::{End, Ending, PathSpec, SwapSpec};
 use ackproof::suite::time::Time;
 use ackproof::verdict::CellReport;
 

@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 
 use ackproof::evidence::event::{Event, FaultStage};
-use ackproof::faults::FaultSpec;
-use ackproof::faults::cut::{Begin, CutSpec, HowCut, Pace, Server};
-use ackproof::faults::frame::{AfterFrame, FrameAction, FrameSpec, Which};
 use ackproof::names::{Cause, Outcome, Point, Role, ServerKind};
+use ackproof::spec::FaultSpec;
+use ackproof::spec::cut::{Begin, CutSpec, HowCut, Pace, Server};
+use ackproof::spec::frame::{AfterFrame, FrameAction, FrameSpec, Which};
 use ackproof::suite::time::Time;
 
 use crate::receipts::instead;

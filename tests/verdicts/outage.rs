@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 
 use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
-use ackproof::faults::FaultSpec;
-use ackproof::faults::cut::Server;
-use ackproof::faults::frame::{FrameTrigger, Which};
-use ackproof::faults::restart::{HowDown, RestartSpec};
 use ackproof::names::{Cause, Outcome, Role, ServerKind};
+use ackproof::spec::FaultSpec;
+use ackproof::spec::cut::Server;
+use ackproof::spec::frame::{FrameTrigger, Which};
+use ackproof::spec::restart::{HowDown, RestartSpec};
 use ackproof::suite::time::Time;
 
 use crate::receipts::instead;

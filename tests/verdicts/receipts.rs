@@ -3,12 +3,12 @@
 //! It must never accept a fault on the word of the worker that it was done to.
 
 use ackproof::evidence::event::{Event, FaultStage};
-use ackproof::faults::admin::{AdminAction, AdminSpec};
-use ackproof::faults::freeze::FreezeSpec;
-use ackproof::faults::stall::{StallEnd, StallSpec};
-use ackproof::faults::withhold::{Piece, WithholdSpec};
-use ackproof::faults::{EventRef, FaultSpec};
 use ackproof::names::{Cause, Outcome, Point, TopicRole};
+use ackproof::spec::admin::{AdminAction, AdminSpec};
+use ackproof::spec::freeze::FreezeSpec;
+use ackproof::spec::stall::{StallEnd, StallSpec};
+use ackproof::spec::withhold::{Piece, WithholdSpec};
+use ackproof::spec::{EventRef, FaultSpec};
 use ackproof::verdict::CellReport;
 
 use crate::story::*;

@@ -5,9 +5,9 @@
 use ackproof::evidence::event::{
     AttestedSubject, ContainerState, Event, Exit, ReadWhy, SettleStep,
 };
-use ackproof::faults::FaultSpec;
-use ackproof::faults::kill::AfterKill;
 use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Role, ServerKind};
+use ackproof::spec::FaultSpec;
+use ackproof::spec::kill::AfterKill;
 use ackproof::suite::handler::{CRASH_CODE, FATAL_CODE};
 
 use crate::story::*;

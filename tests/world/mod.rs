@@ -14,12 +14,12 @@ use ackproof::evidence::event::{
     Attested, AttestedSubject, ContainerState, Event, Exit, HISTORY_VERSION, ProbeWhen, ReadWhy,
     SettleStep,
 };
-use ackproof::faults::kill::{AfterKill, KillSpec};
-use ackproof::faults::{EventRef, FaultSpec, PointTrigger};
 use ackproof::names::{BrokerKind, EventSet, Grade, Level, Point, Role, ServerKind, TopicRole};
 use ackproof::plan::{
     Cell, ClientPin, ControlRef, LeaseKind, PLAN_VERSION, Plan, ServerKey, Unit, UnitKind,
 };
+use ackproof::spec::kill::{AfterKill, KillSpec};
+use ackproof::spec::{EventRef, FaultSpec, PointTrigger};
 use ackproof::suite::change::Defect;
 use ackproof::suite::model::{Limits, Topology, Workload};
 use ackproof::verdict::{CellReport, Host, RunRecord, RunReport, UnitRun, judge};

@@ -2,14 +2,14 @@
 //! the units, judges them and writes the reports.
 
 pub(crate) mod baseline;
-pub(crate) mod fail_fast;
+pub mod fail_fast;
 pub(crate) mod interrupt;
 pub(crate) mod options;
-pub(crate) mod output_dir;
+pub mod output_dir;
 pub(crate) mod output_files;
-pub(crate) mod pins_lock;
+pub mod pins_lock;
 mod previous_run;
-pub(crate) mod programs;
+pub mod programs;
 pub(crate) mod progress;
 pub(crate) mod reaper;
 pub(crate) mod record;

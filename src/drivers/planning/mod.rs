@@ -6,7 +6,7 @@ pub(crate) mod defaults;
 pub(crate) mod secrets;
 pub(crate) mod selection;
 mod unused_pins;
-pub(crate) mod worker_dirs;
+pub mod worker_dirs;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
