@@ -31,13 +31,24 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+// The modules, lowest layer first. Each may use only those above it in this list.
 #[doc(hidden)]
 pub mod names;
+
 #[doc(hidden)]
 pub mod wait;
 
 #[doc(hidden)]
+pub mod wire;
+
+#[doc(hidden)]
+pub mod evidence;
+
+#[doc(hidden)]
 pub mod spec;
+
+#[doc(hidden)]
+pub mod checks;
 
 #[doc(hidden)]
 pub mod suite;
@@ -46,10 +57,28 @@ pub mod suite;
 pub mod plan;
 
 #[doc(hidden)]
-pub mod wire;
+pub mod crash;
+
+#[doc(hidden)]
+pub mod verdict;
+
+#[doc(hidden)]
+pub mod reports;
+
+#[doc(hidden)]
+pub mod saved;
 
 #[doc(hidden)]
 pub mod env;
+
+#[doc(hidden)]
+pub mod process;
+
+#[doc(hidden)]
+pub mod containers;
+
+#[doc(hidden)]
+pub mod proxy;
 
 #[doc(hidden)]
 pub mod brokers;
@@ -58,34 +87,16 @@ pub mod brokers;
 #[doc(hidden)]
 pub mod workers;
 
+#[cfg(feature = "servers")]
+#[doc(hidden)]
+pub mod effects;
+
 #[doc(hidden)]
 pub mod faults;
 
 #[cfg(feature = "servers")]
 #[doc(hidden)]
-pub mod effects;
-
-#[cfg(feature = "servers")]
-#[doc(hidden)]
 pub mod run;
-
-#[doc(hidden)]
-pub mod evidence;
-
-#[doc(hidden)]
-pub mod crash;
-
-#[doc(hidden)]
-pub mod checks;
-
-#[doc(hidden)]
-pub mod verdict;
-
-#[doc(hidden)]
-pub mod saved;
-
-#[doc(hidden)]
-pub mod reports;
 
 #[cfg(feature = "servers")]
 #[doc(hidden)]
@@ -100,14 +111,14 @@ pub use crate::{
     names::{Cause, Outcome},
     plan::{Plan, Request},
     saved::{EvidenceError, judge},
-    suite::{Loaded, Problem},
+    suite::{LoadedFiles, Problem},
     verdict::{CellReport, RunReport, Summary},
 };
 
 /// Reads the suites, pins, profiles and worker manifests in these files and directories.
 ///
 /// Unreadable files are listed in [`Loaded::problems`] and rejected by [`build_plan`].
-pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> Loaded {
+pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> LoadedFiles {
     suite::load(paths)
 }
 
@@ -115,6 +126,12 @@ pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> Loaded {
 ///
 /// # Errors
 /// Returns every problem in the files or, if they are valid, in the request.
-pub fn build_plan(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
+pub fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
     plan::build(loaded, request)
 }
+
+#[cfg(not(test))]
+mod compat;
+
+#[cfg(not(test))]
+pub use crate::compat::*;

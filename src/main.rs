@@ -18,7 +18,7 @@ fn main() -> ExitCode {
         // SAFETY: no other thread exists yet, and `vars_os` iterates over a copy.
         unsafe { std::env::remove_var(name) };
     }
-    for (name, value) in ackproof::env::engine::select_context() {
+    for (name, value) in ackproof::containers::engine::select_context() {
         // SAFETY: no other thread exists yet.
         match value {
             Some(value) => unsafe { std::env::set_var(name, value) },

@@ -5,7 +5,7 @@ pub(crate) mod encoding;
 pub mod event_id;
 pub(crate) mod id_scope;
 mod semantics;
-pub(crate) mod settings;
+pub(crate) mod setting_names;
 pub(crate) mod syntax;
 
 use std::collections::BTreeMap;
@@ -60,7 +60,7 @@ impl From<BrokerKind> for ServerKind {
 )]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "Point")]
-pub enum Point {
+pub enum Failpoint {
     /// The client has delivered the message to the handler, and processing has not started.
     Received,
     /// The handler is about to begin its database transaction.
@@ -85,14 +85,14 @@ pub enum Point {
     OutboxPublished,
 }
 
-impl Point {
+impl Failpoint {
     /// Whether the event's effect is still uncommitted at this failpoint.
     pub fn is_before_commit(self) -> bool {
         matches!(self, Self::Received | Self::BeforeEffect | Self::InTransaction)
     }
 
     /// The failpoint at which the worker itself pauses.
-    pub fn armed_as(self) -> Self {
+    pub fn worker_failpoint(self) -> Self {
         match self {
             Self::AckVisible => Self::AckReturned,
             _ => self,
@@ -150,7 +150,7 @@ pub enum RowStatus {
 
 impl RowStatus {
     /// Whether a relay will still publish the row.
-    pub fn waits(self) -> bool {
+    pub fn awaits_publish(self) -> bool {
         matches!(self, Self::Pending | Self::Failed)
     }
 }
@@ -225,7 +225,7 @@ pub enum EventSet {
 )]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "Grade")]
-pub enum Grade {
+pub enum EvidenceSource {
     /// Self-reported by a worker, with no independent evidence.
     Claimed,
     /// Read from audit tables in the effects database, which workers cannot write to.
@@ -325,7 +325,7 @@ pub enum Level {
 pub const ID_PATTERN: &str = "^[a-z][a-z0-9_-]{0,59}$";
 
 /// The serialised name of an enum variant, for messages and reports.
-pub fn wire_name<T: Serialize>(value: &T) -> String {
+pub fn serialized_name<T: Serialize>(value: &T) -> String {
     match serde_json::to_value(value) {
         Ok(serde_json::Value::String(name)) => name,
         Ok(json) => json.to_string(),
@@ -337,7 +337,7 @@ macro_rules! display_as_serialized {
     ($($kind:ty),+) => {$(
         impl fmt::Display for $kind {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.pad(&wire_name(self))
+                f.pad(&serialized_name(self))
             }
         }
     )+};
@@ -345,12 +345,12 @@ macro_rules! display_as_serialized {
 display_as_serialized!(
     BrokerKind,
     ServerKind,
-    Point,
+    Failpoint,
     Role,
     Operation,
     CallOutcome,
     EventSet,
-    Grade,
+    EvidenceSource,
     TopicRole,
     Outcome,
     Cause,
@@ -364,12 +364,12 @@ pub struct Position {
     /// Physical topic name, without a scheme or partition suffix.
     pub topic: String,
     /// The position within the topic.
-    pub place: Place,
+    pub place: LogCoordinates,
 }
 
 /// A Kafka partition and offset, or a Pulsar message id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Place {
+pub enum LogCoordinates {
     Offset { partition: i32, offset: i64 },
     Entry { ledger: u64, entry: i64, batch: Option<i32> },
 }
@@ -377,13 +377,13 @@ pub enum Place {
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.place {
-            Place::Offset { partition, offset } => {
+            LogCoordinates::Offset { partition, offset } => {
                 write!(f, "{}/{partition}@{offset}", self.topic)
             }
-            Place::Entry { ledger, entry, batch: None } => {
+            LogCoordinates::Entry { ledger, entry, batch: None } => {
                 write!(f, "{}/{ledger}:{entry}", self.topic)
             }
-            Place::Entry { ledger, entry, batch: Some(batch) } => {
+            LogCoordinates::Entry { ledger, entry, batch: Some(batch) } => {
                 write!(f, "{}/{ledger}:{entry}:{batch}", self.topic)
             }
         }
@@ -393,22 +393,22 @@ impl fmt::Display for Position {
 /// A malformed position. A worker that sends one violates the protocol.
 #[derive(Debug, thiserror::Error)]
 #[error("invalid position '{0}': expected topic/partition@offset or topic/ledger:entry[:batch]")]
-pub struct BadPosition(String);
+pub struct ParsePositionError(String);
 
 impl FromStr for Position {
-    type Err = BadPosition;
+    type Err = ParsePositionError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let invalid = || BadPosition(text.chars().take(120).collect());
+        let invalid = || ParsePositionError(text.chars().take(120).collect());
         let (topic, coordinates) = text.rsplit_once('/').ok_or_else(invalid)?;
         let place = parse_coordinates(coordinates).ok_or_else(invalid)?;
         Ok(Self { topic: topic.to_owned(), place })
     }
 }
 
-fn parse_coordinates(text: &str) -> Option<Place> {
+fn parse_coordinates(text: &str) -> Option<LogCoordinates> {
     if let Some((partition, offset)) = text.split_once('@') {
-        return Some(Place::Offset {
+        return Some(LogCoordinates::Offset {
             partition: partition.parse().ok()?,
             offset: offset.parse().ok()?,
         });
@@ -417,7 +417,7 @@ fn parse_coordinates(text: &str) -> Option<Place> {
     let ledger = parts.next()?.parse().ok()?;
     let entry = parts.next()?.parse().ok()?;
     let batch = parts.next().map(str::parse).transpose().ok()?;
-    parts.next().is_none().then_some(Place::Entry { ledger, entry, batch })
+    parts.next().is_none().then_some(LogCoordinates::Entry { ledger, entry, batch })
 }
 
 impl Serialize for Position {
@@ -438,7 +438,7 @@ pub const STATEMENT: &str = "Statement";
 
 /// Whether a frame kind matches a name or an alias. A compound kind such as `Query+Commit` also
 /// matches each of its parts.
-pub fn goes_by(kind: &str, name: &str) -> bool {
+pub fn kind_matches(kind: &str, name: &str) -> bool {
     let aliases: &[&str] = match name {
         STATEMENT => &["Query", "Bind", "CopyData"],
         ACK => &[
@@ -454,6 +454,9 @@ pub fn goes_by(kind: &str, name: &str) -> bool {
 
 /// Pulsar's `Ack`, and on Kafka every request that acknowledges records.
 pub(crate) const ACK: &str = "Ack";
+
+#[cfg(not(test))]
+pub use crate::compat::names::*;
 
 #[cfg(test)]
 mod tests {

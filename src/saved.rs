@@ -12,19 +12,19 @@ use std::path::{Path, PathBuf};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use self::limit::Limit;
+use self::limit::SizeLimit;
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::seal::{root_hash, sha256_of_file};
-use crate::evidence::source::Files;
+use crate::evidence::hashing::{root_hash, sha256_of_file};
+use crate::evidence::source::HistoryFiles;
 use crate::evidence::store::history_path;
 use crate::plan::{PLAN_VERSION, Plan};
 use crate::verdict::{REVISION, RunRecord, RunReport, UnitRun};
 
 /// The file name of the plan in the output directory.
-pub const PLAN: &str = "plan.json";
+pub const PLAN_FILE: &str = "plan.json";
 /// The file name of the run record in the output directory.
-pub const RUN: &str = "run.json";
+pub const RUN_FILE: &str = "run.json";
 const NOT_A_LOCAL_FILE: &str = "not a regular file in the output directory";
 /// The format version of `run.json`.
 pub const RUN_VERSION: u32 = 3;
@@ -41,7 +41,7 @@ pub struct EvidenceError {
     why: String,
 }
 
-pub(crate) fn error(path: &Path, reason: impl std::fmt::Display) -> EvidenceError {
+pub(crate) fn evidence_error(path: &Path, reason: impl std::fmt::Display) -> EvidenceError {
     EvidenceError { path: path.display().to_string(), why: reason.to_string() }
 }
 
@@ -65,29 +65,29 @@ pub fn judge(dir: &Path) -> Result<RunReport, EvidenceError> {
 
 /// Reads the evidence in `dir`, with the same errors as [`judge`]. For a merged run, pass one of
 /// the folders in `parts/`.
-pub fn gather(dir: &Path) -> Result<Evidence, EvidenceError> {
-    let Verified { plan, run, files, root_hash } = verify_hashes(dir)?;
+pub fn read_evidence(dir: &Path) -> Result<Evidence, EvidenceError> {
+    let VerifiedEvidence { plan, run, files, root_hash } = verify_hashes(dir)?;
     let load = |path: PathBuf| History::read(&path).map_err(|e| e.to_string());
     let histories = files.into_iter().map(|(unit, path)| (unit, path.and_then(load))).collect();
     Ok(Evidence { plan, run, histories, root_hash })
 }
 
 /// The evidence of a run, with its histories hashed but not loaded.
-pub(crate) struct Verified {
+pub(crate) struct VerifiedEvidence {
     pub plan: Plan,
     pub run: RunRecord,
-    pub files: Files,
+    pub files: HistoryFiles,
     pub root_hash: String,
 }
 
-fn verify_hashes(dir: &Path) -> Result<Verified, EvidenceError> {
-    let plan = plan(dir)?;
-    let run = record(dir)?;
-    let mut hashes = vec![name_and_hash(dir, PLAN)?, name_and_hash(dir, RUN)?];
+fn verify_hashes(dir: &Path) -> Result<VerifiedEvidence, EvidenceError> {
+    let plan = read_plan(dir)?;
+    let run = read_run_record(dir)?;
+    let mut hashes = vec![name_and_hash(dir, PLAN_FILE)?, name_and_hash(dir, RUN_FILE)?];
     let (_, plan_hash) = &hashes[0];
     // The plan defines every cell, so nothing can be judged if it was changed.
     if *plan_hash != run.plan_sha256 {
-        return Err(error(&dir.join(PLAN), mismatch_reason("it", plan_hash)));
+        return Err(evidence_error(&dir.join(PLAN_FILE), mismatch_reason("it", plan_hash)));
     }
     let mut files = BTreeMap::new();
     for (unit_id, unit_run) in &run.units {
@@ -103,53 +103,60 @@ fn verify_hashes(dir: &Path) -> Result<Verified, EvidenceError> {
         hashes.push((name.clone(), hash));
         files.insert(unit_id.clone(), history);
     }
-    Ok(Verified { plan, run, files, root_hash: root_hash(&hashes) })
+    Ok(VerifiedEvidence { plan, run, files, root_hash: root_hash(&hashes) })
 }
 
 /// A file's entry in the root hash.
 fn name_and_hash(dir: &Path, name: &str) -> Result<(String, String), EvidenceError> {
     let path = dir.join(name);
-    Ok((name.to_owned(), sha256_of_file(&path).map_err(|e| error(&path, e))?))
+    Ok((name.to_owned(), sha256_of_file(&path).map_err(|e| evidence_error(&path, e))?))
 }
 
 /// The path of an evidence file, which must be a regular file inside the directory: the target of
 /// a symlink can change, and reading a pipe or device can block.
 fn evidence_path(dir: &Path, name: &str) -> Result<PathBuf, EvidenceError> {
     let path = dir.join(name);
-    let real_dir = dir.canonicalize().map_err(|e| error(dir, e))?;
-    let real_path = path.canonicalize().map_err(|e| error(&path, e))?;
+    let real_dir = dir.canonicalize().map_err(|e| evidence_error(dir, e))?;
+    let real_path = path.canonicalize().map_err(|e| evidence_error(&path, e))?;
     let is_inside = real_path == real_dir.join(name) && real_path.starts_with(&real_dir);
-    if is_inside && real_path.is_file() { Ok(path) } else { Err(error(&path, NOT_A_LOCAL_FILE)) }
+    if is_inside && real_path.is_file() {
+        Ok(path)
+    } else {
+        Err(evidence_error(&path, NOT_A_LOCAL_FILE))
+    }
 }
 
 /// Reads `plan.json`, and rejects an unsupported format version.
-pub fn plan(dir: &Path) -> Result<Plan, EvidenceError> {
-    versioned(&evidence_path(dir, PLAN)?, PLAN_VERSION)
+pub fn read_plan(dir: &Path) -> Result<Plan, EvidenceError> {
+    read_versioned(&evidence_path(dir, PLAN_FILE)?, PLAN_VERSION)
 }
 
 /// Reads `run.json`, and rejects an unsupported format version.
-pub fn record(dir: &Path) -> Result<RunRecord, EvidenceError> {
+pub fn read_run_record(dir: &Path) -> Result<RunRecord, EvidenceError> {
     record_and_revision(dir).map(|(record, _)| record)
 }
 
 /// The run record and the revision of the run's reports, which is 1 if none is recorded.
 pub(crate) fn record_and_revision(dir: &Path) -> Result<(RunRecord, u32), EvidenceError> {
-    let path = evidence_path(dir, RUN)?;
-    let mut fields: Map<String, Value> = versioned(&path, RUN_VERSION)?;
+    let path = evidence_path(dir, RUN_FILE)?;
+    let mut fields: Map<String, Value> = read_versioned(&path, RUN_VERSION)?;
     let stored = fields.remove(REVISION_KEY).unwrap_or_else(|| Value::from(1));
     let Some(revision) = (1..=REVISION).find(|supported| stored == *supported) else {
         let problem = format!("unsupported revision {stored} (expected 1 to {REVISION})");
-        return Err(error(&path, format!("{problem}; use the ackproof version that wrote it")));
+        return Err(evidence_error(
+            &path,
+            format!("{problem}; use the ackproof version that wrote it"),
+        ));
     };
     let is_unfinished = fields.remove(UNFINISHED_KEY) == Some(Value::Bool(true));
-    let mut record: RunRecord =
-        serde_json::from_value(Value::Object(fields.clone())).map_err(|e| error(&path, e))?;
-    let known_fields = serde_json::to_value(&record).map_err(|e| error(&path, e))?;
+    let mut record: RunRecord = serde_json::from_value(Value::Object(fields.clone()))
+        .map_err(|e| evidence_error(&path, e))?;
+    let known_fields = serde_json::to_value(&record).map_err(|e| evidence_error(&path, e))?;
     if let Some(key) = fields.keys().find(|key| known_fields.get(key.as_str()).is_none()) {
-        return Err(error(&path, format!("unknown field `{key}`")));
+        return Err(evidence_error(&path, format!("unknown field `{key}`")));
     }
     if is_unfinished {
-        for unit in plan(dir)?.units {
+        for unit in read_plan(dir)?.units {
             if let Entry::Vacant(entry) = record.units.entry(unit.id)
                 && let Some(unit_run) =
                     recover_unit(dir, &record.id, entry.key(), unit.workload.events)
@@ -182,8 +189,8 @@ fn recover_unit(dir: &Path, run_id: &str, unit_id: &str, events: u32) -> Option<
 }
 
 /// Reads a JSON document, and rejects it unless it has the expected format version.
-pub fn versioned<T: DeserializeOwned>(path: &Path, expected: u32) -> Result<T, EvidenceError> {
-    parse_versioned(path, &Limit::EVIDENCE.file(path)?, expected)
+pub fn read_versioned<T: DeserializeOwned>(path: &Path, expected: u32) -> Result<T, EvidenceError> {
+    parse_versioned(path, &SizeLimit::EVIDENCE.read_regular_file(path)?, expected)
 }
 
 pub(crate) fn parse_versioned<T: DeserializeOwned>(
@@ -191,15 +198,19 @@ pub(crate) fn parse_versioned<T: DeserializeOwned>(
     text: &str,
     expected: u32,
 ) -> Result<T, EvidenceError> {
-    let value: Value = serde_json::from_str(text).map_err(|e| error(path, e))?;
+    let value: Value = serde_json::from_str(text).map_err(|e| evidence_error(path, e))?;
     match value["version"].as_u64() {
         Some(version) if version == u64::from(expected) => {
-            serde_json::from_value(value).map_err(|e| error(path, e))
+            serde_json::from_value(value).map_err(|e| evidence_error(path, e))
         }
-        Some(version) => {
-            Err(error(path, format!("unsupported format version {version}: expected {expected}")))
-        }
-        None => Err(error(path, "missing `version`: expected a file written by an ackproof run")),
+        Some(version) => Err(evidence_error(
+            path,
+            format!("unsupported format version {version}: expected {expected}"),
+        )),
+        None => Err(evidence_error(
+            path,
+            "missing `version`: expected a file written by an ackproof run",
+        )),
     }
 }
 
@@ -211,6 +222,10 @@ fn mismatch_reason(name: &str, actual_hash: &str) -> String {
 }
 
 #[cfg(feature = "servers")]
-pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<T, EvidenceError> {
-    serde_json::from_str(&Limit::EVIDENCE.file(path)?).map_err(|e| error(path, e))
+pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, EvidenceError> {
+    serde_json::from_str(&SizeLimit::EVIDENCE.read_regular_file(path)?)
+        .map_err(|e| evidence_error(path, e))
 }
+
+#[cfg(not(test))]
+pub use crate::compat::saved::*;

@@ -6,45 +6,45 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use self::course::Course;
 use self::crash_map::CrashMap;
+use self::timeline::Timeline;
 use crate::checks::Finding;
-use crate::names::{BrokerKind, Cause, Grade, Level, Outcome, ServerKind};
-use crate::plan::{ClientPin, LeftOut};
-use crate::suite::change::Defect;
-use crate::suite::deviations::Occurs;
-use crate::suite::manifest::Lack;
+use crate::names::{BrokerKind, Cause, EvidenceSource, Level, Outcome, ServerKind};
+use crate::plan::{ClientPin, ExcludedCells};
+use crate::suite::control_spec::Defect;
+use crate::suite::deviations::DeviationFrequency;
+use crate::suite::manifest::MissingCapability;
 
 mod cell;
 mod chaos;
-mod claims;
+pub mod client_behaviour;
 pub mod command;
 mod control;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod corrections;
-pub mod course;
-mod coverage;
 pub mod crash_map;
 mod facts;
 mod hang;
-mod judged;
-mod judgement;
-mod known;
+mod known_issues;
 mod liveness;
-mod numbers;
-mod rate;
+mod metrics;
+mod pass_rate;
 mod receipts;
+mod run_report;
+mod self_reports;
 pub(crate) mod series;
-pub mod shown;
 mod slowness;
 pub(crate) mod state;
+mod sweep_coverage;
+pub mod timeline;
 mod timers;
+mod unit;
 mod validity;
 
 #[cfg(feature = "servers")]
-pub(crate) use judgement::fails_from;
-pub use judgement::{fails, judge};
-pub(crate) use judgement::{judge_from, summary};
+pub(crate) use run_report::cell_has_failed_from;
+pub use run_report::{cell_has_failed, judge};
+pub(crate) use run_report::{count_outcomes, judge_from};
 
 /// Version of the report document.
 pub const REPORT_VERSION: u32 = 2;
@@ -162,7 +162,7 @@ pub struct RunInfo {
     /// Known issues count as failures.
     pub strict: bool,
     /// Cells that were left out. If there are any, the run covers only a part of the profile.
-    pub left_out: Vec<LeftOut>,
+    pub left_out: Vec<ExcludedCells>,
     pub suite_hash: String,
     /// SHA-256 over the paths and hashes of `plan.json`, `run.json` and all histories.
     pub root_hash: String,
@@ -205,12 +205,12 @@ pub struct CellReport {
     pub reason: String,
     /// For a hazard scenario that passed, a note such as `expected loss observed: 3 events`.
     pub hazard_shown: Option<String>,
-    pub unsupported: Option<Lack>,
+    pub unsupported: Option<MissingCapability>,
     /// The lost, duplicated and reordered events.
-    pub marks: Marks,
+    pub marks: EventAnomalies,
     pub duration_ms: u64,
     pub counts: Counts,
-    pub ages: Ages,
+    pub ages: Durations,
     pub faults: Vec<FaultReport>,
     pub findings: Vec<Finding>,
     pub controls: Vec<ControlReport>,
@@ -226,7 +226,7 @@ pub struct CellReport {
     pub histories: Vec<HistoryRef>,
     /// The timeline of the subject's events.
     #[serde(default)]
-    pub course: Course,
+    pub course: Timeline,
     /// The command that runs this cell again.
     pub reproduce: String,
 }
@@ -251,7 +251,7 @@ pub struct RateReport {
 /// The events that were lost, duplicated or reordered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Marks {
+pub struct EventAnomalies {
     pub lost: BTreeSet<String>,
     /// Events with more than one effect.
     pub doubled: BTreeSet<String>,
@@ -261,10 +261,10 @@ pub struct Marks {
 /// A count with its evidence source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Graded {
+pub struct SourcedCount {
     pub value: u64,
     /// The evidence source.
-    pub grade: Grade,
+    pub grade: EvidenceSource,
 }
 
 /// The counts of a cell. Each measures something different, and is `None` if it was not observed.
@@ -272,36 +272,36 @@ pub struct Graded {
 #[serde(deny_unknown_fields)]
 pub struct Counts {
     /// Events that were confirmed, or that the broker or the database shows.
-    pub published: Option<Graded>,
+    pub published: Option<SourcedCount>,
     /// Events whose publish the broker acknowledged.
-    pub confirmed: Option<Graded>,
+    pub confirmed: Option<SourcedCount>,
     /// Events that may or may not have been published.
-    pub unknown: Option<Graded>,
+    pub unknown: Option<SourcedCount>,
     /// Deliveries to consumers' handlers.
-    pub deliveries: Option<Graded>,
+    pub deliveries: Option<SourcedCount>,
     /// Committed database changes, over all events and destinations.
-    pub effects: Option<Graded>,
+    pub effects: Option<SourcedCount>,
     /// Effects beyond the first for an event and destination.
-    pub duplicates: Option<Graded>,
+    pub duplicates: Option<SourcedCount>,
     /// Copies that were quarantined because their fingerprint differs.
-    pub conflicts: Option<Graded>,
+    pub conflicts: Option<SourcedCount>,
     /// Distinct events that ever had a dead letter.
-    pub dead_letters_ever: Option<Graded>,
+    pub dead_letters_ever: Option<SourcedCount>,
     /// Distinct events whose dead letter is still unresolved.
-    pub dead_letters_unresolved: Option<Graded>,
+    pub dead_letters_unresolved: Option<SourcedCount>,
     /// Events that would be redelivered, once for each destination.
-    pub backlog: Option<Graded>,
+    pub backlog: Option<SourcedCount>,
     /// Events that were lost, once for each destination.
-    pub lost: Option<Graded>,
+    pub lost: Option<SourcedCount>,
     /// Published events without an effect, a rejection or a newer event that supersedes them, once
     /// for each destination.
-    pub unresolved: Option<Graded>,
+    pub unresolved: Option<SourcedCount>,
 }
 
 /// Durations in milliseconds on the runner's clock. Each is `None` if it did not occur.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Ages {
+pub struct Durations {
     /// Longest time from the first to the last delivery of one event.
     pub retry_ms: Option<u64>,
     /// Longest time from a dead letter's publish to its redrive or, without one, to the final
@@ -366,7 +366,7 @@ pub struct KnownReport {
     pub url: String,
     /// Expiry date (UTC, inclusive).
     pub expires: String,
-    pub occurs: Occurs,
+    pub occurs: DeviationFrequency,
     pub status: KnownStatus,
 }
 
@@ -417,3 +417,6 @@ pub struct Summary {
     pub controls: u64,
     pub controls_caught: u64,
 }
+
+#[cfg(not(test))]
+pub use crate::compat::verdict::*;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Progress can extend a deadline to this multiple of its original limit.
-pub const SLOWEST: u32 = 3;
+pub const MAX_DEADLINE_FACTOR: u32 = 3;
 
 /// Whole milliseconds, the unit of histories and reports.
 pub fn millis(duration: Duration) -> u64 {
@@ -27,10 +27,10 @@ impl Deadline {
     pub fn within(limit: Duration) -> Self {
         let now = Instant::now();
         let at = Arc::new(Mutex::new(now + limit));
-        Self { at, extension: limit / 2, hard_limit: now + limit * SLOWEST }
+        Self { at, extension: limit / 2, hard_limit: now + limit * MAX_DEADLINE_FACTOR }
     }
 
-    pub fn went_forward(&self) {
+    pub fn note_progress(&self) {
         let mut at = self.at.lock().unwrap_or_else(PoisonError::into_inner);
         *at = (Instant::now() + self.extension).clamp(*at, self.hard_limit);
     }
@@ -41,7 +41,7 @@ impl Deadline {
     }
 
     /// Whether it cannot be extended further. A timeout then means slow work, not stuck work.
-    pub fn is_last(&self) -> bool {
+    pub fn is_at_hard_limit(&self) -> bool {
         self.at() == self.hard_limit
     }
 }
@@ -54,13 +54,13 @@ impl From<Instant> for Deadline {
 
 /// The result of checking a condition once.
 #[derive(Debug)]
-pub enum Seen<T> {
+pub enum PollOutcome<T> {
     Done(T),
     /// Describes the current state, for the timeout error.
     NotYet(String),
 }
 
-impl Seen<()> {
+impl PollOutcome<()> {
     /// `Done` if the condition is met, and otherwise `NotYet` with the observation.
     pub(crate) fn when<S: Into<String>>(is_met: bool, observation: impl FnOnce() -> S) -> Self {
         if is_met { Self::Done(()) } else { Self::NotYet(observation().into()) }
@@ -87,7 +87,7 @@ pub async fn until<T, F, Fut>(
 ) -> Result<T, WaitError>
 where
     F: FnMut() -> Fut,
-    Fut: Future<Output = Seen<T>>,
+    Fut: Future<Output = PollOutcome<T>>,
 {
     let deadline: Deadline = deadline.into();
     let started = Instant::now();
@@ -101,8 +101,8 @@ where
         // A poll may start just before the deadline, so it gets one more interval to return.
         let timeout = deadline.at().saturating_duration_since(Instant::now()) + interval;
         match tokio::time::timeout(timeout, poll()).await {
-            Ok(Seen::Done(value)) => return Ok(value),
-            Ok(Seen::NotYet(state)) => last_seen = state,
+            Ok(PollOutcome::Done(value)) => return Ok(value),
+            Ok(PollOutcome::NotYet(state)) => last_seen = state,
             Err(_) => return Err(error(format!("{last_seen} (a later poll did not return)"))),
         }
         if Instant::now() >= deadline.at() {
@@ -113,14 +113,17 @@ where
 }
 
 /// Sleeps for a fault that has a duration, or before a retry. To wait for a condition, use `until`.
-pub async fn late(end: Instant) {
+pub async fn sleep_until(end: Instant) {
     tokio::time::sleep_until(end.into()).await;
 }
 
 /// Blocks the thread. Used only to measure the runner's own scheduling delay.
-pub fn tick(period: Duration) {
+pub fn sleep_blocking(period: Duration) {
     std::thread::sleep(period);
 }
+
+#[cfg(not(test))]
+pub use crate::compat::wait::*;
 
 #[cfg(test)]
 mod tests {
@@ -131,7 +134,11 @@ mod tests {
         let mut polls = 0_u32;
         let value = until("three polls", soon(), Duration::from_millis(1), || {
             polls += 1;
-            let state = if polls < 3 { Seen::NotYet(polls.to_string()) } else { Seen::Done(polls) };
+            let state = if polls < 3 {
+                PollOutcome::NotYet(polls.to_string())
+            } else {
+                PollOutcome::Done(polls)
+            };
             async move { state }
         })
         .await;
@@ -141,7 +148,7 @@ mod tests {
     #[tokio::test]
     async fn a_timeout_reports_the_last_observation() {
         let error = until("rain", Instant::now(), Duration::from_millis(1), || async {
-            Seen::<()>::NotYet(String::from("sun"))
+            PollOutcome::<()>::NotYet(String::from("sun"))
         })
         .await
         .expect_err("never");
@@ -151,7 +158,7 @@ mod tests {
     #[tokio::test]
     async fn a_poll_that_hangs_is_cancelled() {
         let error = until("an answer", Instant::now(), Duration::from_millis(1), || {
-            std::future::pending::<Seen<()>>()
+            std::future::pending::<PollOutcome<()>>()
         })
         .await
         .expect_err("never");
@@ -162,15 +169,15 @@ mod tests {
     fn progress_extends_a_deadline_up_to_its_hard_limit() {
         let deadline = Deadline::within(Duration::from_secs(60));
         let first = deadline.at();
-        deadline.went_forward();
+        deadline.note_progress();
         assert_eq!(deadline.at(), first, "half a limit from now is earlier");
         let due = Deadline::within(Duration::ZERO);
         let due = Deadline { extension: Duration::from_secs(30), hard_limit: first, ..due };
-        due.went_forward();
-        assert!(due.at() > Instant::now() && !due.is_last());
+        due.note_progress();
+        assert!(due.at() > Instant::now() && !due.is_at_hard_limit());
         let due = Deadline { extension: Duration::from_secs(90), ..due };
-        due.went_forward();
-        assert!(due.is_last() && due.at() == first);
+        due.note_progress();
+        assert!(due.is_at_hard_limit() && due.at() == first);
     }
 
     fn soon() -> Instant {

@@ -10,12 +10,14 @@ use std::time::{Duration, Instant};
 
 use ackproof::brokers::{Broker, UnitNames};
 use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{LogEntry, ReadWhy};
+use ackproof::evidence::event::{LogEntry, ReadKind};
 use ackproof::names::{BrokerKind, TopicRole};
 use ackproof::spec::admin::AdminAction;
-use ackproof::spec::withhold::Piece;
+use ackproof::spec::withhold::WithheldResource;
 use ackproof::suite::model::Presence::{Absent, Created};
-use ackproof::wait::{self, Seen};
+use ackproof::wait::{self, PollOutcome};
+use live::database::Database;
+use live::{Server, pins, topology};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, StreamConsumer};
 use rdkafka::message::{Header, OwnedHeaders};
@@ -23,9 +25,6 @@ use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Executor};
-
-use live::database::Database;
-use live::{Server, pins, topology};
 
 const SOURCE: TopicRole = TopicRole::Source;
 const LETTERS: TopicRole = TopicRole::DeadLetter;
@@ -81,17 +80,23 @@ async fn kafka_missing_topic(broker: &dyn Broker) {
     assert_eq!(broker.cursor(&names, LETTERS, &names.redriver).await.unwrap(), Cursor::Absent);
     assert!(broker.read_log(&names, LETTERS).await.unwrap().is_empty());
     assert!(!broker.counts(&names, LETTERS).await.unwrap().exists);
-    let absent = broker.absent(&names, Piece::DeadLetterTopic).await.unwrap();
+    let absent = broker.absent(&names, WithheldResource::DeadLetterTopic).await.unwrap();
     assert!(absent.holds, "{absent:?}");
-    let made = broker.create(&names, &topology, Piece::DeadLetterTopic).await.unwrap();
+    let made = broker.create(&names, &topology, WithheldResource::DeadLetterTopic).await.unwrap();
     assert!(made.holds && made.text.ends_with("2 partition(s)"), "{made:?}");
-    assert!(!broker.absent(&names, Piece::DeadLetterTopic).await.unwrap().holds);
-    assert!(!broker.create(&names, &topology, Piece::DeadLetterSubscription).await.unwrap().holds);
+    assert!(!broker.absent(&names, WithheldResource::DeadLetterTopic).await.unwrap().holds);
+    assert!(
+        !broker
+            .create(&names, &topology, WithheldResource::DeadLetterSubscription)
+            .await
+            .unwrap()
+            .holds
+    );
     let refused = broker.administer(&names, SOURCE, AdminAction::UnloadAndTrim).await.unwrap();
     assert!(!refused.holds);
     broker.remove(&names).await.unwrap();
     broker.remove(&names).await.unwrap();
-    assert!(broker.absent(&names, Piece::DeadLetterTopic).await.unwrap().holds);
+    assert!(broker.absent(&names, WithheldResource::DeadLetterTopic).await.unwrap().holds);
 }
 
 fn client(server: &Server) -> ClientConfig {
@@ -209,8 +214,8 @@ async fn kafka_open_transaction(server: &Server) {
     let committed = Cursor::Committed(vec![(0, 1)]);
     wait::until("the commit", deadline, Duration::from_millis(50), || async {
         match broker.cursor(&names, SOURCE, &group).await.unwrap() {
-            cursor if cursor == committed => Seen::Done(()),
-            cursor => Seen::NotYet(format!("{cursor:?}")),
+            cursor if cursor == committed => PollOutcome::Done(()),
+            cursor => PollOutcome::NotYet(format!("{cursor:?}")),
         }
     })
     .await
@@ -240,21 +245,29 @@ async fn pulsar_missing_topic(broker: &dyn Broker) {
     assert_eq!(broker.cursor(&names, LETTERS, &names.redriver).await.unwrap(), Cursor::Absent);
     assert!(broker.read_log(&names, LETTERS).await.unwrap().is_empty());
     assert!(!broker.counts(&names, LETTERS).await.unwrap().exists);
-    for piece in [Piece::DeadLetterTopic, Piece::DeadLetterSubscription] {
+    for piece in [WithheldResource::DeadLetterTopic, WithheldResource::DeadLetterSubscription] {
         let absent = broker.absent(&names, piece).await.unwrap();
         assert!(absent.holds, "{absent:?}");
     }
     let nothing = broker.administer(&names, LETTERS, AdminAction::UnloadAndTrim).await.unwrap();
     assert!(!nothing.holds && nothing.text.contains("404"), "{nothing:?}");
-    assert!(broker.create(&names, &topology, Piece::DeadLetterTopic).await.unwrap().holds);
-    assert!(!broker.absent(&names, Piece::DeadLetterTopic).await.unwrap().holds);
-    assert!(broker.absent(&names, Piece::DeadLetterSubscription).await.unwrap().holds);
-    assert!(broker.create(&names, &topology, Piece::DeadLetterSubscription).await.unwrap().holds);
-    let there = broker.absent(&names, Piece::DeadLetterSubscription).await.unwrap();
+    assert!(
+        broker.create(&names, &topology, WithheldResource::DeadLetterTopic).await.unwrap().holds
+    );
+    assert!(!broker.absent(&names, WithheldResource::DeadLetterTopic).await.unwrap().holds);
+    assert!(broker.absent(&names, WithheldResource::DeadLetterSubscription).await.unwrap().holds);
+    assert!(
+        broker
+            .create(&names, &topology, WithheldResource::DeadLetterSubscription)
+            .await
+            .unwrap()
+            .holds
+    );
+    let there = broker.absent(&names, WithheldResource::DeadLetterSubscription).await.unwrap();
     assert!(!there.holds && there.text.contains("redriver"), "{there:?}");
     broker.remove(&names).await.unwrap();
     broker.remove(&names).await.unwrap();
-    assert!(broker.absent(&names, Piece::DeadLetterTopic).await.unwrap().holds);
+    assert!(broker.absent(&names, WithheldResource::DeadLetterTopic).await.unwrap().holds);
 }
 
 /// Publishes through the server's own REST producer, which takes properties and keys.
@@ -350,7 +363,7 @@ async fn pulsar_trim(server: &Server) {
     assert!(broker.read_log(&names, LETTERS).await.unwrap().is_empty(), "the letters are lost");
     assert_eq!(broker.counts(&names, LETTERS).await.unwrap().retained, Some(0));
 
-    broker.create(&names, &topology, Piece::DeadLetterSubscription).await.unwrap();
+    broker.create(&names, &topology, WithheldResource::DeadLetterSubscription).await.unwrap();
     publish(server, &names.dead_letter, 4, 5).await;
     let done = broker.administer(&names, LETTERS, AdminAction::UnloadAndTrim).await.unwrap();
     assert!(done.holds, "{done:?}");
@@ -398,8 +411,8 @@ async fn pulsar_partitions(server: &Server) {
 async fn a_worker_may_neither_read_the_log_nor_date_its_records() {
     for pin in pins("ACKPROOF_LIVE_POSTGRES", "17") {
         let database = Database::start(&pin).await;
-        database.ledger.prepare().await.unwrap();
-        database.ledger.unit("u1", "u1.", &[]).await.unwrap();
+        database.ledger.create_worker_role().await.unwrap();
+        database.ledger.create_unit_schema("u1", "u1.", &[]).await.unwrap();
         let options = database.url.parse::<PgConnectOptions>().unwrap();
         let mut worker = options.options([("search_path", "u1")]).connect().await.unwrap();
         let row = "INSERT INTO handling_log (event_id, destination, payload, outcome) \
@@ -431,8 +444,8 @@ async fn batches_are_audited_row_by_row_in_commit_order() {
                   SELECT 'e-000' || n, 'billing', 'k-1', n FROM generate_series";
     for pin in pins("ACKPROOF_LIVE_POSTGRES", "17") {
         let database = Database::start(&pin).await;
-        database.ledger.prepare().await.unwrap();
-        let unit = database.ledger.unit("u1", "u1.", &[]).await.unwrap();
+        database.ledger.create_worker_role().await.unwrap();
+        let unit = database.ledger.create_unit_schema("u1", "u1.", &[]).await.unwrap();
         let options = database.url.parse::<PgConnectOptions>().unwrap();
         let options = options.options([("search_path", "u1")]);
         let mut workers = [options.connect().await.unwrap(), options.connect().await.unwrap()];
@@ -445,15 +458,15 @@ async fn batches_are_audited_row_by_row_in_commit_order() {
         ] {
             workers[worker].execute(AssertSqlSafe(sql)).await.unwrap();
         }
-        let rows = unit.audit(ReadWhy::Final).await.unwrap();
+        let rows = unit.audit_rows(ReadKind::Final).await.unwrap();
         let changes: Vec<String> =
             rows.iter().map(|row| format!("{}{}", &row.operation[..1], &row.event[5..])).collect();
         assert_eq!(changes, ["I3", "I4", "I1", "I2", "I3", "D2", "I5"]);
         assert!(rows.is_sorted_by(|earlier, later| earlier.audit_seq < later.audit_seq));
         assert!(rows[1].values.contains(r#""amount": 4"#), "{}", rows[1].values);
         for (event, count) in [("e-0001", 1), ("e-0002", 0), ("e-0003", 2), ("e-0005", 1)] {
-            assert_eq!(unit.effects(event, "billing").await.unwrap(), count, "{event}");
+            assert_eq!(unit.count_event_effects(event, "billing").await.unwrap(), count, "{event}");
         }
-        assert_eq!(unit.effects_in_all().await.unwrap(), 5);
+        assert_eq!(unit.count_all_effects().await.unwrap(), 5);
     }
 }

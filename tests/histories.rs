@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use ackproof::checks::{AlwaysOn, CheckSpec, Finding, FindingResult, Scope, check_names};
 use ackproof::evidence::History;
-use ackproof::names::wire_name;
+use ackproof::names::serialized_name;
 use serde::{Deserialize, Serialize};
 
 const RESULTS: [FindingResult; 3] =
@@ -112,7 +112,8 @@ fn every_stored_history_has_the_result_of_its_directory() {
         let spec = specs.get(name(&group).as_str());
         let spec = spec.unwrap_or_else(|| panic!("{} names no group", group.display()));
         for directory in sorted(&group) {
-            let expected = RESULTS.into_iter().find(|result| wire_name(result) == name(&directory));
+            let expected =
+                RESULTS.into_iter().find(|result| serialized_name(result) == name(&directory));
             let expected =
                 expected.unwrap_or_else(|| panic!("{} names no result", directory.display()));
             for path in sorted(&directory) {

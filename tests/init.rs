@@ -9,8 +9,9 @@ use std::process::{Command, Output};
 
 use ackproof::cli::init::{Choice, files};
 use ackproof::names::BrokerKind;
+use ackproof::suite::pins::PinsFile;
 use ackproof::suite::schema::{FileKind, schema};
-use ackproof::suite::{self, pins::PinsFile};
+use ackproof::suite::{self};
 use serde_json::Value;
 
 /// The program in a folder of its own.

@@ -17,9 +17,8 @@ use std::path::{Path, PathBuf};
 use ackproof::checks::{CheckSpec, FindingResult, Scope};
 use ackproof::evidence::History;
 use ackproof::names::Role;
-use ackproof::suite::model::{Presence, Scenario, Until};
-use ackproof::suite::{Loaded, load};
-
+use ackproof::suite::model::{PhaseEndCondition, ResourcePresence, Scenario};
+use ackproof::suite::{LoadedFiles, load};
 use story::Story;
 
 /// One report: what was seen where it holds, and where it does not.
@@ -36,12 +35,12 @@ fn replays() -> Vec<Replay> {
     pulsar::replays().into_iter().chain(kafka::replays()).collect()
 }
 
-fn suites() -> Loaded {
+fn suites() -> LoadedFiles {
     load(&["suites"])
 }
 
 /// The scenarios of a report, by its id.
-fn scenarios<'a>(loaded: &'a Loaded, report: &str) -> Vec<&'a Scenario> {
+fn scenarios<'a>(loaded: &'a LoadedFiles, report: &str) -> Vec<&'a Scenario> {
     let of_report = |id: &str| id == report || id.starts_with(&format!("{report}-"));
     loaded
         .scenarios()
@@ -56,13 +55,13 @@ fn scope(scenario: &Scenario) -> Scope {
     let topology = &scenario.topology;
     let redrives = scenario.workers.values().any(|spec| spec.value.role == Role::Redriver);
     let subscribed =
-        topology.dead_letter.as_ref().is_some_and(|l| l.subscription == Presence::Created);
+        topology.dead_letter.as_ref().is_some_and(|l| l.subscription == ResourcePresence::Created);
     let last = scenario.phases.last().map(|phase| &phase.value.until);
     Scope {
         destinations: topology.destinations.keys().cloned().collect(),
         redriver: (redrives || subscribed).then(|| String::from("redriver")),
         ack_timeout_ms: Some(1000),
-        drained: matches!(last, Some(Until::Drained | Until::Redriven)),
+        drained: matches!(last, Some(PhaseEndCondition::Drained | PhaseEndCondition::Redriven)),
         faults: scenario.faults.iter().map(|fault| fault.value.clone()).collect(),
         pins: Vec::new(),
         path: None,

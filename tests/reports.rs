@@ -256,7 +256,7 @@ fn colours_are_only_the_five_of_the_outcomes() {
 #[test]
 fn a_pipe_gets_no_colours() {
     let file = tempfile::tempfile().unwrap();
-    assert_eq!(Style::of(&file), Style::Plain);
+    assert_eq!(Style::for_stream(&file), Style::Plain);
 }
 
 #[test]

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use ackproof::reports::conformance::Conformance;
 use ackproof::suite;
 use ackproof::suite::deviations::DeviationsFile;
-use ackproof::suite::manifest::Manifest;
+use ackproof::suite::manifest::WorkerManifest;
 use ackproof::suite::model::SuiteFile;
 use ackproof::suite::pins::{PinsFile, ProfileFile};
 use ackproof::suite::schema::{FileKind, schema, schema_of};
@@ -107,7 +107,7 @@ fn every_valid_file_fits_its_schema() {
         let deviations = loaded.deviations.iter().map(|read| &read.source);
         let manifests = loaded.manifests.iter().map(|read| &read.source);
         let sources = suites.chain(pins).chain(profiles).chain(deviations).chain(manifests);
-        let files = sources.map(|source| (source.display.as_str(), source.filled()));
+        let files = sources.map(|source| (source.display.as_str(), source.expanded_text()));
         let fragments = loaded.fragments.iter().map(|f| (f.relative.as_str(), f.text.as_str()));
         // Pieces of pieces are no YAML by themselves.
         let fragments = fragments.filter(|(_, text)| !text.contains("include:"));
@@ -147,7 +147,7 @@ fn is_readable(kind: FileKind, text: &str) -> bool {
         FileKind::Deviations => serde_saphyr::from_str::<DeviationsFile>(text).is_ok(),
         // Pieces are read where they are used.
         FileKind::Fragments => true,
-        FileKind::Worker => serde_saphyr::from_str::<Manifest>(text).is_ok(),
+        FileKind::Worker => serde_saphyr::from_str::<WorkerManifest>(text).is_ok(),
     }
 }
 

@@ -24,8 +24,8 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use ackproof::cli::validate::validate;
-use ackproof::plan::{Request, Subjects};
-use ackproof::suite::manifest::{self, Manifest};
+use ackproof::plan::{Request, SubjectMode};
+use ackproof::suite::manifest::{self, WorkerManifest};
 use ackproof::{cli, suite};
 use proptest::prelude::*;
 
@@ -47,20 +47,20 @@ fn invalid_files_show_the_problems_of_their_goldens() {
     for path in fixtures {
         let validation = validate(&[&path]);
         assert!(!validation.problems.is_empty(), "{} has no problem at all", path.display());
-        golden_file::assert_golden(&path.with_extension("txt"), &validation.text());
+        golden_file::assert_golden(path.with_extension("txt"), &validation.text());
     }
 }
 
 /// The golden shows a reviewer what a changed suite or planner means for a run.
 /// The worker of the fixtures; it can be told whatever a suite says.
-fn worker() -> Manifest {
+fn worker() -> WorkerManifest {
     let mut worker = manifest::load(Path::new(&format!("{VALID}/worker.yaml"))).unwrap();
     worker.clients.values_mut().for_each(|client| client.options = None);
     worker
 }
 
 /// Every cell of these sets, once.
-fn request(sets: &[&str], manifests: Vec<Manifest>) -> Request {
+fn request(sets: &[&str], manifests: Vec<WorkerManifest>) -> Request {
     Request {
         profile: None,
         sets: sets.iter().map(|set| (*set).to_owned()).collect(),
@@ -69,7 +69,7 @@ fn request(sets: &[&str], manifests: Vec<Manifest>) -> Request {
         publisher: None,
         overrides: Vec::new(),
         filters: Vec::new(),
-        subjects: Subjects::Scenarios,
+        subjects: SubjectMode::Scenarios,
         seed: 1,
         repeat: std::num::NonZeroU32::MIN,
         shard: None,

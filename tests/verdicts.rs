@@ -43,12 +43,11 @@ mod shown;
 mod validity;
 
 use ackproof::checks::{Bound, FindingResult};
-use ackproof::evidence::event::{Event, Exit, FaultStage, ReadWhy};
-use ackproof::names::{Cause, EventSet, Outcome, Point};
+use ackproof::evidence::event::{Event, Exit, FaultStage, ReadKind};
+use ackproof::names::{Cause, EventSet, Failpoint, Outcome};
 use ackproof::plan::UnitKind;
 use ackproof::spec::FaultSpec;
-use ackproof::suite::manifest::Lack;
-
+use ackproof::suite::manifest::MissingCapability;
 use story::*;
 use world::outcome::*;
 use world::*;
@@ -142,7 +141,7 @@ fn what_changes_after_the_final_reads_fails() {
     let cell = cell(|world| {
         world.tell(SUBJECT, |story| {
             let Event::AuditRow(mut row) = effect(9, "consumer/1", 1) else { unreachable!() };
-            row.why = ReadWhy::Teardown;
+            row.why = ReadKind::Teardown;
             story.and(Event::AuditRow(row))
         });
     });
@@ -212,7 +211,8 @@ fn a_control_that_is_not_caught_makes_the_cell_inconclusive() {
     });
     inconclusive(not, "failed without naming an event: hot_loop", |world| {
         world.tell(CONTROL, |story| {
-            let silent = |e: &Event| matches!(e, Event::ClaimAt(at) if at.point == Point::Received);
+            let silent =
+                |e: &Event| matches!(e, Event::ClaimAt(at) if at.point == Failpoint::Received);
             let by_nobody = |event: &mut Event| {
                 if let Event::AuditRow(row) = event {
                     row.application.clear();
@@ -288,7 +288,7 @@ fn a_hazard_passes_when_it_is_shown_and_only_then() {
         world.cell().hazard = true;
         world.unit(SUBJECT).checks = vec![effects(EventSet::Struck, Bound::AtMost(0))];
         let FaultSpec::Kill(mut spec) = kill() else { unreachable!() };
-        spec.when.point = Point::AckVisible;
+        spec.when.point = Failpoint::AckVisible;
         set_fault(world.unit(SUBJECT), FaultSpec::Kill(spec));
         world.tell(SUBJECT, |story| {
             let second = |e: &Event| matches!(e, Event::AuditRow(row) if row.event == id(2));
@@ -296,7 +296,7 @@ fn a_hazard_passes_when_it_is_shown_and_only_then() {
                 Event::Probe(probe) => (probe.effects, probe.acked) = (0, Some(true)),
                 Event::Fault(step) => {
                     if let FaultStage::Triggered { point, .. } = &mut step.stage {
-                        *point = Some(Point::AckReturned);
+                        *point = Some(Failpoint::AckReturned);
                     }
                 }
                 _ => {}
@@ -315,7 +315,7 @@ fn a_hazard_passes_when_it_is_shown_and_only_then() {
 
 #[test]
 fn exit_codes_and_runs_that_show_nothing() {
-    let lack = Lack {
+    let lack = MissingCapability {
         capability: String::from("ack_timeout"),
         reason: String::from("has no such timer"),
         url: String::from("https://example.org"),

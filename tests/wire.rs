@@ -14,11 +14,13 @@ use std::fs;
 use std::path::PathBuf;
 
 use ackproof::names::ServerKind;
-use ackproof::wire::{Conversation, FRAME_MAX, Frame, Known, OTHER, TLS, Way, kinds};
+use ackproof::wire::{
+    ConnectionParser, Direction, EventIndex, FRAME_MAX, Frame, TLS_KIND, UNKNOWN_KIND, frame_kinds,
+};
 use proptest::prelude::*;
 
 /// Who spoke, and what was read at once.
-type Said = (Way, Vec<u8>);
+type Said = (Direction, Vec<u8>);
 
 const SERVERS: [ServerKind; 3] = [ServerKind::Kafka, ServerKind::Pulsar, ServerKind::Postgres];
 
@@ -40,38 +42,47 @@ fn tapes() -> Vec<(PathBuf, ServerKind, Vec<Said>)> {
 }
 
 fn said(line: &str) -> Said {
-    let way = if line.starts_with('>') { Way::ToServer } else { Way::ToWorker };
+    let way = if line.starts_with('>') { Direction::ToServer } else { Direction::ToWorker };
     let digits = line.as_bytes()[1..].chunks(2);
     let byte = |pair| u8::from_str_radix(std::str::from_utf8(pair).expect("text"), 16);
     (way, digits.map(|pair| byte(pair).expect("hexadecimal")).collect())
 }
 
 /// The frames of a connection, all of them wanted, and whatever was left at its end.
-fn frames(server: ServerKind, said: &[Said]) -> Vec<(Way, Frame)> {
-    frames_after(everything(server), said, &mut Known::default())
+fn frames(server: ServerKind, said: &[Said]) -> Vec<(Direction, Frame)> {
+    frames_after(everything(server), said, &mut EventIndex::default())
 }
 
 /// The same, where other connections have told something before.
-fn frames_after(mut of: Conversation, said: &[Said], known: &mut Known) -> Vec<(Way, Frame)> {
+fn frames_after(
+    mut of: ConnectionParser,
+    said: &[Said],
+    known: &mut EventIndex,
+) -> Vec<(Direction, Frame)> {
     let mut frames = Vec::new();
     for (way, bytes) in said {
         let taken = take(&mut of, *way, bytes, known);
         frames.extend(taken.into_iter().map(|frame| (*way, frame)));
     }
-    for way in [Way::ToServer, Way::ToWorker] {
-        frames.extend(piece("rest", &of.rest(way)).map(|frame| (way, frame)));
+    for way in [Direction::ToServer, Direction::ToWorker] {
+        frames.extend(piece("rest", &of.take_unforwarded(way)).map(|frame| (way, frame)));
     }
     frames
 }
 
-fn everything(server: ServerKind) -> Conversation {
-    Conversation::with(server, kinds(server).into_iter().collect())
+fn everything(server: ServerKind) -> ConnectionParser {
+    ConnectionParser::new(server, frame_kinds(server).into_iter().collect())
 }
 
 /// What may go on at once, and the frames that may not.
-fn take(of: &mut Conversation, way: Way, bytes: &[u8], known: &mut Known) -> Vec<Frame> {
-    let free = piece(FREE, of.hear(way, bytes));
-    free.into_iter().chain(of.frames(way, known)).collect()
+fn take(
+    of: &mut ConnectionParser,
+    way: Direction,
+    bytes: &[u8],
+    known: &mut EventIndex,
+) -> Vec<Frame> {
+    let free = piece(FREE, of.feed(way, bytes));
+    free.into_iter().chain(of.parse_frames(way, known)).collect()
 }
 
 const FREE: &str = "free";
@@ -82,14 +93,14 @@ fn piece(kind: &str, bytes: &[u8]) -> Option<Frame> {
     (!bytes.is_empty()).then(|| Frame { kind, id: None, events: Vec::new(), bytes })
 }
 
-fn bytes_of(way: Way, said: impl IntoIterator<Item = Said>) -> Vec<u8> {
+fn bytes_of(way: Direction, said: impl IntoIterator<Item = Said>) -> Vec<u8> {
     said.into_iter().filter(|(to, _)| *to == way).flat_map(|(_, bytes)| bytes).collect()
 }
 
 /// Nothing is lost and nothing is changed, in either direction.
-fn is_whole(said: &[Said], frames: &[(Way, Frame)]) -> bool {
+fn is_whole(said: &[Said], frames: &[(Direction, Frame)]) -> bool {
     let passed = || frames.iter().map(|(way, frame)| (*way, frame.bytes.clone()));
-    [Way::ToServer, Way::ToWorker]
+    [Direction::ToServer, Direction::ToWorker]
         .into_iter()
         .all(|way| bytes_of(way, said.iter().cloned()) == bytes_of(way, passed()))
 }
@@ -101,18 +112,18 @@ fn recorded_connections_have_their_frames() {
         assert!(tapes.iter().any(|(_, of, _)| *of == server), "no tape of {server}");
     }
     // As in a unit: what is fetched on one connection is committed on the next.
-    let mut known = Known::default();
+    let mut known = EventIndex::default();
     for (path, server, said) in tapes {
         let frames = frames_after(everything(server), &said, &mut known);
         assert!(is_whole(&said, &frames), "{}: bytes were changed", path.display());
         let mut text = String::new();
         for (way, frame) in &frames {
-            let sign = if *way == Way::ToServer { '>' } else { '<' };
+            let sign = if *way == Direction::ToServer { '>' } else { '<' };
             let id = frame.id.map(|id| format!(" {id}")).unwrap_or_default();
             let events = frame.events.join(" ");
             let line = format!("{sign} {}{id}, {} bytes: {events}", frame.kind, frame.bytes.len());
             writeln!(text, "{}", line.trim_end_matches([':', ' '])).expect("written");
-            assert!(kinds(server).contains(&frame.kind), "{}: {line}", path.display());
+            assert!(frame_kinds(server).contains(&frame.kind), "{}: {line}", path.display());
         }
         golden_file::assert_golden(path.with_extension("frames"), &text);
     }
@@ -123,14 +134,14 @@ fn recorded_connections_have_their_frames() {
 fn an_answer_in_the_place_of_a_server_belongs_to_its_question() {
     let mut answered = std::collections::BTreeMap::new();
     for (path, server, said) in tapes() {
-        let (mut conversation, mut known) = (everything(server), Known::default());
+        let (mut conversation, mut known) = (everything(server), EventIndex::default());
         for (way, bytes) in said {
             for frame in take(&mut conversation, way, &bytes, &mut known) {
-                let is_answered = ackproof::wire::answered(server).contains(&frame.kind);
-                let answer = conversation.answer(&frame);
+                let is_answered = ackproof::wire::fakeable_kinds(server).contains(&frame.kind);
+                let answer = conversation.success_response(&frame);
                 assert_eq!(answer.is_some(), is_answered, "{}: {}", path.display(), frame.kind);
                 let Some(answer) = answer.filter(|answer| !answer.is_empty()) else { continue };
-                let read = take(&mut conversation, Way::ToWorker, &answer, &mut known);
+                let read = take(&mut conversation, Direction::ToWorker, &answer, &mut known);
                 let [read] = &read[..] else { panic!("{}: {answer:?}", path.display()) };
                 let kinds = (frame.kind.as_str(), read.kind.as_str());
                 let pairs = [
@@ -150,13 +161,13 @@ fn an_answer_in_the_place_of_a_server_belongs_to_its_question() {
 #[test]
 fn a_frame_that_is_too_long_is_not_waited_for() {
     for server in SERVERS {
-        let (mut conversation, mut known) = (everything(server), Known::default());
+        let (mut conversation, mut known) = (everything(server), EventIndex::default());
         let mut bytes = vec![0x7f; 9];
         bytes[0] = b'D';
-        let frames = take(&mut conversation, Way::ToWorker, &bytes, &mut known);
+        let frames = take(&mut conversation, Direction::ToWorker, &bytes, &mut known);
         assert_eq!(frames.len(), 1, "{server}: it is held");
-        assert_eq!((&frames[0].kind[..], &frames[0].bytes), (OTHER, &bytes));
-        let lost = conversation.lost().expect("a reason");
+        assert_eq!((&frames[0].kind[..], &frames[0].bytes), (UNKNOWN_KIND, &bytes));
+        let lost = conversation.oversized_frame().expect("a reason");
         assert!(
             lost.length > FRAME_MAX && lost.to_string().contains("exceeds the limit"),
             "{lost}"
@@ -167,10 +178,13 @@ fn a_frame_that_is_too_long_is_not_waited_for() {
 #[test]
 fn what_is_encrypted_passes_and_is_called_so() {
     for server in SERVERS {
-        let said = [(Way::ToServer, vec![0x16, 3, 1, 2, 0, 1]), (Way::ToWorker, vec![0x16, 3, 3])];
+        let said = [
+            (Direction::ToServer, vec![0x16, 3, 1, 2, 0, 1]),
+            (Direction::ToWorker, vec![0x16, 3, 3]),
+        ];
         let frames = frames(server, &said);
         assert!(is_whole(&said, &frames));
-        assert!(frames.iter().all(|(_, frame)| frame.kind == TLS), "{server}: {frames:?}");
+        assert!(frames.iter().all(|(_, frame)| frame.kind == TLS_KIND), "{server}: {frames:?}");
     }
 }
 
@@ -210,10 +224,10 @@ proptest! {
         for (path, server, said) in tapes() {
             let all = frames(server, &said);
             let wanted = wanted.get(&all).1.kind.clone();
-            let of = Conversation::with(server, [wanted.clone()].into());
-            let some = frames_after(of, &cut_up(&said, &cuts), &mut Known::default());
+            let of = ConnectionParser::new(server, [wanted.clone()].into());
+            let some = frames_after(of, &cut_up(&said, &cuts), &mut EventIndex::default());
             prop_assert!(is_whole(&said, &some), "{}: {wanted}", path.display());
-            let of_it = |frames: &[(Way, Frame)]| -> Vec<(Way, Frame)> {
+            let of_it = |frames: &[(Direction, Frame)]| -> Vec<(Direction, Frame)> {
                 frames.iter().filter(|(_, frame)| frame.kind == wanted).cloned().collect()
             };
             prop_assert!(of_it(&all) == of_it(&some), "{}: {wanted}", path.display());
@@ -242,7 +256,7 @@ proptest! {
         said in proptest::collection::vec(
             (any::<bool>(), proptest::collection::vec(any::<u8>(), 1..80)), 1..12),
     ) {
-        let way = |to_server| if to_server { Way::ToServer } else { Way::ToWorker };
+        let way = |to_server| if to_server { Direction::ToServer } else { Direction::ToWorker };
         let said: Vec<Said> = said.into_iter().map(|(to, bytes)| (way(to), bytes)).collect();
         for server in SERVERS {
             prop_assert!(is_whole(&said, &frames(server, &said)));

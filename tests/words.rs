@@ -14,7 +14,7 @@ use ackproof::cli::explain::{Explanations, list, vocabulary};
 use ackproof::cli::validate::validate;
 use ackproof::names;
 use ackproof::spec::FaultSpec;
-use ackproof::suite::options::OWN;
+use ackproof::suite::options::WORKER_OPTIONS;
 use ackproof::suite::schema::{FileKind, schema_of};
 use ackproof::suite::vocabulary::{CAPABILITIES, CLAUSES, patterns};
 use schemars::JsonSchema;
@@ -63,12 +63,12 @@ fn every_closed_vocabulary_is_explained() {
     let mut words: BTreeSet<String> = BTreeSet::new();
     words.extend(words_of::<names::BrokerKind>());
     words.extend(words_of::<names::ServerKind>());
-    words.extend(words_of::<names::Point>());
+    words.extend(words_of::<names::Failpoint>());
     words.extend(words_of::<names::Role>());
     words.extend(words_of::<names::Operation>());
     words.extend(words_of::<names::CallOutcome>());
     words.extend(words_of::<names::EventSet>());
-    words.extend(words_of::<names::Grade>());
+    words.extend(words_of::<names::EvidenceSource>());
     words.extend(words_of::<names::TopicRole>());
     words.extend(words_of::<names::Outcome>());
     words.extend(words_of::<names::Cause>());
@@ -169,7 +169,7 @@ fn the_program_explains_lists_and_prints_schemas() {
     assert_eq!(String::from_utf8(listed.stdout).unwrap(), list());
     let word = program(&["explain", "hot_loop"]);
     assert_eq!(word.status.code(), Some(0));
-    let meaning = vocabulary().meanings("hot_loop")[0].meaning.clone();
+    let meaning = vocabulary().lookup("hot_loop")[0].meaning.clone();
     let start = format!("hot_loop  (always-on checks)\n  {meaning}\n");
     assert!(String::from_utf8(word.stdout).unwrap().contains(&start), "{start}");
     for kind in FileKind::ALL {
@@ -242,7 +242,7 @@ fn client_options_show_their_libraries_and_values() {
 
 #[test]
 fn every_worker_option_is_explained() {
-    for (name, ..) in OWN {
+    for (name, ..) in WORKER_OPTIONS {
         assert!(explained(name).contains(&format!("{name}  (worker option)\n")), "{name}");
     }
     let text = explained("outbox_batch");

@@ -7,10 +7,10 @@ mod load;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use ackproof::env::link::{BoundLink, Owner, Strike};
-use ackproof::env::sockets::Holder;
 use ackproof::evidence::event::Process;
 use ackproof::names::ServerKind;
+use ackproof::process::sockets::SocketOwner;
+use ackproof::proxy::{FrameInjection, ProxyHooks, ProxyListener};
 use ackproof::wire::Frame;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
@@ -41,8 +41,8 @@ async fn main() -> ExitCode {
 struct PassiveObserver;
 
 #[async_trait::async_trait]
-impl Owner for PassiveObserver {
-    fn process_of(&self, _: &Holder) -> Option<Process> {
+impl ProxyHooks for PassiveObserver {
+    fn process_of(&self, _: &SocketOwner) -> Option<Process> {
         Some(Process { worker: String::from("load"), incarnation: 1 })
     }
 
@@ -50,11 +50,11 @@ impl Owner for PassiveObserver {
         ["ProduceResponse", "SendReceipt"].map(String::from).into()
     }
 
-    fn strike(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<Strike> {
+    fn strike(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
         None
     }
 
-    fn struck(&self, _: Strike, _: &Process, _: &Frame, _: u32) {}
+    fn struck(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
 }
 
 async fn serve(server: &str, port: &str, mode: &str) -> Result<(), BoxError> {
@@ -63,8 +63,8 @@ async fn serve(server: &str, port: &str, mode: &str) -> Result<(), BoxError> {
         "pulsar" => ServerKind::Pulsar,
         other => return Err(format!("{other} is neither kafka nor pulsar").into()),
     };
-    let proxy = BoundLink::bind(0).await?.open(server, port.parse()?);
-    let _registration = (mode == "watched").then(|| proxy.lane(Box::new(PassiveObserver)));
+    let proxy = ProxyListener::bind(0).await?.start(server, port.parse()?);
+    let _registration = (mode == "watched").then(|| proxy.register_unit(Box::new(PassiveObserver)));
     println!("{}", proxy.port());
     std::future::pending().await
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ackproof::suite::control::Story;
+use ackproof::suite::effective_scenario::EffectiveScenario;
 use ackproof::suite::{load, validate};
 
 use crate::chance::Rng;
@@ -45,7 +45,7 @@ pub fn describe_suite(path: &Path) -> String {
     let loaded = load(&[path]);
     let scenarios = loaded.scenarios().map(|(.., scenario)| {
         let controls: Vec<_> = scenario.controls.iter().map(|control| &control.value).collect();
-        let setup = Story::of(scenario);
+        let setup = EffectiveScenario::from_scenario(scenario);
         (setup, controls, &scenario.brokers, &scenario.workload, &scenario.limits, scenario.hazard)
     });
     format!("{:?}", (validate(&loaded), scenarios.collect::<Vec<_>>()))

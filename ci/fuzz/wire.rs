@@ -8,14 +8,14 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use ackproof::names::ServerKind;
-use ackproof::wire::{BrokerError, Conversation, Known, Way};
+use ackproof::wire::{BrokerError, ConnectionParser, Direction, EventIndex};
 use chance::{Rng, peak_rss_kb};
 
 /// Enough for the largest frame, its copy and the captures.
 const MAX_RSS_KB: u64 = 200 * 1024;
 
 /// The direction and bytes of one read from a connection.
-type Chunk = (Way, Vec<u8>);
+type Chunk = (Direction, Vec<u8>);
 
 fn main() -> ExitCode {
     let numbers: Result<Vec<u64>, _> = std::env::args().skip(1).map(|text| text.parse()).collect();
@@ -49,12 +49,12 @@ fn fuzz(seed: u64, connections: u64, time_limit: Duration) -> std::io::Result<bo
         let chunks = mutate(capture, &mut rng);
         tried += 1;
         // Inspect no kind of frame, one kind, or all kinds.
-        let kinds = ackproof::wire::kinds(*server);
+        let kinds = ackproof::wire::frame_kinds(*server);
         let inspected_kinds = match rng.below(3) {
             2 => kinds.into_iter().collect(),
             count => (0..count).map(|_| rng.choose(&kinds).clone()).collect(),
         };
-        let parser = Conversation::with(*server, inspected_kinds);
+        let parser = ConnectionParser::new(*server, inspected_kinds);
         match std::panic::catch_unwind(AssertUnwindSafe(|| replay(parser, &chunks))) {
             Ok(Some(frame_count)) => frames += frame_count,
             Ok(None) => {
@@ -100,7 +100,7 @@ fn read_captures() -> std::io::Result<Vec<(ServerKind, Vec<Chunk>)>> {
 }
 
 fn parse_chunk(line: &str) -> Chunk {
-    let direction = if line.starts_with('>') { Way::ToServer } else { Way::ToWorker };
+    let direction = if line.starts_with('>') { Direction::ToServer } else { Direction::ToWorker };
     let hex_pairs = line.as_bytes()[1..].chunks(2);
     let parse_hex = |pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap_or("0"), 16);
     (direction, hex_pairs.map(|pair| parse_hex(pair).unwrap_or(0)).collect())
@@ -134,21 +134,21 @@ fn mutate(capture: &[Chunk], rng: &mut Rng) -> Vec<Chunk> {
 }
 
 /// Returns the number of frames, or `None` if the forwarded bytes differ from the input.
-fn replay(mut parser: Conversation, chunks: &[Chunk]) -> Option<u64> {
-    let mut known_events = Known::default();
+fn replay(mut parser: ConnectionParser, chunks: &[Chunk]) -> Option<u64> {
+    let mut known_events = EventIndex::default();
     let mut forwarded = [Vec::new(), Vec::new()];
     let mut frames = 0;
     for (direction, bytes) in chunks {
-        forwarded[*direction as usize].extend(parser.hear(*direction, bytes));
-        for frame in parser.frames(*direction, &mut known_events) {
+        forwarded[*direction as usize].extend(parser.feed(*direction, bytes));
+        for frame in parser.parse_frames(*direction, &mut known_events) {
             // Building an error response parses the request again.
-            std::hint::black_box(BrokerError::ALL.map(|error| error.fits(&frame)));
+            std::hint::black_box(BrokerError::ALL.map(|error| error.is_possible_for(&frame)));
             forwarded[*direction as usize].extend(frame.bytes);
             frames += 1;
         }
     }
-    for direction in [Way::ToServer, Way::ToWorker] {
-        forwarded[direction as usize].extend(parser.rest(direction));
+    for direction in [Direction::ToServer, Direction::ToWorker] {
+        forwarded[direction as usize].extend(parser.take_unforwarded(direction));
         let sent = chunks.iter().filter(|chunk| chunk.0 == direction).flat_map(|(_, bytes)| bytes);
         if !sent.eq(&forwarded[direction as usize]) {
             return None;

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::bounded::{Bounded, LIMIT};
+use super::timeouts::{CALL_TIMEOUT, TimeoutBroker};
 use super::{Broker, BrokerError, kafka, pulsar};
-use crate::env::container::{Addresses, ServerSpec};
+use crate::containers::spec::{ServerAddresses, ServerSpec};
 use crate::names::{BrokerKind, ServerKind};
 
 /// Describes the container of a broker version. `settings` use the broker's configuration keys.
@@ -14,8 +14,8 @@ pub fn server_spec(
     kind: BrokerKind,
     pin: &str,
     settings: &BTreeMap<String, String>,
-    addresses: Addresses,
-) -> Result<ServerSpec, BadSetting> {
+    addresses: ServerAddresses,
+) -> Result<ServerSpec, InvalidSetting> {
     match kind {
         BrokerKind::Kafka => kafka::server_spec(pin, settings, addresses),
         BrokerKind::Pulsar => pulsar::server_spec(pin, settings, addresses),
@@ -23,11 +23,14 @@ pub fn server_spec(
 }
 
 /// Creates a broker's observer. It connects lazily, so the server may still be starting.
-pub fn connect(kind: BrokerKind, addresses: &Addresses) -> Result<Arc<dyn Broker>, BrokerError> {
+pub fn connect(
+    kind: BrokerKind,
+    addresses: &ServerAddresses,
+) -> Result<Arc<dyn Broker>, BrokerError> {
     let address = format!("127.0.0.1:{}", addresses.observer);
     match kind {
         BrokerKind::Kafka => {
-            let observer = kafka::KafkaObserver::new(&address, addresses.servers())?;
+            let observer = kafka::KafkaObserver::new(&address, addresses.cluster_size())?;
             Ok(with_timeouts(observer))
         }
         BrokerKind::Pulsar => {
@@ -38,19 +41,19 @@ pub fn connect(kind: BrokerKind, addresses: &Addresses) -> Result<Arc<dyn Broker
 }
 
 pub(super) fn with_timeouts(broker: impl Broker + 'static) -> Arc<dyn Broker> {
-    Arc::new(Bounded::new(broker, LIMIT))
+    Arc::new(TimeoutBroker::new(broker, CALL_TIMEOUT))
 }
 
 /// A server setting that is reserved, or that cannot be passed to the container unchanged.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error("invalid {server} setting '{name}': {why}")]
-pub struct BadSetting {
+pub struct InvalidSetting {
     pub server: ServerKind,
     pub name: String,
     pub why: String,
 }
 
-impl BadSetting {
+impl InvalidSetting {
     pub(super) fn new(server: ServerKind, name: &str, why: &str) -> Self {
         let name = name.chars().take(80).collect();
         Self { server, name, why: why.to_owned() }

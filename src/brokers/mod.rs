@@ -5,27 +5,26 @@
 #[cfg(feature = "servers")]
 mod adapters;
 #[cfg(feature = "servers")]
-mod bounded;
-#[cfg(feature = "servers")]
 pub(crate) mod external;
 #[cfg(feature = "servers")]
 pub mod kafka;
 #[cfg(feature = "servers")]
 pub mod pulsar;
+#[cfg(feature = "servers")]
+mod timeouts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+#[cfg(feature = "servers")]
+pub use adapters::{InvalidSetting, connect, server_spec};
 use async_trait::async_trait;
 
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, TopicCounts};
-use crate::names::{BrokerKind, Grade, TopicRole};
+use crate::names::{BrokerKind, EvidenceSource, TopicRole};
 use crate::spec::admin::AdminAction;
-use crate::spec::withhold::Piece;
+use crate::spec::withhold::WithheldResource;
 use crate::suite::model::Topology;
-
-#[cfg(feature = "servers")]
-pub use adapters::{BadSetting, connect, server_spec};
 
 /// The names of one unit's topics, groups and subscriptions on the broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,7 +58,7 @@ impl UnitNames {
 pub struct Attestation {
     pub version: String,
     /// The source of the evidence.
-    pub grade: Grade,
+    pub grade: EvidenceSource,
     /// The name and hash of the file that the version was read from.
     pub artifact: Option<String>,
     /// Supporting evidence from the running server, such as a summary of its API versions.
@@ -68,7 +67,7 @@ pub struct Attestation {
 
 /// The outcome of an admin action, or of a check that a topic or subscription is absent.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct AdminOutcome {
     /// The broker's response, shortened.
     pub text: String,
     /// Whether the action succeeded, or the absence was confirmed.
@@ -122,11 +121,15 @@ pub trait Broker: Send + Sync {
         &self,
         names: &UnitNames,
         topology: &Topology,
-        piece: Piece,
-    ) -> Result<Answer, BrokerError>;
+        piece: WithheldResource,
+    ) -> Result<AdminOutcome, BrokerError>;
 
     /// Checks that a withheld topic or subscription does not exist.
-    async fn absent(&self, names: &UnitNames, piece: Piece) -> Result<Answer, BrokerError>;
+    async fn absent(
+        &self,
+        names: &UnitNames,
+        piece: WithheldResource,
+    ) -> Result<AdminOutcome, BrokerError>;
 
     /// The committed offsets or cursor of a group or subscription. `group` is its broker-side name.
     async fn cursor(
@@ -173,7 +176,7 @@ pub trait Broker: Send + Sync {
         names: &UnitNames,
         topic: TopicRole,
         action: AdminAction,
-    ) -> Result<Answer, BrokerError>;
+    ) -> Result<AdminOutcome, BrokerError>;
 
     /// Removes everything that the unit owns.
     async fn remove(&self, names: &UnitNames) -> Result<(), BrokerError>;
@@ -190,3 +193,6 @@ async fn collect_log(
     broker.stream_log(names, topic, &mut |part: Vec<LogEntry>| log.extend(part)).await?;
     Ok(log)
 }
+
+#[cfg(not(test))]
+pub use crate::compat::brokers::*;

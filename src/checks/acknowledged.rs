@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, spread};
-use super::observed::{final_cursors, final_reads_done, source_positions};
+use super::finding::{Tally, format_distribution};
+use super::queries::{final_cursors, final_reads_done, source_positions};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Counts the acknowledged messages per event, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -28,34 +28,37 @@ impl Check for AcknowledgedSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected =
-            format!("{} per event (set `{}`)", self.count.of("acknowledged message"), self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
+        let expected = format!(
+            "{} per event (set `{}`)",
+            self.count.describe("acknowledged message"),
+            self.of
+        );
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         if !final_reads_done(history) {
-            return tally.unknown("the final reads did not complete");
+            return tally.finish_undecided("the final reads did not complete");
         }
         let cursors = match final_cursors(history, &scope.destinations) {
             Ok(cursors) => cursors,
-            Err(reason) => return tally.unknown(reason),
+            Err(reason) => return tally.finish_undecided(reason),
         };
         let positions_by_event = history.cached(source_positions);
         let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let Some(positions) = positions_by_event.get(&event) else {
-                tally.undecided(&event, "its position in the source topic is unknown");
+                tally.mark_undecided(&event, "its position in the source topic is unknown");
                 continue;
             };
             for (destination, cursor) in &cursors {
                 let acked = positions.iter().filter(|position| cursor.acknowledges(position));
                 let count = acked.count() as u64;
-                tally.examined();
+                tally.count_item();
                 *events_by_count.entry(count).or_default() += 1;
-                if !self.count.admits(count) {
+                if !self.count.allows(count) {
                     let reason = format!("{count} acknowledged by `{destination}`");
-                    tally.broken_because(&event, reason);
+                    tally.fail_with_reason(&event, reason);
                 }
             }
         }
-        tally.decide(spread(&events_by_count, "ACK", 0))
+        tally.finish(format_distribution(&events_by_count, "ACK", 0))
     }
 }

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{Amount, final_reads_done};
+use super::finding::{Tally, format_count};
+use super::queries::{EffectAmount, final_reads_done};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{Event, ReadWhy};
-use crate::names::Grade;
+use crate::evidence::event::{Event, ReadKind};
+use crate::names::EvidenceSource;
 
 /// Compares a snapshot read model, including its versions, with the effects it was built from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -24,9 +24,9 @@ impl Check for AgreesSpec {
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = String::from("every key in the read model to match its latest effect");
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the audit table was not fully read");
+            return tally.finish_undecided("the audit table was not fully read");
         }
         let read_model: BTreeMap<(&str, &str), (i64, i64)> = history
             .events()
@@ -39,7 +39,7 @@ impl Check for AgreesSpec {
             .collect();
         let mut drifted_keys = BTreeSet::new();
         for ((destination, key), newest) in newest_effects(history, &mut tally) {
-            tally.examined();
+            tally.count_item();
             let snapshot = read_model.get(&(destination.as_str(), key.as_str())).copied();
             if snapshot.is_some_and(|(version, amount)| newest.matches(version, amount)) {
                 continue;
@@ -49,13 +49,15 @@ impl Check for AgreesSpec {
                 None => String::from("missing"),
             };
             let expected = describe(newest.amount, newest.version);
-            tally.breach(format!("{key} is {actual} for `{destination}`, expected {expected}"));
+            tally.fail_check(format!("{key} is {actual} for `{destination}`, expected {expected}"));
             drifted_keys.insert(key);
         }
-        for planned in history.planned().filter(|planned| drifted_keys.contains(&planned.key)) {
-            tally.broken(&planned.event);
+        for planned in
+            history.planned_events().filter(|planned| drifted_keys.contains(&planned.key))
+        {
+            tally.fail_event(&planned.event);
         }
-        tally.decide(counted(read_model.len() as u64, "snapshot"))
+        tally.finish(format_count(read_model.len() as u64, "snapshot"))
     }
 }
 
@@ -87,15 +89,16 @@ impl Effect {
 /// order, because an old event can be processed late.
 fn newest_effects(history: &History, tally: &mut Tally) -> BTreeMap<(String, String), Effect> {
     let mut workload: BTreeMap<&str, (usize, Option<i64>)> = BTreeMap::new();
-    for (index, planned) in history.planned().enumerate() {
+    for (index, planned) in history.planned_events().enumerate() {
         let version = planned.properties.get(VERSION_PROPERTY).and_then(|text| text.parse().ok());
         workload.insert(planned.event.as_str(), (index, version));
     }
     let mut effects: BTreeMap<(String, String), Effect> = BTreeMap::new();
-    for row in history.audit(ReadWhy::Final).filter(|row| row.operation == "INSERT") {
+    for row in history.audit_rows(ReadKind::Final).filter(|row| row.operation == "INSERT") {
         let Some(&(workload_index, version)) = workload.get(row.event.as_str()) else { continue };
-        let Some(Amount { entity: key, amount, .. }) = Amount::of(row) else {
-            tally.undecided(&row.event, "its audit row has no per-event amount");
+        let Some(EffectAmount { entity: key, amount, .. }) = EffectAmount::from_audit_row(row)
+        else {
+            tally.mark_undecided(&row.event, "its audit row has no per-event amount");
             continue;
         };
         let effect = Effect { workload_index, version, amount };

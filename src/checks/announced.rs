@@ -6,12 +6,14 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{changes, entries, final_reads_done, ordered, outbox_rows};
+use super::finding::{Tally, format_count};
+use super::queries::{
+    application_commits, audited_changes, committed_entries, final_reads_done, outbox_transitions,
+};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::ReadWhy;
-use crate::names::{EventSet, Grade, TopicRole};
+use crate::evidence::event::ReadKind;
+use crate::names::{EventSet, EvidenceSource, TopicRole};
 
 /// Requires committed orders and published messages to match.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -32,32 +34,35 @@ impl Check for AnnouncedSpec {
              any outbox row in the same transaction",
             self.of
         );
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
-        if !final_reads_done(history) || history.log(TopicRole::Source, ReadWhy::Final).is_none() {
-            return tally.unknown("the final reads did not complete");
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        if !final_reads_done(history)
+            || history.log_entries(TopicRole::Source, ReadKind::Final).is_none()
+        {
+            return tally.finish_undecided("the final reads did not complete");
         }
-        let orders = ordered(history);
+        let orders = application_commits(history);
         if orders.is_empty() {
-            return tally.unknown("the application committed no orders");
+            return tally.finish_undecided("the application committed no orders");
         }
-        let outbox = outbox_rows(history);
+        let outbox = outbox_transitions(history);
         // An acknowledged message may have been trimmed, so an effect also proves the publish.
-        let with_effect = changes(history).into_keys().map(|(event, _)| event);
-        let in_log = entries(history, TopicRole::Source).filter_map(|entry| entry.event.clone());
+        let with_effect = audited_changes(history).into_keys().map(|(event, _)| event);
+        let in_log =
+            committed_entries(history, TopicRole::Source).filter_map(|entry| entry.event.clone());
         let observed: BTreeSet<String> = in_log.chain(with_effect).collect();
-        let producer_acks = history.confirmed();
+        let producer_acks = history.published_positions();
         let mut committed = 0;
         let mut uncommitted = 0;
-        for event in history.ids(self.of) {
-            tally.examined();
+        for event in history.event_ids(self.of) {
+            tally.count_item();
             let is_observed = observed.contains(&event);
             let is_published = is_observed || producer_acks.contains_key(&event);
             if is_published && !is_observed {
-                tally.rests_on(Grade::Claimed);
+                tally.limit_grade(EvidenceSource::Claimed);
             }
             let Some(transactions) = orders.get(event.as_str()) else {
                 if is_published {
-                    tally.broken_because(&event, "published without a committed order");
+                    tally.fail_with_reason(&event, "published without a committed order");
                 } else {
                     uncommitted += 1;
                 }
@@ -66,12 +71,12 @@ impl Check for AnnouncedSpec {
             committed += 1;
             let outbox_insert = outbox.get(event.as_str()).and_then(|steps| steps.first());
             if !is_published {
-                tally.broken_because(&event, "order committed but never published");
+                tally.fail_with_reason(&event, "order committed but never published");
             } else if outbox_insert.is_some_and(|step| !transactions.contains(&step.transaction)) {
-                tally.broken_because(&event, "order and outbox row committed separately");
+                tally.fail_with_reason(&event, "order and outbox row committed separately");
             }
         }
-        let committed = counted(committed, "order");
-        tally.decide(format!("{committed} committed, {uncommitted} not committed"))
+        let committed = format_count(committed, "order");
+        tally.finish(format!("{committed} committed, {uncommitted} not committed"))
     }
 }

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{final_reads_done, publications};
+use super::finding::{Tally, format_count};
+use super::queries::{final_reads_done, publish_status_by_event};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Requires a stored result under each event id, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -28,9 +28,9 @@ impl Check for AnswersSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("a stored result for each event (set `{}`)", self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the inbox was not fully read");
+            return tally.finish_undecided("the inbox was not fully read");
         }
         let stored: BTreeSet<(&str, &str)> = history
             .events()
@@ -42,10 +42,10 @@ impl Check for AnswersSpec {
             })
             .collect();
         let with_result: BTreeSet<&str> = stored.iter().map(|(event, _)| *event).collect();
-        let publishes = publications(history);
+        let publishes = publish_status_by_event(history);
         let mut results = 0;
         let mut unsent = 0;
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let may_be_unsent =
                 publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
             if may_be_unsent && !with_result.contains(event.as_str()) {
@@ -53,18 +53,19 @@ impl Check for AnswersSpec {
                 continue;
             }
             for destination in &scope.destinations {
-                tally.examined();
+                tally.count_item();
                 if stored.contains(&(event.as_str(), destination.as_str())) {
                     results += 1;
                 } else {
-                    tally.broken_because(&event, format!("no result for `{destination}`"));
+                    tally.fail_with_reason(&event, format!("no result for `{destination}`"));
                 }
             }
         }
-        let mut summary = counted(results, "stored result");
+        let mut summary = format_count(results, "stored result");
         if unsent > 0 {
-            summary = format!("{summary}, {} possibly never published", counted(unsent, "event"));
+            summary =
+                format!("{summary}, {} possibly never published", format_count(unsent, "event"));
         }
-        tally.decide(summary)
+        tally.finish(summary)
     }
 }

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{Amount, final_reads_done};
+use super::finding::{Tally, format_count};
+use super::queries::{EffectAmount, final_reads_done};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{AuditRow, ReadWhy};
-use crate::names::Grade;
+use crate::evidence::event::{AuditRow, ReadKind};
+use crate::names::EvidenceSource;
 
 /// Checks each key's running balance after every effect, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -28,21 +28,21 @@ impl Check for BalanceSpec {
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("no key's running balance below {}", self.never_below);
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the audit table was not fully read");
+            return tally.finish_undecided("the audit table was not fully read");
         }
-        let mut rows: Vec<&AuditRow> = history.audit(ReadWhy::Final).collect();
+        let mut rows: Vec<&AuditRow> = history.audit_rows(ReadKind::Final).collect();
         rows.sort_by_key(|row| row.audit_seq);
         let mut balances: BTreeMap<(&str, String), i64> = BTreeMap::new();
         // An update or delete must first undo the row's previous amount.
         let mut amounts_by_row: BTreeMap<i64, i64> = BTreeMap::new();
         for row in rows {
-            let Some(values) = Amount::of(row) else {
-                tally.undecided(&row.event, "its audit row has no per-event amount");
+            let Some(values) = EffectAmount::from_audit_row(row) else {
+                tally.mark_undecided(&row.event, "its audit row has no per-event amount");
                 continue;
             };
-            tally.examined();
+            tally.count_item();
             let amount = if row.operation == "DELETE" { 0 } else { values.amount };
             let previous = amounts_by_row.insert(values.id, amount).unwrap_or(0);
             let balance = balances.entry((&row.destination, values.entity.clone())).or_default();
@@ -50,9 +50,9 @@ impl Check for BalanceSpec {
             if *balance < self.never_below {
                 let key = &values.entity;
                 let reason = format!("{key} reached {balance} for `{}`", row.destination);
-                tally.broken_because(&row.event, reason);
+                tally.fail_with_reason(&row.event, reason);
             }
         }
-        tally.decide(format!("{} tracked", counted(balances.len() as u64, "balance")))
+        tally.finish(format!("{} tracked", format_count(balances.len() as u64, "balance")))
     }
 }

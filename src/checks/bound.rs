@@ -5,7 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::inflected;
+use super::finding::pluralize;
 
 /// A bound on a count or measurement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -21,7 +21,7 @@ pub enum Bound {
 
 impl Bound {
     /// Whether this number is inside the bound.
-    pub fn admits(self, number: u64) -> bool {
+    pub fn allows(self, number: u64) -> bool {
         match self {
             Self::Exactly(bound) => number == bound,
             Self::AtLeast(bound) => number >= bound,
@@ -31,8 +31,8 @@ impl Bound {
 
     /// Tests a number that is only known to lie in `min..=max`. Returns `None` if the range is
     /// partly inside the bound. A `max` of `u64::MAX` means that no upper limit is known.
-    pub(super) fn decides(self, min: u64, max: u64) -> Option<bool> {
-        if self.admits(min) && self.admits(max) {
+    pub(super) fn allows_range(self, min: u64, max: u64) -> Option<bool> {
+        if self.allows(min) && self.allows(max) {
             return Some(true);
         }
         let is_outside = match self {
@@ -44,14 +44,14 @@ impl Bound {
     }
 
     /// The bound with a noun: `exactly 1 effect`, `at most 2 deliveries`.
-    pub(super) fn of(self, noun: &str) -> String {
+    pub(super) fn describe(self, noun: &str) -> String {
         let (Self::Exactly(number) | Self::AtLeast(number) | Self::AtMost(number)) = self;
-        format!("{self} {}", inflected(number, noun))
+        format!("{self} {}", pluralize(number, noun))
     }
 
     /// Whether the bound requires at least one.
-    pub fn needs_some(self) -> bool {
-        !self.admits(0)
+    pub fn excludes_zero(self) -> bool {
+        !self.allows(0)
     }
 }
 
@@ -71,21 +71,21 @@ mod tests {
 
     #[test]
     fn bounds_are_inclusive() {
-        let admitted = |bound: Bound| (0..5).filter(|n| bound.admits(*n)).collect::<Vec<_>>();
+        let admitted = |bound: Bound| (0..5).filter(|n| bound.allows(*n)).collect::<Vec<_>>();
         assert_eq!(admitted(Bound::Exactly(2)), [2]);
         assert_eq!(admitted(Bound::AtLeast(3)), [3, 4]);
         assert_eq!(admitted(Bound::AtMost(1)), [0, 1]);
-        assert!(Bound::Exactly(1).needs_some() && !Bound::AtMost(1).needs_some());
+        assert!(Bound::Exactly(1).excludes_zero() && !Bound::AtMost(1).excludes_zero());
         assert_eq!(Bound::AtMost(1).to_string(), "at most 1");
-        assert_eq!(Bound::Exactly(1).of("delivery"), "exactly 1 delivery");
-        assert_eq!(Bound::AtLeast(2).of("delivery"), "at least 2 deliveries");
-        assert_eq!(Bound::AtMost(0).of("key"), "at most 0 keys");
+        assert_eq!(Bound::Exactly(1).describe("delivery"), "exactly 1 delivery");
+        assert_eq!(Bound::AtLeast(2).describe("delivery"), "at least 2 deliveries");
+        assert_eq!(Bound::AtMost(0).describe("key"), "at most 0 keys");
     }
 
     #[test]
     fn range_is_decided_only_if_wholly_inside_or_outside() {
         let decided = |bound: Bound, ranges: &[(u64, u64)]| {
-            ranges.iter().map(|(min, max)| bound.decides(*min, *max)).collect::<Vec<_>>()
+            ranges.iter().map(|(min, max)| bound.allows_range(*min, *max)).collect::<Vec<_>>()
         };
         let yes = Some(true);
         let no = Some(false);

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted, spread};
-use super::observed::{final_reads_done, publications};
+use super::finding::{Tally, format_count, format_distribution};
+use super::queries::{final_reads_done, publish_status_by_event};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Counts the charges per event at the payment provider.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,10 +29,11 @@ impl Check for ChargesSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = format!("{} per event (set `{}`)", self.count.of("charge"), self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Wire);
+        let expected = format!("{} per event (set `{}`)", self.count.describe("charge"), self.of);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         if !final_reads_done(history) {
-            return tally.unknown("the final reads did not complete, so charges may be missing");
+            return tally
+                .finish_undecided("the final reads did not complete, so charges may be missing");
         }
         let mut charges_by_event: BTreeMap<&str, u64> = BTreeMap::new();
         let mut requests = 0;
@@ -42,10 +43,10 @@ impl Check for ChargesSpec {
                 *charges_by_event.entry(event).or_default() += u64::from(*charged);
             }
         }
-        let publishes = publications(history);
+        let publishes = publish_status_by_event(history);
         let mut events_by_count = BTreeMap::new();
         let mut unsent = 0;
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let charges = charges_by_event.get(event.as_str()).copied().unwrap_or(0);
             let may_be_unsent =
                 publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
@@ -53,13 +54,14 @@ impl Check for ChargesSpec {
                 unsent += 1;
                 continue;
             }
-            tally.examined();
+            tally.count_item();
             *events_by_count.entry(charges).or_default() += 1;
-            if !self.count.admits(charges) {
-                tally.broken_because(&event, format!("charged {}", counted(charges, "time")));
+            if !self.count.allows(charges) {
+                tally
+                    .fail_with_reason(&event, format!("charged {}", format_count(charges, "time")));
             }
         }
-        let distribution = spread(&events_by_count, "charge", unsent);
-        tally.decide(format!("{}; {distribution}", counted(requests, "request")))
+        let distribution = format_distribution(&events_by_count, "charge", unsent);
+        tally.finish(format!("{}; {distribution}", format_count(requests, "request")))
     }
 }

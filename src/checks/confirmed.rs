@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted, spread};
-use super::observed::{entries, message};
+use super::finding::{Tally, format_count, format_distribution};
+use super::queries::{committed_entries, without_batch_index};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{CallOutcome, EventSet, Grade, Operation, Position, TopicRole};
+use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
 
 /// Counts the producer acknowledgments per event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -32,48 +32,58 @@ impl Check for ConfirmedSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected =
-            format!("{} per event (set `{}`)", self.count.of("producer acknowledgment"), self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
+        let expected = format!(
+            "{} per event (set `{}`)",
+            self.count.describe("producer acknowledgment"),
+            self.of
+        );
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let results_by_event = publish_results(history);
         if results_by_event.is_empty() {
-            return tally.unknown("no producer reported a publish result");
+            return tally.finish_undecided("no producer reported a publish result");
         }
-        let read: BTreeSet<(&str, Position)> = entries(history, TopicRole::Source)
-            .filter_map(|entry| Some((entry.event.as_deref()?, message(&entry.position))))
+        let read: BTreeSet<(&str, Position)> = committed_entries(history, TopicRole::Source)
+            .filter_map(|entry| {
+                Some((entry.event.as_deref()?, without_batch_index(&entry.position)))
+            })
             .collect();
         let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
         let mut total_unknown = 0;
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let results = results_by_event.get(event.as_str()).cloned().unwrap_or_default();
             let acked = results.acked_positions.len() as u64 + results.acked_without_position;
             let unknown = results.unknown;
-            tally.examined();
+            tally.count_item();
             *events_by_count.entry(acked).or_default() += 1;
             total_unknown += unknown;
             // An acknowledgment is only self-reported until the runner reads the message back.
-            let is_read = |position: &&Position| read.contains(&(&event, message(position)));
+            let is_read =
+                |position: &&Position| read.contains(&(&event, without_batch_index(position)));
             let is_verified = acked > 0
                 && results.acked_without_position == 0
                 && results.acked_positions.iter().all(is_read);
             if !is_verified {
-                tally.rests_on(Grade::Claimed);
+                tally.limit_grade(EvidenceSource::Claimed);
             }
-            if let Some(bound) = self.unknown.filter(|bound| !bound.admits(unknown)) {
-                let actual = counted(unknown, "unknown result");
-                tally.broken_because(&event, format!("{actual}, expected {bound}"));
+            if let Some(bound) = self.unknown.filter(|bound| !bound.allows(unknown)) {
+                let actual = format_count(unknown, "unknown result");
+                tally.fail_with_reason(&event, format!("{actual}, expected {bound}"));
             }
-            match self.count.decides(acked, acked + unknown) {
+            match self.count.allows_range(acked, acked + unknown) {
                 Some(true) => {}
-                Some(false) => tally.broken_because(&event, counted(acked, "acknowledgment")),
-                None => tally.undecided(&event, format!("{acked} acknowledged, {unknown} unknown")),
+                Some(false) => {
+                    tally.fail_with_reason(&event, format_count(acked, "acknowledgment"))
+                }
+                None => {
+                    tally.mark_undecided(&event, format!("{acked} acknowledged, {unknown} unknown"))
+                }
             }
         }
-        let mut summary = spread(&events_by_count, "acknowledgment", 0);
+        let mut summary = format_distribution(&events_by_count, "acknowledgment", 0);
         if total_unknown > 0 {
-            summary = format!("{summary}; {}", counted(total_unknown, "unknown result"));
+            summary = format!("{summary}; {}", format_count(total_unknown, "unknown result"));
         }
-        tally.decide(summary)
+        tally.finish(summary)
     }
 }
 
@@ -88,7 +98,7 @@ struct PublishResults<'a> {
 
 fn publish_results(history: &History) -> BTreeMap<&str, PublishResults<'_>> {
     let mut results_by_event: BTreeMap<&str, PublishResults<'_>> = BTreeMap::new();
-    for result in history.results(Operation::Publish) {
+    for result in history.call_results(Operation::Publish) {
         let results = results_by_event.entry(&result.event).or_default();
         match (result.outcome, &result.position) {
             (CallOutcome::Ok, Some(position)) => {

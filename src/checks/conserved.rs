@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::disposition::{Account, Fate, shared_accounts};
-use super::finding::{Tally, counted, named};
+use super::disposition::{EventAccount, EventFate, cached_accounts};
+use super::finding::{Tally, format_count, format_ids};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{Grade, wire_name};
+use crate::names::{EvidenceSource, serialized_name};
 
 /// Requires every event to be accounted for in every consumer group or subscription, with none
 /// lost.
@@ -29,37 +29,37 @@ impl Check for ConservedSpec {
         } else {
             "every published event accounted for, with at most 1 effect, per group or subscription"
         };
-        let mut tally = Tally::new(self.name(), expected.to_owned(), Grade::Ledger);
-        let accounts = match shared_accounts(history, scope) {
+        let mut tally = Tally::new(self.name(), expected.to_owned(), EvidenceSource::Ledger);
+        let accounts = match cached_accounts(history, scope) {
             Ok(accounts) => accounts,
-            Err(reason) => return tally.unknown(reason),
+            Err(reason) => return tally.finish_undecided(reason),
         };
         let mut totals = Totals::default();
         for ((event, destination), account) in accounts.iter() {
             totals.add(event, account);
-            if account.fate == Fate::MayExist {
+            if account.fate == EventFate::MayExist {
                 continue;
             }
-            tally.examined();
+            tally.count_item();
             if account.effects > 1 {
                 let reason = format!("{} effects for `{destination}`", account.effects);
-                tally.broken_because(event, reason);
+                tally.fail_with_reason(event, reason);
             }
             match (&account.fate, account.illegal_overlap(scope)) {
-                (Fate::Lost(reason), _) => {
-                    tally.broken_because(event, format!("lost for `{destination}`: {reason}"));
+                (EventFate::Lost(reason), _) => {
+                    tally.fail_with_reason(event, format!("lost for `{destination}`: {reason}"));
                 }
-                (Fate::Undecided(reason), _) => tally.undecided(event, reason),
+                (EventFate::Undecided(reason), _) => tally.mark_undecided(event, reason),
                 (_, Some((first, second))) => {
-                    let first = wire_name(&first);
-                    let second = wire_name(&second);
+                    let first = serialized_name(&first);
+                    let second = serialized_name(&second);
                     let reason = format!("both `{first}` and `{second}` for `{destination}`");
-                    tally.broken_because(event, reason);
+                    tally.fail_with_reason(event, reason);
                 }
                 _ => {}
             }
         }
-        tally.decide(totals.summary())
+        tally.finish(totals.summary())
     }
 }
 
@@ -71,16 +71,16 @@ struct Totals {
 }
 
 impl Totals {
-    fn add(&mut self, event: &str, account: &Account) {
+    fn add(&mut self, event: &str, account: &EventAccount) {
         for disposition in &account.dispositions {
-            *self.by_disposition.entry(wire_name(disposition)).or_default() += 1;
+            *self.by_disposition.entry(serialized_name(disposition)).or_default() += 1;
         }
         match account.fate {
-            Fate::MayExist => self.unsent += 1,
-            Fate::Lost(_) => {
+            EventFate::MayExist => self.unsent += 1,
+            EventFate::Lost(_) => {
                 self.lost.insert(event.to_owned());
             }
-            Fate::Accounted | Fate::Undecided(_) => {}
+            EventFate::Accounted | EventFate::Undecided(_) => {}
         }
     }
 
@@ -91,9 +91,9 @@ impl Totals {
             .map(|(disposition, events)| format!("{events} `{disposition}`"))
             .collect();
         if self.unsent > 0 {
-            parts.push(format!("{} possibly never published", counted(self.unsent, "event")));
+            parts.push(format!("{} possibly never published", format_count(self.unsent, "event")));
         }
-        parts.push(format!("lost: {}", named(&self.lost)));
+        parts.push(format!("lost: {}", format_ids(&self.lost)));
         parts.join(", ")
     }
 }

@@ -6,14 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::carried::{Carried, FieldCheck, PropertyVerifier};
-use super::finding::{Tally, counted, named};
-use super::kept::Kept;
-use super::observed::{entries, is_unsent_in_chaos, keeps_acknowledged, message};
+use super::finding::{Tally, format_count, format_ids};
+use super::preserved_fields::Kept;
+use super::queries::{
+    committed_entries, is_unsent_in_chaos, keeps_acknowledged, without_batch_index,
+};
+use super::required_properties::{Carried, FieldCheck, PropertyVerifier};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{Event, LogEntry, PlannedEvent, ReadWhy};
-use crate::names::{EventSet, Grade, Position, TopicRole};
+use crate::evidence::event::{Event, LogEntry, PlannedEvent, ReadKind};
+use crate::names::{EventSet, EvidenceSource, Position, TopicRole};
 
 /// Checks the messages in the dead letter queue (DLQ).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -50,30 +52,30 @@ impl Check for DeadLettersSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let mut tally = Tally::new(self.name(), self.expected(), Grade::Broker);
-        let Some(final_log) = history.log(TopicRole::DeadLetter, ReadWhy::Final) else {
-            return tally.unknown("the DLQ was not fully read");
+        let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Broker);
+        let Some(final_log) = history.log_entries(TopicRole::DeadLetter, ReadKind::Final) else {
+            return tally.finish_undecided("the DLQ was not fully read");
         };
         let retained: BTreeSet<&str> =
             final_log.iter().filter_map(|entry| entry.event.as_deref()).collect();
         let dead_letters = dead_letters_by_event(history);
-        let selected = history.ids(self.of);
+        let selected = history.event_ids(self.of);
         let redriven = redriven_events(history);
         let broker_trims = !keeps_acknowledged(history);
         for event in selected.iter().filter(|event| !is_unsent_in_chaos(history, scope, event)) {
             let copies = dead_letters.get(event.as_str()).map_or(0, BTreeMap::len) as u64;
             let was_redriven = redriven.contains(event.as_str());
-            tally.examined();
+            tally.count_item();
             if copies == 0 && was_redriven && broker_trims {
-                tally.undecided(event, "redriven, so its dead letter may have been trimmed");
+                tally.mark_undecided(event, "redriven, so its dead letter may have been trimmed");
             } else if !self.allows_copies(copies) {
-                tally.broken_because(event, counted(copies, "dead letter"));
+                tally.fail_with_reason(event, format_count(copies, "dead letter"));
             } else if copies > 0 && !retained.contains(event.as_str()) && !was_redriven {
-                tally.broken_because(event, "disappeared from the DLQ without being redriven");
+                tally.fail_with_reason(event, "disappeared from the DLQ without being redriven");
             }
         }
         let workload: BTreeMap<_, _> =
-            history.planned().map(|planned| (planned.event.as_str(), planned)).collect();
+            history.planned_events().map(|planned| (planned.event.as_str(), planned)).collect();
         // In reverse, so that the lowest id wins if events share a payload.
         let ids_by_payload: BTreeMap<&str, &str> = workload
             .iter()
@@ -85,14 +87,14 @@ impl Check for DeadLettersSpec {
             if !workload.contains_key(event)
                 && let Some(original) = identify_by_payload(&ids_by_payload, copies)
             {
-                tally.broken_because(original, format!("dead-lettered under id {event}"));
+                tally.fail_with_reason(original, format!("dead-lettered under id {event}"));
             } else if !selected.contains(*event) {
-                tally.broken_because(event, "unexpectedly in the DLQ");
+                tally.fail_with_reason(event, "unexpectedly in the DLQ");
             }
             let Some(planned) = workload.get(event).copied() else { continue };
             for copy in copies.values() {
                 if let Some(reason) = self.find_alteration(planned, copy) {
-                    tally.broken_because(event, format!("at {}: {reason}", copy.position));
+                    tally.fail_with_reason(event, format!("at {}: {reason}", copy.position));
                 }
                 if let Some(verifier) = &verifier {
                     self.check_properties(verifier, planned, copy, &mut tally);
@@ -101,8 +103,8 @@ impl Check for DeadLettersSpec {
             }
         }
         let total_copies = dead_letters.values().map(|copies| copies.len() as u64).sum();
-        let events = counted(dead_letters.len() as u64, "event");
-        tally.decide(format!("{} for {events}", counted(total_copies, "dead letter")))
+        let events = format_count(dead_letters.len() as u64, "event");
+        tally.finish(format!("{} for {events}", format_count(total_copies, "dead letter")))
     }
 }
 
@@ -110,8 +112,8 @@ impl DeadLettersSpec {
     /// Every selected event must be in the DLQ, even under `at_most`, unless the bound allows only
     /// zero copies.
     fn allows_copies(&self, copies: u64) -> bool {
-        let allows_only_zero = !self.copies.admits(1) && !self.copies.needs_some();
-        self.copies.admits(copies) && (copies > 0 || allows_only_zero)
+        let allows_only_zero = !self.copies.allows(1) && !self.copies.excludes_zero();
+        self.copies.allows(copies) && (copies > 0 || allows_only_zero)
     }
 
     fn expected(&self) -> String {
@@ -119,13 +121,13 @@ impl DeadLettersSpec {
             Fidelity::Id => "matched by event id",
             Fidelity::PayloadAndProperties => "with the original payload and properties",
         };
-        let copies = self.copies.of("dead letter");
+        let copies = self.copies.describe("dead letter");
         let mut text = format!("{copies} per event (set `{}`) and no others, {fidelity}", self.of);
         for field in &self.keeps {
             text += &format!(", preserving `{field}`");
         }
         if !self.carries.is_empty() {
-            text += &format!(", carrying {}", named(self.carries.keys()));
+            text += &format!(", carrying {}", format_ids(self.carries.keys()));
         }
         text
     }
@@ -140,13 +142,13 @@ impl DeadLettersSpec {
         let event = planned.event.as_str();
         for (name, required) in &self.carries {
             match verifier.verify(name, required, copy, planned) {
-                FieldCheck::Passed => tally.rests_on(verifier.grade(required, event)),
+                FieldCheck::Passed => tally.limit_grade(verifier.grade(required, event)),
                 FieldCheck::Failed(reason) => {
-                    tally.rests_on(verifier.grade(required, event));
-                    tally.broken_because(event, format!("at {}: {reason}", copy.position));
+                    tally.limit_grade(verifier.grade(required, event));
+                    tally.fail_with_reason(event, format!("at {}: {reason}", copy.position));
                 }
                 FieldCheck::Undecided(reason) => {
-                    tally.undecided(event, format!("property '{name}': {reason}"));
+                    tally.mark_undecided(event, format!("property '{name}': {reason}"));
                 }
             }
         }
@@ -163,9 +165,12 @@ impl DeadLettersSpec {
             match field.verify(history, planned, copy) {
                 FieldCheck::Passed => {}
                 FieldCheck::Failed(reason) => {
-                    tally.broken_because(&planned.event, format!("at {}: {reason}", copy.position));
+                    tally.fail_with_reason(
+                        &planned.event,
+                        format!("at {}: {reason}", copy.position),
+                    );
                 }
-                FieldCheck::Undecided(reason) => tally.undecided(&planned.event, reason),
+                FieldCheck::Undecided(reason) => tally.mark_undecided(&planned.event, reason),
             }
         }
     }
@@ -189,13 +194,13 @@ impl DeadLettersSpec {
 /// Every dead letter that any read saw, even if it was removed later, by event id and position.
 fn dead_letters_by_event(history: &History) -> BTreeMap<&str, BTreeMap<Position, &LogEntry>> {
     let mut by_event: BTreeMap<&str, BTreeMap<Position, &LogEntry>> = BTreeMap::new();
-    for entry in entries(history, TopicRole::DeadLetter) {
+    for entry in committed_entries(history, TopicRole::DeadLetter) {
         // This text is an event id in saved reports, so it cannot be reworded.
         let id = entry.event.as_deref().unwrap_or("a letter without an event id");
         // A batch can hold several events, so their positions keep the batch index.
         let position = match &entry.event {
             Some(_) => entry.position.clone(),
-            None => message(&entry.position),
+            None => without_batch_index(&entry.position),
         };
         by_event.entry(id).or_default().insert(position, entry);
     }

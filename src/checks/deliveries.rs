@@ -7,14 +7,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
-use super::observed::{
-    is_consumer, message, other_roles, publications, source_positions, waits, writers_of,
+use super::queries::{
+    is_consumer, lock_waits, non_consumer_processes, publish_status_by_event, source_positions,
+    without_batch_index, writers_of,
 };
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{Event, FaultStage, Probe, ProbeWhen, Process, ReadWhy};
-use crate::names::{CallOutcome, EventSet, Grade, Operation, Point, Position, TopicRole};
+use crate::evidence::event::{Event, FaultProbe, FaultStage, ProbeTiming, Process, ReadKind};
+use crate::names::{
+    CallOutcome, EventSet, EvidenceSource, Failpoint, Operation, Position, TopicRole,
+};
 
 /// Counts the deliveries of each event to a handler.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -32,35 +35,36 @@ impl Check for DeliveriesSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = format!("{} per event (set `{}`)", self.count.of("delivery"), self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Wire);
+        let expected = format!("{} per event (set `{}`)", self.count.describe("delivery"), self.of);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         if scope.destinations.len() > 1 {
-            return tally
-                .unknown("worker reports do not distinguish between groups or subscriptions");
+            return tally.finish_undecided(
+                "worker reports do not distinguish between groups or subscriptions",
+            );
         }
-        let reported_counts = claims(history);
-        let proxied_counts = on_links(history);
+        let reported_counts = count_deliveries(history);
+        let proxied_counts = count_proxied_deliveries(history);
         let broker_agrees = broker_total_matches(history, &reported_counts);
-        let publishes = publications(history);
-        let affected = history.struck();
+        let publishes = publish_status_by_event(history);
+        let affected = history.affected_events();
         let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
-        let mut events_by_grade: BTreeMap<Grade, u64> = BTreeMap::new();
-        for event in history.ids(self.of) {
+        let mut events_by_grade: BTreeMap<EvidenceSource, u64> = BTreeMap::new();
+        for event in history.event_ids(self.of) {
             let may_be_unsent =
                 publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
-            if may_be_unsent && self.count.needs_some() {
+            if may_be_unsent && self.count.excludes_zero() {
                 continue;
             }
             let reported = reported_counts.get(&event).copied().unwrap_or(0);
             let verified = if proxied_counts.get(&event) == Some(&reported) {
-                VerifiedCount { count: reported, grade: Grade::Wire }
+                VerifiedCount { count: reported, grade: EvidenceSource::Wire }
             } else if broker_agrees {
-                VerifiedCount { count: reported, grade: Grade::Broker }
+                VerifiedCount { count: reported, grade: EvidenceSource::Broker }
             } else {
                 self.verified_count(history, scope, &event, reported)
             };
             let count = reported.max(verified.count);
-            tally.examined();
+            tally.count_item();
             *events_by_count.entry(count).or_default() += 1;
             // An ACK proves at least one delivery, but not the exact number.
             let is_underreported = matches!(self.count, Bound::Exactly(exact) if reported < exact);
@@ -68,29 +72,29 @@ impl Check for DeliveriesSpec {
             // leave none, so events that no fault affected are exempt.
             let is_unproven_redelivery =
                 self.expects_redelivery() && affected.contains_key(&event) && verified.count < 2;
-            if !self.count.admits(count) {
-                tally.broken_because(&event, format!("delivery count {count}"));
-                tally.rests_on(Grade::Claimed);
+            if !self.count.allows(count) {
+                tally.fail_with_reason(&event, format!("delivery count {count}"));
+                tally.limit_grade(EvidenceSource::Claimed);
             } else if is_underreported || is_unproven_redelivery {
                 let reason = format!("{reported} self-reported, {} verified", verified.count);
-                tally.undecided(&event, reason);
-                tally.rests_on(Grade::Claimed);
+                tally.mark_undecided(&event, reason);
+                tally.limit_grade(EvidenceSource::Claimed);
             } else {
                 let grade = match self.count {
-                    Bound::AtLeast(min) if verified.count < min => Grade::Claimed,
+                    Bound::AtLeast(min) if verified.count < min => EvidenceSource::Claimed,
                     _ => verified.grade,
                 };
-                tally.rests_on(grade);
+                tally.limit_grade(grade);
                 *events_by_grade.entry(grade).or_default() += 1;
             }
         }
-        tally.decide(summary(&events_by_count, &events_by_grade))
+        tally.finish(summary(&events_by_count, &events_by_grade))
     }
 }
 
 /// Whether the broker's delivery counter equals the reported total, which verifies every count.
 fn broker_total_matches(history: &History, reported_counts: &BTreeMap<String, u64>) -> bool {
-    let counts = history.counts(TopicRole::Source, ReadWhy::Final);
+    let counts = history.topic_counts(TopicRole::Source, ReadKind::Final);
     let broker_total = counts.and_then(|counts| counts.messages_out);
     broker_total == Some(reported_counts.values().sum::<u64>())
 }
@@ -101,17 +105,17 @@ impl DeliveriesSpec {
     }
 
     /// Whether a lower bound is met by self-reported deliveries only.
-    pub(crate) fn lacks_support(&self, history: &History, scope: &Scope) -> bool {
+    pub(crate) fn is_only_self_reported(&self, history: &History, scope: &Scope) -> bool {
         let (Bound::AtLeast(min) | Bound::Exactly(min @ 2..)) = self.count else {
             return false;
         };
-        let reported_counts = claims(history);
+        let reported_counts = count_deliveries(history);
         let is_unverified = |event: &String| {
             let reported = reported_counts.get(event).copied().unwrap_or(0);
             reported >= min && self.verified_count(history, scope, event, reported).count < min
         };
         !broker_total_matches(history, &reported_counts)
-            && history.ids(self.of).iter().any(is_unverified)
+            && history.event_ids(self.of).iter().any(is_unverified)
     }
 
     /// The most deliveries that the database or the broker proves. That can exceed an upper bound,
@@ -132,16 +136,20 @@ impl DeliveriesSpec {
             by_broker.count = by_broker.count.min(reported);
         }
         let best = by_database.max(by_broker);
-        if has_upper_bound { VerifiedCount { grade: Grade::Claimed, ..best } } else { best }
+        if has_upper_bound {
+            VerifiedCount { grade: EvidenceSource::Claimed, ..best }
+        } else {
+            best
+        }
     }
 }
 
 /// The deliveries of each event, as reported by consumers or, for unmodified consumers, seen by the
 /// proxy. A redriver's deliveries come from the DLQ and do not count.
-pub(crate) fn claims(history: &History) -> BTreeMap<String, u64> {
-    let mut counts = on_links(history);
-    let non_consumers = other_roles(history);
-    for delivery in history.claims_at(Point::Received) {
+pub(crate) fn count_deliveries(history: &History) -> BTreeMap<String, u64> {
+    let mut counts = count_proxied_deliveries(history);
+    let non_consumers = non_consumer_processes(history);
+    for delivery in history.failpoint_hits(Failpoint::Received) {
         if !non_consumers.contains(&delivery.process) {
             *counts.entry(delivery.event.clone()).or_default() += 1;
         }
@@ -150,7 +158,7 @@ pub(crate) fn claims(history: &History) -> BTreeMap<String, u64> {
 }
 
 /// The deliveries of each event to unmodified consumers, as seen by the proxy.
-pub(crate) fn on_links(history: &History) -> BTreeMap<String, u64> {
+pub(crate) fn count_proxied_deliveries(history: &History) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for event in history.events() {
         if let Event::Delivered { event, .. } = event {
@@ -164,13 +172,13 @@ pub(crate) fn on_links(history: &History) -> BTreeMap<String, u64> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct VerifiedCount {
     count: u64,
-    grade: Grade,
+    grade: EvidenceSource,
 }
 
 /// Whether any group commits offsets, as opposed to acknowledging individual messages.
 fn commits_offsets(history: &History, scope: &Scope) -> bool {
     scope.destinations.iter().any(|destination| {
-        let cursor = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
+        let cursor = history.cursor(TopicRole::Source, destination, ReadKind::Final);
         matches!(cursor, Some(Cursor::Committed(_)))
     })
 }
@@ -178,10 +186,10 @@ fn commits_offsets(history: &History, scope: &Scope) -> bool {
 /// Each process that wrote the event's effect, or took part in a lock wait for it, received it.
 fn verified_by_database(history: &History, event: &str) -> VerifiedCount {
     let mut processes = writers_of(history, event);
-    for (waiter, blocker) in waits(history, event) {
+    for (waiter, blocker) in lock_waits(history, event) {
         processes.extend([waiter.to_string(), blocker.to_string()]);
     }
-    VerifiedCount { count: processes.len() as u64, grade: Grade::Ledger }
+    VerifiedCount { count: processes.len() as u64, grade: EvidenceSource::Ledger }
 }
 
 /// Each copy of the event that all groups acknowledged was delivered at least once. An event has
@@ -190,18 +198,21 @@ fn verified_by_acks(history: &History, scope: &Scope, event: &str) -> VerifiedCo
     let positions = history.cached(source_positions);
     let acknowledged = positions.get(event).into_iter().flatten().filter(|position| {
         scope.destinations.iter().all(|destination| {
-            let cursor = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
+            let cursor = history.cursor(TopicRole::Source, destination, ReadKind::Final);
             cursor.is_some_and(|cursor| cursor.acknowledges(position))
         })
     });
     // With chunking, one publish becomes several messages.
-    let publishes = history.about(event).filter(|record| {
+    let publishes = history.records_for_event(event).filter(|record| {
         matches!(&record.event, Event::ClaimResult(result)
             if matches!(result.operation, Operation::Publish | Operation::Redrive)
                 && result.outcome != CallOutcome::Error)
     });
     let publish_count = publishes.count().max(1);
-    VerifiedCount { count: acknowledged.count().min(publish_count) as u64, grade: Grade::Broker }
+    VerifiedCount {
+        count: acknowledged.count().min(publish_count) as u64,
+        grade: EvidenceSource::Broker,
+    }
 }
 
 /// Counts the deliveries that were in flight during a fault. If the consumer was killed and the
@@ -212,18 +223,18 @@ fn verified_by_probes(history: &History, scope: &Scope, event: &str) -> Verified
     let killed = deliveries.iter().filter(|delivery| delivery.killed_before_ack).count() as u64;
     let is_acked = |position: &Position| {
         scope.destinations.iter().any(|destination| {
-            let cursor = history.cursor(TopicRole::Source, destination, ReadWhy::Final);
-            cursor.is_some_and(|cursor| cursor.acknowledges(&message(position)))
+            let cursor = history.cursor(TopicRole::Source, destination, ReadKind::Final);
+            cursor.is_some_and(|cursor| cursor.acknowledges(&without_batch_index(position)))
         })
     };
     let mut positions = deliveries.iter().filter_map(|delivery| delivery.probe.position.as_ref());
     if killed > 0 && positions.any(is_acked) {
-        return VerifiedCount { count: killed + 1, grade: Grade::Broker };
+        return VerifiedCount { count: killed + 1, grade: EvidenceSource::Broker };
     }
     let was_redelivered =
         deliveries.iter().any(|delivery| was_redelivered_elsewhere(history, delivery, event));
     let count = deliveries.len() as u64 + u64::from(was_redelivered);
-    VerifiedCount { count, grade: Grade::Claimed }
+    VerifiedCount { count, grade: EvidenceSource::Claimed }
 }
 
 /// A delivery that the broker showed as unacknowledged when the runner probed it before a fault.
@@ -231,7 +242,7 @@ struct InFlightDelivery<'a> {
     process: &'a Process,
     /// The process's delivery number. Several faults can be injected during one delivery.
     number: Option<u32>,
-    probe: &'a Probe,
+    probe: &'a FaultProbe,
     /// The probe's sequence number in the history.
     probe_seq: u64,
     killed_before_ack: bool,
@@ -239,9 +250,9 @@ struct InFlightDelivery<'a> {
 
 fn in_flight_deliveries<'a>(history: &'a History, event: &str) -> Vec<InFlightDelivery<'a>> {
     let mut deliveries: Vec<InFlightDelivery<'a>> = Vec::new();
-    for record in history.about(event) {
+    for record in history.records_for_event(event) {
         let Event::Probe(probe) = &record.event else { continue };
-        if !shows_unacked(probe, ProbeWhen::Before, event) {
+        if !shows_unacked(probe, ProbeTiming::Before, event) {
             continue;
         }
         let stages = || history.fault_steps(&probe.fault).map(|(_, stage)| stage);
@@ -260,7 +271,7 @@ fn in_flight_deliveries<'a>(history: &'a History, event: &str) -> Vec<InFlightDe
         });
         let stayed_unacked = history.global_events().any(|global| {
             matches!(global, Event::Probe(after)
-                if after.fault == probe.fault && shows_unacked(after, ProbeWhen::After, event))
+                if after.fault == probe.fault && shows_unacked(after, ProbeTiming::After, event))
         });
         // The proxy can forward a held ACK after its sender is killed. No redelivery follows then.
         let ack_was_forwarded =
@@ -285,7 +296,7 @@ fn in_flight_deliveries<'a>(history: &'a History, event: &str) -> Vec<InFlightDe
     deliveries
 }
 
-fn shows_unacked(probe: &Probe, when: ProbeWhen, event: &str) -> bool {
+fn shows_unacked(probe: &FaultProbe, when: ProbeTiming, event: &str) -> bool {
     probe.when == when && probe.event == event && probe.acked == Some(false)
 }
 
@@ -296,7 +307,7 @@ fn delivery_number_before(
     process: &Process,
     event: &str,
 ) -> Option<u32> {
-    let earlier = history.about(event).take_while(|record| record.seq < seq);
+    let earlier = history.records_for_event(event).take_while(|record| record.seq < seq);
     let numbers = earlier.filter_map(|record| match &record.event {
         Event::ClaimAt(at) if at.event == event && at.process == *process => Some(at.delivery),
         _ => None,
@@ -310,16 +321,19 @@ fn was_redelivered_elsewhere(
     delivery: &InFlightDelivery<'_>,
     event: &str,
 ) -> bool {
-    history.about(event).any(|record| {
+    history.records_for_event(event).any(|record| {
         record.seq > delivery.probe_seq
-            && matches!(&record.event, Event::ClaimAt(at) if at.point == Point::Received
+            && matches!(&record.event, Event::ClaimAt(at) if at.point == Failpoint::Received
                 && at.event == event
                 && at.process != *delivery.process
                 && is_consumer(history, &at.process))
     })
 }
 
-fn summary(events_by_count: &BTreeMap<u64, u64>, events_by_grade: &BTreeMap<Grade, u64>) -> String {
+fn summary(
+    events_by_count: &BTreeMap<u64, u64>,
+    events_by_grade: &BTreeMap<EvidenceSource, u64>,
+) -> String {
     let counts = events_by_count.iter().map(|(count, events)| format!("{events} × {count}"));
     let counts = counts.collect::<Vec<_>>().join(", ");
     let grades = events_by_grade.iter().map(|(grade, events)| format!("{events} `{grade}`"));

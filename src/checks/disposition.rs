@@ -8,15 +8,16 @@ use serde::{Deserialize, Serialize};
 
 use self::dlq::{DeadLetterState, FinalDlq};
 use super::Scope;
-use super::compacted::Newest;
-use super::deliveries::claims;
-use super::observed::{
-    Changes, EventAt, Publication, changes, entries, final_cursors, final_reads_done, message,
-    outbox_rows, publications, put_off, rejections,
+use super::compaction::Compaction;
+use super::deliveries::count_deliveries;
+use super::queries::{
+    AuditedChanges, EventAndDestination, PublishStatus, audited_changes, committed_entries,
+    final_cursors, final_reads_done, outbox_transitions, publish_status_by_event, rejections,
+    retry_topic_backlog, without_batch_index,
 };
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{Event, LogEntry, ReadWhy};
+use crate::evidence::event::{Event, LogEntry, ReadKind};
 use crate::names::{RowStatus, TopicRole};
 
 mod dlq;
@@ -49,7 +50,7 @@ pub enum Disposition {
 
 /// The conclusion from an event's dispositions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Fate {
+pub enum EventFate {
     /// A disposition accounts for it.
     Accounted,
     /// It may never have been published, so it counts as neither lost nor duplicated.
@@ -62,72 +63,72 @@ pub enum Fate {
 
 /// The final state of one event for one consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Account {
+pub struct EventAccount {
     /// Whether the event is known to have been published.
-    pub publication: Publication,
+    pub publication: PublishStatus,
     /// The number of database changes. More than one means that it was processed twice.
     pub effects: u64,
     pub dispositions: BTreeSet<Disposition>,
-    pub fate: Fate,
+    pub fate: EventFate,
 }
 
 /// Two dispositions that an event may have at the same time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Overlap {
+pub struct DispositionOverlap {
     /// The pair, in the order in which [`Disposition`] declares them.
     pub of: (Disposition, Disposition),
-    pub when: OverlapWhen,
+    pub when: OverlapCondition,
     pub reason: &'static str,
 }
 
 /// The scenarios in which two dispositions may overlap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OverlapWhen {
+pub enum OverlapCondition {
     Always,
     /// Only scenarios that may end with unacknowledged messages.
     NotDrained,
 }
 
 /// Any other pair of dispositions fails the `conserved` check.
-pub const LEGAL_OVERLAPS: [Overlap; 7] = [
-    Overlap {
+pub const LEGAL_OVERLAPS: [DispositionOverlap; 7] = [
+    DispositionOverlap {
         of: (Disposition::Effect, Disposition::Backlog),
-        when: OverlapWhen::NotDrained,
+        when: OverlapCondition::NotDrained,
         reason: "the effect is committed and its ACK is outstanding",
     },
-    Overlap {
+    DispositionOverlap {
         of: (Disposition::DeadLettered, Disposition::Backlog),
-        when: OverlapWhen::NotDrained,
+        when: OverlapCondition::NotDrained,
         reason: "the dead letter is published and the source message's ACK is outstanding",
     },
-    Overlap {
+    DispositionOverlap {
         of: (Disposition::Effect, Disposition::DeadLettered),
-        when: OverlapWhen::NotDrained,
+        when: OverlapCondition::NotDrained,
         reason: "the redriven message has its effect and its ACK in the DLQ is outstanding",
     },
-    Overlap {
+    DispositionOverlap {
         of: (Disposition::Rejected, Disposition::Backlog),
-        when: OverlapWhen::NotDrained,
+        when: OverlapCondition::NotDrained,
         reason: "the rejection is committed and its ACK is outstanding",
     },
-    Overlap {
+    DispositionOverlap {
         of: (Disposition::Superseded, Disposition::Backlog),
-        when: OverlapWhen::NotDrained,
+        when: OverlapCondition::NotDrained,
         reason: "a newer event superseded it and its ACK is outstanding",
     },
-    Overlap {
+    DispositionOverlap {
         of: (Disposition::Quarantined, Disposition::Backlog),
-        when: OverlapWhen::NotDrained,
+        when: OverlapCondition::NotDrained,
         reason: "a conflicting copy is quarantined and not acknowledged",
     },
-    Overlap {
+    DispositionOverlap {
         of: (Disposition::Effect, Disposition::Quarantined),
-        when: OverlapWhen::Always,
+        when: OverlapCondition::Always,
         reason: "the first effect remains and a copy with a different fingerprint is quarantined",
     },
 ];
 
-impl Account {
+impl EventAccount {
     /// Whether the event was published but not applied, rejected, superseded or compacted away.
     pub fn is_unresolved(&self) -> bool {
         let resolutions = [
@@ -137,11 +138,11 @@ impl Account {
             Disposition::DeclaredDiscard,
         ];
         let is_resolved = resolutions.iter().any(|state| self.dispositions.contains(state));
-        self.fate != Fate::MayExist && !is_resolved
+        self.fate != EventFate::MayExist && !is_resolved
     }
 
     /// Whether the event has a dead letter that still awaits a redrive or an operator.
-    pub fn waits_dead(&self) -> bool {
+    pub fn is_dead_lettered(&self) -> bool {
         self.dispositions.contains(&Disposition::DeadLettered)
     }
 
@@ -149,7 +150,7 @@ impl Account {
     pub fn illegal_overlap(&self, scope: &Scope) -> Option<(Disposition, Disposition)> {
         let is_legal = |pair: (Disposition, Disposition)| {
             LEGAL_OVERLAPS.iter().any(|overlap| {
-                overlap.of == pair && (overlap.when == OverlapWhen::Always || !scope.drained)
+                overlap.of == pair && (overlap.when == OverlapCondition::Always || !scope.drained)
             })
         };
         for &first in &self.dispositions {
@@ -163,10 +164,13 @@ impl Account {
     }
 }
 
-pub(crate) type Accounts = BTreeMap<EventAt, Account>;
+pub(crate) type EventAccounts = BTreeMap<EventAndDestination, EventAccount>;
 
 /// The [`accounts`], cached for the first scope that a history is judged with.
-pub(crate) fn shared_accounts(history: &History, scope: &Scope) -> Result<Arc<Accounts>, String> {
+pub(crate) fn cached_accounts(
+    history: &History,
+    scope: &Scope,
+) -> Result<Arc<EventAccounts>, String> {
     let build = || accounts(history, scope).map(Arc::new);
     let slot = history.cached(|_| OnceLock::new());
     let (cached_scope, cached) = slot.get_or_init(|| (scope.clone(), build()));
@@ -177,28 +181,31 @@ pub(crate) fn shared_accounts(history: &History, scope: &Scope) -> Result<Arc<Ac
 ///
 /// # Errors
 /// Names the missing final read, if that leaves every event undecided.
-pub fn accounts(history: &History, scope: &Scope) -> Result<BTreeMap<EventAt, Account>, String> {
+pub fn accounts(
+    history: &History,
+    scope: &Scope,
+) -> Result<BTreeMap<EventAndDestination, EventAccount>, String> {
     if !final_reads_done(history) {
         return Err(String::from("the final reads did not complete"));
     }
-    let Some(log) = history.log(TopicRole::Source, ReadWhy::Final) else {
+    let Some(log) = history.log_entries(TopicRole::Source, ReadKind::Final) else {
         return Err(String::from("the source topic was not fully read"));
     };
     let cursors = final_cursors(history, &scope.destinations)?;
     let dlq = FinalDlq::new(history, scope);
-    let effects = history.cached(changes);
+    let effects = history.cached(audited_changes);
     let quarantined = quarantined_copies(history);
     let rejected = rejections(history);
-    let outbox = outbox_rows(history);
+    let outbox = outbox_transitions(history);
     let superseded = superseded_events(history, &effects);
     let compacted = compacted_events(history);
     let backlog = topic_backlog(history, &log, &cursors);
     // Payloads are compared only with quarantined copies, so most units skip this map.
-    let planned = history.planned().filter(|_| !quarantined.is_empty());
+    let planned = history.planned_events().filter(|_| !quarantined.is_empty());
     let payloads: BTreeMap<&str, &str> =
         planned.map(|planned| (planned.event.as_str(), planned.payload_sha256.as_str())).collect();
     let mut accounts = Vec::new();
-    for (event, &publication) in history.cached(publications).iter() {
+    for (event, &publication) in history.cached(publish_status_by_event).iter() {
         let last_outbox_step = outbox.get(event.as_str()).and_then(|steps| steps.last());
         let outbox_status = last_outbox_step.map(|step| step.status);
         let is_dead_in_outbox = outbox_status == Some(RowStatus::Dead);
@@ -223,7 +230,7 @@ pub fn accounts(history: &History, scope: &Scope) -> Result<BTreeMap<EventAt, Ac
                 compacted: compacted.contains(event.as_str()),
                 rejected: rejected.contains(&key),
                 backlog: backlog.contains(&(event.as_str(), *destination))
-                    || outbox_status.is_some_and(RowStatus::waits),
+                    || outbox_status.is_some_and(RowStatus::awaits_publish),
                 dead_letter,
                 group_count: cursors.len(),
             };
@@ -242,7 +249,7 @@ fn topic_backlog<'a>(
     source_log: &[&'a LogEntry],
     cursors: &BTreeMap<&'a str, &Cursor>,
 ) -> BTreeSet<(&'a str, &'a str)> {
-    let mut pending = put_off(history);
+    let mut pending = retry_topic_backlog(history);
     for (&destination, cursor) in cursors {
         for &entry in source_log {
             if would_be_delivered(cursor, entry) {
@@ -266,19 +273,22 @@ fn would_be_delivered(cursor: &Cursor, entry: &LogEntry) -> bool {
 
 /// The events that the inbox marks as superseded. The worker writes that row itself, so it counts
 /// only if a newer event with the same key has an effect.
-fn superseded_events(history: &History, effects: &BTreeMap<EventAt, Changes>) -> BTreeSet<EventAt> {
+fn superseded_events(
+    history: &History,
+    effects: &BTreeMap<EventAndDestination, AuditedChanges>,
+) -> BTreeSet<EventAndDestination> {
     let rows = history.events().filter_map(|event| match event {
         Event::InboxRow { event, destination, result: Some(result), .. } => {
             (result == SUPERSEDED).then(|| (event.clone(), destination.clone()))
         }
         _ => None,
     });
-    let mut superseded: BTreeSet<EventAt> = rows.collect();
+    let mut superseded: BTreeSet<EventAndDestination> = rows.collect();
     if superseded.is_empty() {
         return superseded;
     }
     let mut key_and_index: BTreeMap<&str, (&str, usize)> = BTreeMap::new();
-    for (index, planned) in history.planned().enumerate() {
+    for (index, planned) in history.planned_events().enumerate() {
         key_and_index.insert(planned.event.as_str(), (planned.key.as_str(), index));
     }
     let mut newest_applied: BTreeMap<(&str, &str), usize> = BTreeMap::new();
@@ -299,15 +309,18 @@ fn superseded_events(history: &History, effects: &BTreeMap<EventAt, Changes>) ->
 
 /// The events that log compaction removed before any consumer received them.
 fn compacted_events(history: &History) -> BTreeSet<String> {
-    let Some(compaction) = Newest::of_keys(history) else { return BTreeSet::new() };
-    let delivered = history.cached(claims);
-    let read: BTreeSet<_> =
-        entries(history, TopicRole::Source).filter_map(|entry| entry.event.as_deref()).collect();
-    let compacted = history.confirmed().into_iter().filter(|(event, positions)| {
+    let Some(compaction) = Compaction::from_history(history) else { return BTreeSet::new() };
+    let delivered = history.cached(count_deliveries);
+    let read: BTreeSet<_> = committed_entries(history, TopicRole::Source)
+        .filter_map(|entry| entry.event.as_deref())
+        .collect();
+    let compacted = history.published_positions().into_iter().filter(|(event, positions)| {
         !delivered.contains_key(event)
             && !read.contains(event.as_str())
             && !positions.is_empty()
-            && positions.iter().all(|position| compaction.is_behind(event, &message(position)))
+            && positions
+                .iter()
+                .all(|position| compaction.may_have_removed(event, &without_batch_index(position)))
     });
     compacted.map(|(event, _)| event).collect()
 }
@@ -315,8 +328,8 @@ fn compacted_events(history: &History) -> BTreeSet<String> {
 /// The payload hashes of an event's quarantined copies.
 type Fingerprints<'a> = BTreeSet<&'a str>;
 
-fn quarantined_copies(history: &History) -> BTreeMap<EventAt, Fingerprints<'_>> {
-    let mut copies: BTreeMap<EventAt, Fingerprints<'_>> = BTreeMap::new();
+fn quarantined_copies(history: &History) -> BTreeMap<EventAndDestination, Fingerprints<'_>> {
+    let mut copies: BTreeMap<EventAndDestination, Fingerprints<'_>> = BTreeMap::new();
     for event in history.events() {
         if let Event::QuarantineRow { event, destination, fingerprint } = event {
             let key = (event.clone(), destination.clone());
@@ -328,8 +341,8 @@ fn quarantined_copies(history: &History) -> BTreeMap<EventAt, Fingerprints<'_>> 
 
 /// The evidence about one event for one consumer group or subscription.
 struct EventEvidence<'a> {
-    publication: Publication,
-    changes: Option<&'a Changes>,
+    publication: PublishStatus,
+    changes: Option<&'a AuditedChanges>,
     quarantined: bool,
     /// The workload's own payload was quarantined, and not only a conflicting copy.
     original_quarantined: bool,
@@ -342,7 +355,7 @@ struct EventEvidence<'a> {
 }
 
 impl EventEvidence<'_> {
-    fn into_account(self) -> Account {
+    fn into_account(self) -> EventAccount {
         let mut dispositions = BTreeSet::new();
         if self.changes.is_some_and(|changes| changes.standing > 0) {
             dispositions.insert(Disposition::Effect);
@@ -372,15 +385,18 @@ impl EventEvidence<'_> {
         let has_only_quarantined_copy = !self.original_quarantined
             && dispositions == BTreeSet::from([Disposition::Quarantined]);
         let fate = if !dispositions.is_empty() && !has_only_quarantined_copy {
-            Fate::Accounted
-        } else if matches!(self.publication, Publication::Unknown | Publication::Refused) {
-            Fate::MayExist
+            EventFate::Accounted
+        } else if matches!(self.publication, PublishStatus::Unknown | PublishStatus::Refused) {
+            EventFate::MayExist
         } else if self.dead_letter == DeadLetterState::Unread {
-            Fate::Undecided("the DLQ was not read")
+            EventFate::Undecided("the DLQ was not read")
         } else {
-            Fate::Lost(self.dead_letter.loss_reason())
+            EventFate::Lost(self.dead_letter.loss_reason())
         };
         let effects = self.changes.map_or(0, |changes| changes.made);
-        Account { publication: self.publication, effects, dispositions, fate }
+        EventAccount { publication: self.publication, effects, dispositions, fate }
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::checks::disposition::*;

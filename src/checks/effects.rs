@@ -6,11 +6,13 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted, spread};
-use super::observed::{changes, changes_after, final_reads_done, publications};
+use super::finding::{Tally, format_count, format_distribution};
+use super::queries::{
+    audited_changes, audited_changes_after, final_reads_done, publish_status_by_event,
+};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{EventSet, Grade, ID_PATTERN};
+use crate::names::{EventSet, EvidenceSource, ID_PATTERN};
 
 /// Counts the database effects per event, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -32,41 +34,43 @@ impl Check for EffectsSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let mut expected = format!("{} per event (set `{}`)", self.count.of("effect"), self.of);
+        let mut expected =
+            format!("{} per event (set `{}`)", self.count.describe("effect"), self.of);
         if let Some(phase) = &self.after {
             expected += &format!(" after phase {phase}");
         }
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the audit table was not fully read");
+            return tally.finish_undecided("the audit table was not fully read");
         }
         let effects = match &self.after {
-            None => history.cached(changes),
-            Some(phase) => match changes_after(history, phase) {
+            None => history.cached(audited_changes),
+            Some(phase) => match audited_changes_after(history, phase) {
                 Some(effects) => effects.into(),
                 None => {
-                    return tally.unknown(format!("the audit table was not read after {phase}"));
+                    return tally
+                        .finish_undecided(format!("the audit table was not read after {phase}"));
                 }
             },
         };
-        let publishes = history.cached(publications);
+        let publishes = history.cached(publish_status_by_event);
         let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
         let mut unsent = 0;
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let may_be_unsent =
                 publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
-            if may_be_unsent && self.count.needs_some() {
+            if may_be_unsent && self.count.excludes_zero() {
                 unsent += 1;
                 continue;
             }
             for destination in &scope.destinations {
                 let key = (event.clone(), destination.clone());
                 let count = effects.get(&key).map_or(0, |changes| changes.made);
-                tally.examined();
+                tally.count_item();
                 *events_by_count.entry(count).or_default() += 1;
-                if !self.count.admits(count) {
-                    let reason = format!("{} for `{destination}`", counted(count, "effect"));
-                    tally.broken_because(&event, reason);
+                if !self.count.allows(count) {
+                    let reason = format!("{} for `{destination}`", format_count(count, "effect"));
+                    tally.fail_with_reason(&event, reason);
                 }
             }
         }
@@ -75,10 +79,10 @@ impl Check for EffectsSpec {
                 if !publishes.contains_key(event) {
                     let reason =
                         format!("has an effect for `{destination}` but is not in the workload");
-                    tally.broken_because(event, reason);
+                    tally.fail_with_reason(event, reason);
                 }
             }
         }
-        tally.decide(spread(&events_by_count, "effect", unsent))
+        tally.finish(format_distribution(&events_by_count, "effect", unsent))
     }
 }

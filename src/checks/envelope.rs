@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::carried::{Carried, FieldCheck, PropertyVerifier};
-use super::finding::{Tally, counted, named};
-use super::observed::source_entries;
+use super::finding::{Tally, format_count, format_ids};
+use super::queries::source_entries;
+use super::required_properties::{Carried, FieldCheck, PropertyVerifier};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Requires each message to carry the workload's payload byte for byte. Double-encoded JSON does
 /// not match.
@@ -30,38 +30,39 @@ impl Check for EnvelopeSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let properties = named(self.carries.keys());
+        let properties = format_ids(self.carries.keys());
         let expected = format!(
             "messages (set `{}`) with the original payload and properties: {properties}",
             self.of
         );
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let verifier = PropertyVerifier::new(history, scope);
-        let selected = history.ids(self.of);
+        let selected = history.event_ids(self.of);
         let mut events_read = 0;
-        for planned in history.planned().filter(|planned| selected.contains(&planned.event)) {
+        for planned in history.planned_events().filter(|planned| selected.contains(&planned.event))
+        {
             let event = planned.event.as_str();
             let copies = source_entries(history, event);
             if copies.is_empty() {
-                tally.undecided(event, "its message was not found in the source topic");
+                tally.mark_undecided(event, "its message was not found in the source topic");
                 continue;
             }
-            tally.examined();
+            tally.count_item();
             events_read += 1;
             for copy in copies {
                 if copy.payload_sha256 != planned.payload_sha256 {
                     let bytes = copy.payload_bytes;
-                    tally.broken_because(event, format!("payload differs ({bytes} bytes)"));
+                    tally.fail_with_reason(event, format!("payload differs ({bytes} bytes)"));
                 }
                 for (name, required) in &self.carries {
                     match verifier.verify(name, required, copy, planned) {
                         FieldCheck::Passed => {}
-                        FieldCheck::Failed(reason) => tally.broken_because(event, reason),
-                        FieldCheck::Undecided(reason) => tally.undecided(event, reason),
+                        FieldCheck::Failed(reason) => tally.fail_with_reason(event, reason),
+                        FieldCheck::Undecided(reason) => tally.mark_undecided(event, reason),
                     }
                 }
             }
         }
-        tally.decide(format!("read the messages of {}", counted(events_read, "event")))
+        tally.finish(format!("read the messages of {}", format_count(events_read, "event")))
     }
 }

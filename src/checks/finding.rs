@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use super::{Finding, FindingResult};
-use crate::names::Grade;
+use crate::names::EvidenceSource;
 
 /// How many events or reasons a message lists. `Finding::events` is not truncated.
 const MAX_LISTED: usize = 10;
@@ -15,7 +15,7 @@ const NO_ITEMS: &str = "; no items were checked";
 pub(super) struct Tally {
     check: &'static str,
     expected: String,
-    grade: Grade,
+    grade: EvidenceSource,
     item_count: u64,
     failed_events: BTreeSet<String>,
     undecided_events: BTreeSet<String>,
@@ -26,7 +26,7 @@ pub(super) struct Tally {
 
 impl Tally {
     /// `grade` is the strongest evidence source that the check can report.
-    pub(super) fn new(check: &'static str, expected: String, grade: Grade) -> Self {
+    pub(super) fn new(check: &'static str, expected: String, grade: EvidenceSource) -> Self {
         Self {
             check,
             expected,
@@ -41,43 +41,43 @@ impl Tally {
     }
 
     /// Counts one examined item, whatever its result.
-    pub(super) fn examined(&mut self) {
+    pub(super) fn count_item(&mut self) {
         self.item_count += 1;
     }
 
     /// Notes an evidence source that the check used. The finding reports the weakest one.
-    pub(super) fn rests_on(&mut self, grade: Grade) {
+    pub(super) fn limit_grade(&mut self, grade: EvidenceSource) {
         self.grade = self.grade.min(grade);
     }
 
-    pub(super) fn broken(&mut self, event: &str) {
+    pub(super) fn fail_event(&mut self, event: &str) {
         self.failed_events.insert(event.to_owned());
     }
 
-    pub(super) fn broken_because(&mut self, event: &str, reason: impl Display) {
-        self.broken(event);
+    pub(super) fn fail_with_reason(&mut self, event: &str, reason: impl Display) {
+        self.fail_event(event);
         self.reasons.push(format!("{event}: {reason}"));
     }
 
-    pub(super) fn undecided(&mut self, event: &str, reason: impl Display) {
+    pub(super) fn mark_undecided(&mut self, event: &str, reason: impl Display) {
         self.undecided_events.insert(event.to_owned());
         self.reasons.push(format!("{event}: {reason}"));
     }
 
     /// Records a failure that concerns no particular event.
-    pub(super) fn breach(&mut self, reason: impl Display) {
+    pub(super) fn fail_check(&mut self, reason: impl Display) {
         self.has_general_failure = true;
         self.reasons.push(reason.to_string());
     }
 
     /// Records missing evidence that concerns no particular event.
-    pub(super) fn doubt(&mut self, reason: impl Display) {
+    pub(super) fn mark_check_undecided(&mut self, reason: impl Display) {
         self.has_general_unknown = true;
         self.reasons.push(reason.to_string());
     }
 
     /// Ends the check early with an indeterminate finding.
-    pub(super) fn unknown(self, reason: impl Display) -> Finding {
+    pub(super) fn finish_undecided(self, reason: impl Display) -> Finding {
         Finding {
             check: self.check.to_owned(),
             result: FindingResult::Indeterminate,
@@ -91,7 +91,7 @@ impl Tally {
 
     /// Builds the finding. A failure takes precedence over undecided items, and a check that
     /// examined nothing does not pass.
-    pub(super) fn decide(self, summary: impl Display) -> Finding {
+    pub(super) fn finish(self, summary: impl Display) -> Finding {
         let has_failed = !self.failed_events.is_empty() || self.has_general_failure;
         let is_undecided = !self.undecided_events.is_empty() || self.has_general_unknown;
         let (result, events) = if has_failed {
@@ -126,7 +126,7 @@ impl Tally {
 
 /// Merges one check's findings for the key slices of a large history. `base` is its finding for
 /// the global records alone, which every slice includes.
-pub(crate) fn merged(base: Finding, mut slices: Vec<Finding>) -> Finding {
+pub(crate) fn merge_slice_findings(base: Finding, mut slices: Vec<Finding>) -> Finding {
     if slices.iter().all(|slice| *slice == base) {
         return base;
     }
@@ -141,9 +141,9 @@ pub(crate) fn merged(base: Finding, mut slices: Vec<Finding>) -> Finding {
     let count = slices.len();
     let first = slices[0].observed.clone();
     let events: BTreeSet<String> = slices.into_iter().flat_map(|slice| slice.events).collect();
-    let event_count = counted(events.len() as u64, "event");
+    let event_count = format_count(events.len() as u64, "event");
     let summary = match result {
-        FindingResult::Holds => format!("{} passed", counted(examined, "item")),
+        FindingResult::Holds => format!("{} passed", format_count(examined, "item")),
         FindingResult::Violated => format!("{event_count} failed"),
         FindingResult::Indeterminate => format!("{event_count} undecided"),
     };
@@ -159,7 +159,7 @@ fn has_no_items(finding: &Finding) -> bool {
 }
 
 /// `e-0001, e-0002 and 3 more`, or `none`.
-pub(crate) fn named<'a>(ids: impl IntoIterator<Item = &'a String>) -> String {
+pub(crate) fn format_ids<'a>(ids: impl IntoIterator<Item = &'a String>) -> String {
     let ids: Vec<&str> = ids.into_iter().map(String::as_str).collect();
     if ids.is_empty() {
         String::from("none")
@@ -171,12 +171,12 @@ pub(crate) fn named<'a>(ids: impl IntoIterator<Item = &'a String>) -> String {
 }
 
 /// `1 event`, `3 events`.
-pub(crate) fn counted(number: u64, noun: &str) -> String {
-    format!("{number} {}", inflected(number, noun))
+pub(crate) fn format_count(number: u64, noun: &str) -> String {
+    format!("{number} {}", pluralize(number, noun))
 }
 
 /// The singular or plural of a regular noun, to agree with `number`.
-pub(super) fn inflected(number: u64, noun: &str) -> String {
+pub(super) fn pluralize(number: u64, noun: &str) -> String {
     match noun.strip_suffix('y') {
         _ if number == 1 => noun.to_owned(),
         Some(stem) if !stem.ends_with(['a', 'e', 'o', 'u']) => format!("{stem}ies"),
@@ -185,13 +185,17 @@ pub(super) fn inflected(number: u64, noun: &str) -> String {
 }
 
 /// `2 events with 1 effect, 1 event with 2 effects, 1 event possibly never published`.
-pub(super) fn spread(events_by_count: &BTreeMap<u64, u64>, noun: &str, unsent: u64) -> String {
+pub(super) fn format_distribution(
+    events_by_count: &BTreeMap<u64, u64>,
+    noun: &str,
+    unsent: u64,
+) -> String {
     let mut parts = Vec::new();
     for (&count, &events) in events_by_count {
-        parts.push(format!("{} with {}", counted(events, "event"), counted(count, noun)));
+        parts.push(format!("{} with {}", format_count(events, "event"), format_count(count, noun)));
     }
     if unsent > 0 {
-        parts.push(format!("{} possibly never published", counted(unsent, "event")));
+        parts.push(format!("{} possibly never published", format_count(unsent, "event")));
     }
     if parts.is_empty() { String::from("no events") } else { parts.join(", ") }
 }
@@ -201,12 +205,12 @@ mod tests {
     use super::*;
 
     fn tally() -> Tally {
-        Tally::new("c", String::from("e"), Grade::Broker)
+        Tally::new("c", String::from("e"), EvidenceSource::Broker)
     }
 
     #[test]
     fn check_without_items_does_not_pass() {
-        let finding = tally().decide("nothing");
+        let finding = tally().finish("nothing");
         assert_eq!(finding.result, FindingResult::Indeterminate);
         assert!(finding.observed.contains("no items were checked"), "{}", finding.observed);
     }
@@ -214,30 +218,30 @@ mod tests {
     #[test]
     fn failure_takes_precedence_over_an_undecided_event() {
         let mut tally = tally();
-        tally.examined();
-        tally.undecided("a", "unread");
-        tally.broken_because("b", "gone");
-        tally.rests_on(Grade::Claimed);
-        tally.rests_on(Grade::Wire);
-        let finding = tally.decide("o");
+        tally.count_item();
+        tally.mark_undecided("a", "unread");
+        tally.fail_with_reason("b", "gone");
+        tally.limit_grade(EvidenceSource::Claimed);
+        tally.limit_grade(EvidenceSource::Wire);
+        let finding = tally.finish("o");
         assert_eq!(finding.result, FindingResult::Violated);
         assert_eq!(finding.events.into_iter().collect::<Vec<_>>(), ["b"]);
-        assert_eq!(finding.grade, Grade::Claimed);
+        assert_eq!(finding.grade, EvidenceSource::Claimed);
         assert_eq!(finding.observed, "o; a: unread; b: gone");
     }
 
     #[test]
     fn long_lists_are_truncated_with_a_count() {
         let ids: Vec<String> = (0..12).map(|n| n.to_string()).collect();
-        assert_eq!(named(&ids), "0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more");
-        assert_eq!(named(&ids[..10]), "0, 1, 2, 3, 4, 5, 6, 7, 8, 9");
-        assert_eq!(named(&ids[..0]), "none");
-        assert_eq!(counted(1, "event"), "1 event");
-        assert_eq!(counted(0, "event"), "0 events");
+        assert_eq!(format_ids(&ids), "0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more");
+        assert_eq!(format_ids(&ids[..10]), "0, 1, 2, 3, 4, 5, 6, 7, 8, 9");
+        assert_eq!(format_ids(&ids[..0]), "none");
+        assert_eq!(format_count(1, "event"), "1 event");
+        assert_eq!(format_count(0, "event"), "0 events");
         let observed = |ids: &[String]| {
             let mut tally = tally();
-            ids.iter().for_each(|id| tally.undecided(id, "?"));
-            tally.decide("o").observed
+            ids.iter().for_each(|id| tally.mark_undecided(id, "?"));
+            tally.finish("o").observed
         };
         assert!(observed(&ids).ends_with("; and 2 more"));
         assert!(observed(&ids[..10]).ends_with("; 9: ?"));

@@ -4,12 +4,12 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::absence::Absence;
-use super::finding::{Tally, counted};
-use super::observed::{HandedOver, handed_over};
+use super::finding::{Tally, format_count};
+use super::queries::{ReportedDelivery, reported_deliveries};
+use super::runner_stalls::RunnerStalls;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Sets a minimum, a maximum or both for the time between deliveries of an event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -43,30 +43,31 @@ impl Check for GapsSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let mut tally = Tally::new(self.name(), self.expected(), Grade::Claimed);
+        let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Claimed);
         if scope.destinations.len() > 1 {
-            return tally
-                .unknown("worker reports do not distinguish between groups or subscriptions");
+            return tally.finish_undecided(
+                "worker reports do not distinguish between groups or subscriptions",
+            );
         }
-        let Some(stalls) = Absence::of(history) else {
-            return tally.unknown("the runner's health was not recorded");
+        let Some(stalls) = RunnerStalls::from_history(history) else {
+            return tally.finish_undecided("the runner's health was not recorded");
         };
-        let deliveries_by_event = handed_over(history);
+        let deliveries_by_event = reported_deliveries(history);
         let mut gaps_us: Vec<u64> = Vec::new();
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let Some(deliveries) = deliveries_by_event.get(event.as_str()) else { continue };
             if deliveries.len() == 1 {
                 // A redelivery could still have followed, after any delay.
-                tally.examined();
-                tally.undecided(&event, "delivered only once");
+                tally.count_item();
+                tally.mark_undecided(&event, "delivered only once");
             }
             for pair in deliveries.windows(2).take(self.between.max_gaps()) {
-                tally.examined();
+                tally.count_item();
                 gaps_us.push(self.check_gap(&event, &pair[0], &pair[1], &stalls, &mut tally));
             }
         }
-        let gaps = counted(gaps_us.len() as u64, "gap");
-        tally.decide(match (gaps_us.iter().min(), gaps_us.iter().max()) {
+        let gaps = format_count(gaps_us.len() as u64, "gap");
+        tally.finish(match (gaps_us.iter().min(), gaps_us.iter().max()) {
             (Some(min_us), Some(max_us)) => {
                 format!("{gaps} of {} to {} ms", min_us / 1000, max_us / 1000)
             }
@@ -91,13 +92,13 @@ impl GapsSpec {
     fn check_gap(
         &self,
         event: &str,
-        first: &HandedOver<'_>,
-        second: &HandedOver<'_>,
-        stalls: &Absence,
+        first: &ReportedDelivery<'_>,
+        second: &ReportedDelivery<'_>,
+        stalls: &RunnerStalls,
         tally: &mut Tally,
     ) -> u64 {
         let gap_us = second.at_us.saturating_sub(first.at_us);
-        let stall_us = stalls.around(first.at_us, second.at_us);
+        let stall_us = stalls.longest_during(first.at_us, second.at_us);
         let min_us = self.at_least_ms.map(|ms| ms.saturating_mul(1000));
         let max_us = self.at_most_ms.map(|ms| ms.saturating_mul(1000));
         // A stall of the runner can distort the measurement by up to its length.
@@ -108,9 +109,9 @@ impl GapsSpec {
         if min_us.is_some_and(is_too_close) || max_us.is_some_and(is_too_close) {
             let stall_ms = stall_us / 1000;
             let reason = format!("gap of {gap_ms} ms, but the runner stalled for {stall_ms} ms");
-            tally.undecided(event, reason);
+            tally.mark_undecided(event, reason);
         } else if is_outside {
-            tally.broken_because(event, format!("redelivered after {gap_ms} ms"));
+            tally.fail_with_reason(event, format!("redelivered after {gap_ms} ms"));
         }
         gap_us
     }

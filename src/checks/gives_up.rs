@@ -10,7 +10,7 @@ use super::finding::Tally;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
-use crate::names::{EventSet, Grade, ID_PATTERN, Point};
+use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN};
 
 /// The exit reason of a worker that cannot continue (`docs/worker-protocol.md`, section 4).
 const FATAL: &str = "fatal";
@@ -36,29 +36,30 @@ impl Check for GivesUpSpec {
         let Self { worker, of } = self;
         let expected =
             format!("{worker} to exit with a fatal error before receiving any event (set `{of}`)");
-        let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         let started = history.events().filter_map(|event| match event {
-            Event::WorkerStarted { process, .. } if process.is_of(worker) => Some(process),
+            Event::WorkerStarted { process, .. } if process.belongs_to(worker) => Some(process),
             _ => None,
         });
         let errors: Vec<Option<&str>> =
             started.map(|process| fatal_error(history, process)).collect();
         let Some(&last_error) = errors.last() else {
-            return tally.unknown(format!("{worker} was never started"));
+            return tally.finish_undecided(format!("{worker} was never started"));
         };
         // If the worker was restarted, each of its processes must have given up.
         let error = if errors.iter().all(Option::is_some) { last_error } else { None };
-        let received = history.claims_at(Point::Received).filter(|at| at.process.is_of(worker));
+        let received =
+            history.failpoint_hits(Failpoint::Received).filter(|at| at.process.belongs_to(worker));
         let received: BTreeSet<&String> = received.map(|at| &at.event).collect();
-        for event in history.ids(*of) {
-            tally.examined();
+        for event in history.event_ids(*of) {
+            tally.count_item();
             if received.contains(&event) {
-                tally.broken_because(&event, format!("delivered to {worker}"));
+                tally.fail_with_reason(&event, format!("delivered to {worker}"));
             } else if error.is_none() {
-                tally.broken(&event);
+                tally.fail_event(&event);
             }
         }
-        tally.decide(match error {
+        tally.finish(match error {
             Some(error) => format!("{worker} exited with a fatal error: {error}"),
             None => format!("{worker} did not exit with a fatal error"),
         })
@@ -75,5 +76,8 @@ fn fatal_error<'h>(history: &'h History, process: &'h Process) -> Option<&'h str
     if !exited_by_itself {
         return None;
     }
-    history.byes(process).filter(|(reason, _)| *reason == FATAL).find_map(|(_, error)| error)
+    history
+        .bye_messages(process)
+        .filter(|(reason, _)| *reason == FATAL)
+        .find_map(|(_, error)| error)
 }

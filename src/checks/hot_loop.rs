@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use super::deliveries::claims;
-use super::finding::{Tally, counted};
+use super::deliveries::count_deliveries;
+use super::finding::{Tally, format_count};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::Grade;
+use crate::names::EvidenceSource;
 
 /// The `hot_loop` check. Its limit is [`Scope::delivery_cap`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,13 +20,13 @@ impl Check for HotLoop {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        self.decide(&Deliveries::of(history), history, scope)
+        self.examine_stats(&DeliveryStats::from_history(history), history, scope)
     }
 }
 
 /// Delivery totals for a history, or for some of its slices.
 #[derive(Default)]
-pub(crate) struct Deliveries {
+pub(crate) struct DeliveryStats {
     events: u64,
     total: u64,
     max_per_event: u64,
@@ -34,9 +34,9 @@ pub(crate) struct Deliveries {
     most_delivered: BTreeSet<String>,
 }
 
-impl Deliveries {
-    pub(crate) fn of(history: &History) -> Self {
-        let counts = history.cached(claims);
+impl DeliveryStats {
+    pub(crate) fn from_history(history: &History) -> Self {
+        let counts = history.cached(count_deliveries);
         let max_per_event = counts.values().max().copied().unwrap_or(0);
         // Without this condition, a healthy large run would list all of its events.
         let lists_events =
@@ -72,26 +72,31 @@ fn deliveries_at_cap(history: &History) -> Option<u64> {
 }
 
 impl HotLoop {
-    pub(crate) fn decide(self, stats: &Deliveries, history: &History, scope: &Scope) -> Finding {
-        let expected = format!("at most {} in total", counted(scope.delivery_cap, "delivery"));
-        let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
+    pub(crate) fn examine_stats(
+        self,
+        stats: &DeliveryStats,
+        history: &History,
+        scope: &Scope,
+    ) -> Finding {
+        let expected = format!("at most {} in total", format_count(scope.delivery_cap, "delivery"));
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         for _ in 0..stats.events {
-            tally.examined();
+            tally.count_item();
         }
         let stopped_at = deliveries_at_cap(history);
         if stopped_at.is_some() || stats.total > scope.delivery_cap {
             // The events with the most deliveries are the ones in the loop.
             for event in &stats.most_delivered {
-                let times = counted(stats.max_per_event, "time");
-                tally.broken_because(event, format!("delivered {times}"));
+                let times = format_count(stats.max_per_event, "time");
+                tally.fail_with_reason(event, format!("delivered {times}"));
             }
             if stats.events == 0 {
-                tally.breach("stopped at the delivery cap, but no worker reported an event");
+                tally.fail_check("stopped at the delivery cap, but no worker reported an event");
             } else if stats.most_delivered.is_empty() {
-                tally.breach("the workload has more events than the delivery cap");
+                tally.fail_check("the workload has more events than the delivery cap");
             }
         }
-        let total = counted(stats.total.max(stopped_at.unwrap_or(0)), "delivery");
-        tally.decide(format!("{total} of {}", counted(stats.events, "event")))
+        let total = format_count(stats.total.max(stopped_at.unwrap_or(0)), "delivery");
+        tally.finish(format!("{total} of {}", format_count(stats.events, "event")))
     }
 }

@@ -4,11 +4,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{changes, final_reads_done, published_by_key, rejections};
+use super::finding::{Tally, format_count};
+use super::queries::{audited_changes, final_reads_done, published_by_key, rejections};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::Grade;
+use crate::names::EvidenceSource;
 
 /// Treats each event as a request for one item of its key. Every request must be granted once or
 /// rejected, and may be rejected only if the stock runs out.
@@ -27,11 +27,11 @@ impl Check for IssuedSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("requests granted up to a stock of {} per key", self.stock);
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the audit table was not fully read");
+            return tally.finish_undecided("the audit table was not fully read");
         }
-        let effects = changes(history);
+        let effects = audited_changes(history);
         let rejected = rejections(history);
         let mut summaries = Vec::new();
         for destination in &scope.destinations {
@@ -48,7 +48,7 @@ impl Check for IssuedSpec {
                 summaries.push(self.check_key(&mut tally, key, &requests));
             }
         }
-        tally.decide(summaries.join("; "))
+        tally.finish(summaries.join("; "))
     }
 }
 
@@ -66,20 +66,20 @@ impl IssuedSpec {
         let rejected = requests.iter().filter(|request| request.rejected).count();
         for request in requests {
             let event = request.event;
-            tally.examined();
+            tally.count_item();
             match (request.issued, request.rejected) {
                 // If the stock is oversold, any granted request could be the excess one.
-                (1.., _) if issued > self.stock => tally.broken(event),
+                (1.., _) if issued > self.stock => tally.fail_event(event),
                 (0, true) if issued < self.stock => {
-                    tally.broken_because(event, "rejected although stock remained");
+                    tally.fail_with_reason(event, "rejected although stock remained");
                 }
                 (1, false) | (0, true) => {}
-                (0, false) => tally.broken_because(event, "neither issued nor rejected"),
-                (times, false) => tally.broken_because(event, format!("issued {times} times")),
-                (_, true) => tally.broken_because(event, "both issued and rejected"),
+                (0, false) => tally.fail_with_reason(event, "neither issued nor rejected"),
+                (times, false) => tally.fail_with_reason(event, format!("issued {times} times")),
+                (_, true) => tally.fail_with_reason(event, "both issued and rejected"),
             }
         }
-        let total = counted(requests.len() as u64, "request");
+        let total = format_count(requests.len() as u64, "request");
         format!("{key}: {total}, {issued} issued, {rejected} rejected")
     }
 }

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use super::finding::{Tally, counted};
+use super::finding::{Tally, format_count};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::names::Grade;
+use crate::names::EvidenceSource;
 
 /// The exit reason of a worker that finished its work, as opposed to being stopped.
 const DONE: &str = "done";
@@ -23,24 +23,24 @@ impl Check for LinksOnly {
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = String::from("every sampled worker socket to go through a proxy");
-        let mut tally = Tally::new(self.name(), expected, Grade::Wire);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         let mut proxied_sockets = 0;
         let mut sampled = BTreeSet::new();
         for event in history.events() {
             let Event::Sockets { process, through_links, direct, .. } = event else { continue };
-            tally.examined();
+            tally.count_item();
             proxied_sockets += u64::from(*through_links);
             if *through_links > 0 || !direct.is_empty() {
                 sampled.insert(process);
             }
             if !direct.is_empty() {
-                tally.breach(format!("{process} connected directly to {}", direct.join(", ")));
+                tally.fail_check(format!("{process} connected directly to {}", direct.join(", ")));
             }
         }
         for process in processes_requiring_sample(history).difference(&sampled) {
-            tally.doubt(format!("no connection from {process} was sampled"));
+            tally.mark_check_undecided(format!("no connection from {process} was sampled"));
         }
-        tally.decide(format!("{} through proxies", counted(proxied_sockets, "socket")))
+        tally.finish(format!("{} through proxies", format_count(proxied_sockets, "socket")))
     }
 }
 

@@ -10,7 +10,7 @@ use super::finding::Tally;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::Grade;
+use crate::names::EvidenceSource;
 
 /// Requires that the pages read per lookup do not increase as the log of handled events grows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -37,7 +37,7 @@ impl Check for LookupsSpec {
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = "no increase in pages read per lookup as the log grows".to_owned();
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         let mut first_and_last: BTreeMap<(&str, &str), (LookupCost, LookupCost)> = BTreeMap::new();
         for event in history.events() {
             if let Event::LookedUp { event, destination, pages, log_rows } = event {
@@ -49,20 +49,20 @@ impl Check for LookupsSpec {
         let mut max_first = LookupCost::default();
         let mut max_last = LookupCost::default();
         for ((event, destination), (first, last)) in &first_and_last {
-            tally.examined();
+            tally.count_item();
             max_first = max_first.fieldwise_max(*first);
             max_last = max_last.fieldwise_max(*last);
             if last.pages > first.pages {
                 let increase = format!("pages read rose from {} to {}", first.pages, last.pages);
-                tally.broken_because(event, format!("{increase} for `{destination}`"));
+                tally.fail_with_reason(event, format!("{increase} for `{destination}`"));
             } else if last.pages == 0 {
                 // Every lookup reads at least one page, so zero means that it was not measured.
-                tally.undecided(event, "the database reported no page reads");
+                tally.mark_undecided(event, "the database reported no page reads");
             } else if last.log_rows <= first.log_rows {
-                tally.undecided(event, "the log did not grow");
+                tally.mark_undecided(event, "the log did not grow");
             }
         }
-        tally.decide(format!(
+        tally.finish(format!(
             "maximum pages per lookup: {} with {} log rows, {} with {}",
             max_first.pages, max_first.log_rows, max_last.pages, max_last.log_rows
         ))

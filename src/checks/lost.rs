@@ -4,11 +4,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::disposition::{Fate, accounts};
-use super::finding::{Tally, named};
+use super::disposition::{EventFate, accounts};
+use super::finding::{Tally, format_ids};
 use super::{Check, Finding, FindingResult, Scope};
 use crate::evidence::History;
-use crate::names::{EventSet, Grade, wire_name};
+use crate::names::{EventSet, EvidenceSource, serialized_name};
 
 /// Requires these events to be lost: no database effect, no dead letter and no pending redelivery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -25,30 +25,30 @@ impl Check for LostSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) lost: no effect and no redelivery", self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         let event_accounts = match accounts(history, scope) {
             Ok(event_accounts) => event_accounts,
-            Err(reason) => return tally.unknown(reason),
+            Err(reason) => return tally.finish_undecided(reason),
         };
-        let selected = history.ids(self.of);
+        let selected = history.event_ids(self.of);
         let mut lost = Vec::new();
         for ((event, destination), account) in event_accounts {
             if !selected.contains(&event) {
                 continue;
             }
-            tally.examined();
+            tally.count_item();
             match account.fate {
-                Fate::Lost(_) => lost.push(event),
-                Fate::Accounted => {
-                    let states: Vec<_> = account.dispositions.iter().map(wire_name).collect();
+                EventFate::Lost(_) => lost.push(event),
+                EventFate::Accounted => {
+                    let states: Vec<_> = account.dispositions.iter().map(serialized_name).collect();
                     let reason = format!("{} effects for `{destination}`", states.join(", "));
-                    tally.broken_because(&event, reason);
+                    tally.fail_with_reason(&event, reason);
                 }
-                Fate::MayExist => tally.undecided(&event, "possibly never published"),
-                Fate::Undecided(reason) => tally.undecided(&event, reason),
+                EventFate::MayExist => tally.mark_undecided(&event, "possibly never published"),
+                EventFate::Undecided(reason) => tally.mark_undecided(&event, reason),
             }
         }
-        let mut finding = tally.decide(format!("lost: {}", named(&lost)));
+        let mut finding = tally.finish(format!("lost: {}", format_ids(&lost)));
         if finding.result == FindingResult::Holds {
             finding.events = selected;
         }

@@ -6,13 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted, spread};
-use super::observed::{final_cursors, keeps_acknowledged, message, publications, written};
+use super::finding::{Tally, format_count, format_distribution};
+use super::queries::{
+    entries_including_aborted, final_cursors, keeps_acknowledged, publish_status_by_event,
+    without_batch_index,
+};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{Event, FaultStage, ReadWhy};
-use crate::names::{CallOutcome, EventSet, Grade, Operation, Position, TopicRole};
+use crate::evidence::event::{Event, FaultStage, ReadKind};
+use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
 
 /// Counts the copies of each event in a topic, including those from aborted transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -37,50 +40,59 @@ impl Check for MessagesSpec {
             TopicRole::DeadLetter => "DLQ",
             TopicRole::Retry => "retry topic",
         };
-        let expected =
-            format!("{} per event (set `{}`) in the {topic}", self.count.of("message"), self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
-        if history.log(self.topic, ReadWhy::Final).is_none() {
-            return tally.unknown(format!("the {topic} was not fully read"));
+        let expected = format!(
+            "{} per event (set `{}`) in the {topic}",
+            self.count.describe("message"),
+            self.of
+        );
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
+        if history.log_entries(self.topic, ReadKind::Final).is_none() {
+            return tally.finish_undecided(format!("the {topic} was not fully read"));
         }
         let copies = TopicCopies::new(history, scope, self.topic);
-        let publishes = publications(history);
+        let publishes = publish_status_by_event(history);
         let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
         let mut unsent = 0;
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let may_be_unsent =
                 publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
-            if may_be_unsent && self.count.needs_some() {
+            if may_be_unsent && self.count.excludes_zero() {
                 unsent += 1;
                 continue;
             }
             let (min, max) = copies.count_range(&event);
-            tally.examined();
+            tally.count_item();
             *events_by_count.entry(min).or_default() += 1;
-            match self.count.decides(min, max) {
+            match self.count.allows_range(min, max) {
                 Some(true) => {}
-                Some(false) => tally.broken_because(&event, describe_range(min, max)),
+                Some(false) => tally.fail_with_reason(&event, describe_range(min, max)),
                 None => {
                     let range = describe_range(min, max);
-                    tally.undecided(&event, format!("{range}: {}", copies.uncertainty_reason()));
+                    tally.mark_undecided(
+                        &event,
+                        format!("{range}: {}", copies.uncertainty_reason()),
+                    );
                 }
             }
         }
         if self.of == EventSet::All {
             for event in copies.read.keys().filter(|event| !publishes.contains_key(**event)) {
-                tally.broken_because(event, "not in the workload");
+                tally.fail_with_reason(event, "not in the workload");
             }
         }
-        let read = counted(copies.total_read, "message");
-        tally.decide(format!("{read} read: {}", spread(&events_by_count, "copy", unsent)))
+        let read = format_count(copies.total_read, "message");
+        tally.finish(format!(
+            "{read} read: {}",
+            format_distribution(&events_by_count, "copy", unsent)
+        ))
     }
 }
 
 fn describe_range(min: u64, max: u64) -> String {
     match max {
-        u64::MAX => format!("at least {}", counted(min, "message")),
-        _ if min == max => counted(min, "message"),
-        _ => format!("{min} to {}", counted(max, "message")),
+        u64::MAX => format!("at least {}", format_count(min, "message")),
+        _ if min == max => format_count(min, "message"),
+        _ => format!("{min} to {}", format_count(max, "message")),
     }
 }
 
@@ -105,13 +117,13 @@ impl<'a> TopicCopies<'a> {
     fn new(history: &'a History, scope: &Scope, topic: TopicRole) -> Self {
         let mut read = PositionsByEvent::new();
         let mut without_id = BTreeSet::new();
-        for entry in written(history, topic) {
+        for entry in entries_including_aborted(history, topic) {
             match &entry.event {
                 Some(event) => read.entry(event).or_default().insert(&entry.position),
                 None => without_id.insert(&entry.position),
             };
         }
-        let counts = history.counts(topic, ReadWhy::Final);
+        let counts = history.topic_counts(topic, ReadKind::Final);
         let messages_in = counts.and_then(|counts| counts.messages_in);
         let retained = counts.and_then(|counts| counts.retained);
         let has_deleted =
@@ -163,8 +175,10 @@ impl<'a> TopicCopies<'a> {
 /// Whether the broker's counters cover the whole unit. They restart at zero when a topic is
 /// reloaded, which a fault that targets only workers does not cause.
 fn counters_survived_faults(history: &History) -> bool {
-    use FaultStage::{Cut, FrameStruck, Frozen, Healed, Held, Killed, Slowed, Triggered};
-    use FaultStage::{ServerBack, ServerDown, Signalled};
+    use FaultStage::{
+        Cut, FrameStruck, Frozen, Healed, Held, Killed, ServerBack, ServerDown, Signalled, Slowed,
+        Triggered,
+    };
     history.events().all(|event| match event {
         Event::Fault(step) => match &step.stage {
             Triggered { .. } | Signalled { .. } | Killed { .. } | Frozen { .. } | Held { .. } => {
@@ -203,19 +217,20 @@ fn trimmed_messages<'a>(
             Err(_) => return BTreeMap::new(),
         },
         TopicRole::DeadLetter => {
-            let cursor = |name: &String| history.cursor(topic, name, ReadWhy::Final);
+            let cursor = |name: &String| history.cursor(topic, name, ReadKind::Final);
             scope.redriver.as_ref().and_then(cursor).into_iter().collect()
         }
         TopicRole::Retry => Vec::new(),
     };
     let mut trimmed = PositionsByEvent::new();
-    for result in operations.iter().flat_map(|operation| history.results(*operation)) {
+    for result in operations.iter().flat_map(|operation| history.call_results(*operation)) {
         let Some(position) = result.position.as_ref() else { continue };
         let mut read_positions = read.get(result.event.as_str()).into_iter().flatten();
-        let was_read = read_positions.any(|candidate| message(candidate) == message(position));
-        let is_retained = cursors
-            .iter()
-            .any(|cursor| **cursor != Cursor::Absent && !cursor.acknowledges(&message(position)));
+        let was_read = read_positions
+            .any(|candidate| without_batch_index(candidate) == without_batch_index(position));
+        let is_retained = cursors.iter().any(|cursor| {
+            **cursor != Cursor::Absent && !cursor.acknowledges(&without_batch_index(position))
+        });
         if result.outcome == CallOutcome::Ok && !was_read && !is_retained {
             trimmed.entry(&result.event).or_default().insert(position);
         }

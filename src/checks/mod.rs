@@ -9,21 +9,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::evidence::History;
 use crate::evidence::event::Process;
-use crate::names::{Grade, Role, ServerKind};
+use crate::names::{EvidenceSource, Role, ServerKind};
 use crate::spec::FaultSpec;
-use crate::spec::swap::PathSpec;
+use crate::spec::swap::ServerUpgradePath;
 
-pub(crate) mod aborted;
-mod absence;
+pub(crate) mod aborted_reads;
 pub mod acknowledged;
 pub mod agrees;
 pub mod announced;
 pub mod answers;
 pub mod balance;
 mod bound;
-pub mod carried;
 pub mod charges;
-mod compacted;
+mod compaction;
 pub mod confirmed;
 pub mod conserved;
 pub mod dead_letters;
@@ -32,12 +30,12 @@ pub mod disposition;
 pub mod drained;
 pub mod effects;
 pub mod envelope;
+pub(crate) mod fault_windows;
 mod finding;
 pub mod gaps;
 pub mod gives_up;
 pub mod hot_loop;
 pub mod issued;
-pub mod kept;
 pub mod links_only;
 pub mod lookups;
 pub mod lost;
@@ -45,31 +43,33 @@ pub mod messages;
 pub mod not_advanced;
 pub mod not_redelivered;
 pub mod numbers;
-pub mod observed;
 pub mod offsets;
 pub mod order;
+pub mod outages;
 pub mod outbox_status;
 pub mod overlap;
+pub mod preserved_fields;
 pub mod progress;
 pub mod published;
+pub mod queries;
 pub mod reads;
 pub mod reconciled;
 pub mod recovery;
 pub mod redelivery_counts;
 pub mod redrive_known;
+pub mod required_properties;
+mod runner_stalls;
 pub mod settled;
 pub mod state;
 pub mod statements;
 pub mod sums;
 pub mod survives;
 pub mod takes_over;
-pub mod unavailable;
 pub mod unretained;
-pub(crate) mod windows;
 pub mod within_limit;
 
 pub use bound::Bound;
-pub(crate) use finding::{counted, merged, named};
+pub(crate) use finding::{format_count, format_ids, merge_slice_findings};
 
 /// The result of applying one check to a history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,7 +88,7 @@ pub struct Finding {
     /// observed, the lost events.
     pub events: BTreeSet<String>,
     /// The weakest evidence source that the check used.
-    pub grade: Grade,
+    pub grade: EvidenceSource,
 }
 
 /// The result of a check.
@@ -131,7 +131,7 @@ pub struct Scope {
     pub pins: Vec<Pin>,
     /// The upgrade path, if a fault changes a server's version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub path: Option<PathSpec>,
+    pub path: Option<ServerUpgradePath>,
     /// More deliveries than this, in total, count as a hot loop.
     pub delivery_cap: u64,
 }
@@ -163,7 +163,7 @@ pub enum PinSubject {
 
 impl PinSubject {
     /// Whether `name`, as given to `--pin`, refers to this server or library.
-    pub fn is_called(&self, name: &str) -> bool {
+    pub fn has_name(&self, name: &str) -> bool {
         match self {
             Self::Server(server) => server.to_string() == name,
             _ => self.library().is_some_and(|library| library == name),
@@ -183,13 +183,13 @@ impl PinSubject {
 
 impl Pin {
     /// The most specific client pin that applies to a worker process.
-    pub fn of_client<'a>(
+    pub fn for_process<'a>(
         pins: &'a [Self],
         process: &Process,
         role: Option<Role>,
     ) -> Option<&'a Self> {
         let worker_pin = pins.iter().find(
-            |pin| matches!(&pin.subject, PinSubject::Worker { name, .. } if process.is_of(name)),
+            |pin| matches!(&pin.subject, PinSubject::Worker { name, .. } if process.belongs_to(name)),
         );
         let publishes = role.is_some_and(Role::publishes);
         let producer_pin =
@@ -335,15 +335,15 @@ impl CheckSpec {
     }
 
     /// The additional evidence that the runner must record for this check.
-    pub fn needs(&self) -> Option<Need<'_>> {
+    pub fn extra_evidence(&self) -> Option<ExtraEvidence<'_>> {
         match self {
-            Self::Effects(spec) => spec.after.as_deref().map(Need::AuditAfter),
-            Self::Answers(_) => Some(Need::Inbox),
-            Self::Lookups(_) => Some(Need::Lookups),
-            Self::Statements(_) => Some(Need::Statements),
-            Self::Survives(_) => Some(Need::Settings),
-            Self::Offsets(_) | Self::Recovery(_) => Some(Need::Samples),
-            Self::GivesUp(spec) => Some(Need::End(&spec.worker)),
+            Self::Effects(spec) => spec.after.as_deref().map(ExtraEvidence::AuditAfter),
+            Self::Answers(_) => Some(ExtraEvidence::Inbox),
+            Self::Lookups(_) => Some(ExtraEvidence::Lookups),
+            Self::Statements(_) => Some(ExtraEvidence::Statements),
+            Self::Survives(_) => Some(ExtraEvidence::Settings),
+            Self::Offsets(_) | Self::Recovery(_) => Some(ExtraEvidence::Samples),
+            Self::GivesUp(spec) => Some(ExtraEvidence::End(&spec.worker)),
             _ => None,
         }
     }
@@ -351,7 +351,7 @@ impl CheckSpec {
 
 /// Evidence that the runner records only if a check requires it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Need<'a> {
+pub enum ExtraEvidence<'a> {
     /// The audit table at the end of the named phase.
     AuditAfter(&'a str),
     /// The database cost of looking up an event, at the end of each phase.
@@ -408,6 +408,9 @@ impl AlwaysOn {
         self.rule().examine(history, scope)
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::checks::*;
 
 #[cfg(test)]
 mod tests {
@@ -471,7 +474,7 @@ mod tests {
             assert!(json.get(spec.name()).is_some(), "{} is not its YAML name", spec.name());
         }
         for rule in AlwaysOn::ALL {
-            assert_eq!(rule.name(), crate::names::wire_name(&rule));
+            assert_eq!(rule.name(), crate::names::serialized_name(&rule));
         }
         assert_eq!(check_names().len(), CHECKS.len() + AlwaysOn::ALL.len());
     }

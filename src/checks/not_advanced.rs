@@ -4,13 +4,13 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{is_consumer, source_positions};
+use super::finding::{Tally, format_count};
+use super::queries::{is_consumer, source_positions};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{Event, FaultStage, ReadWhy};
-use crate::names::{EventSet, Grade, ID_PATTERN, Point, TopicRole};
+use crate::evidence::event::{Event, FaultStage, ReadKind};
+use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN, TopicRole};
 
 /// Requires the committed offset or cursor to stay before these events while a fault is active.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -33,13 +33,14 @@ impl Check for NotAdvancedSpec {
             "no committed offset or cursor past an event (set `{}`) during fault {}",
             self.of, self.during
         );
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let Some((from_seq, to_seq)) = self.window(history) else {
-            return tally.unknown(format!("fault {} was not confirmed active", self.during));
+            return tally
+                .finish_undecided(format!("fault {} was not confirmed active", self.during));
         };
-        let events = history.ids(self.of);
+        let events = history.event_ids(self.of);
         let first_delivery_seq = history.records().iter().find_map(|record| match &record.event {
-            Event::ClaimAt(at) if at.point == Point::Received && events.contains(&at.event) => {
+            Event::ClaimAt(at) if at.point == Failpoint::Received && events.contains(&at.event) => {
                 is_consumer(history, &at.process).then_some(record.seq)
             }
             _ => None,
@@ -48,7 +49,7 @@ impl Check for NotAdvancedSpec {
         reads.retain(|read| from_seq < read.seq && read.seq < to_seq);
         // Before a delivery the cursor cannot have advanced, so an earlier read proves nothing.
         if !first_delivery_seq.is_some_and(|seq| reads.iter().any(|read| seq < read.seq)) {
-            return tally.unknown(
+            return tally.finish_undecided(
                 "no committed offset or cursor was read after any of the events was delivered",
             );
         }
@@ -56,17 +57,17 @@ impl Check for NotAdvancedSpec {
         for event in &events {
             let positions = positions_by_event.get(event);
             let Some(positions) = positions.filter(|positions| !positions.is_empty()) else {
-                tally.undecided(event, "its position in the source topic is unknown");
+                tally.mark_undecided(event, "its position in the source topic is unknown");
                 continue;
             };
             for CursorRead { destination, cursor, .. } in &reads {
-                tally.examined();
+                tally.count_item();
                 if positions.iter().any(|position| cursor.acknowledges(position)) {
-                    tally.broken_because(event, format!("`{destination}` advanced past it"));
+                    tally.fail_with_reason(event, format!("`{destination}` advanced past it"));
                 }
             }
         }
-        tally.decide(counted(reads.len() as u64, "position read"))
+        tally.finish(format_count(reads.len() as u64, "position read"))
     }
 }
 
@@ -99,7 +100,7 @@ struct CursorRead<'a> {
 /// The source topic's cursors that the runner read while the scenario ran.
 fn cursor_reads<'a>(history: &'a History, scope: &Scope) -> Vec<CursorRead<'a>> {
     let reads = history.records().iter().filter_map(|record| match &record.event {
-        Event::Stands { topic: TopicRole::Source, destination, why: ReadWhy::During, cursor }
+        Event::Stands { topic: TopicRole::Source, destination, why: ReadKind::During, cursor }
             if scope.destinations.contains(destination) =>
         {
             Some(CursorRead { seq: record.seq, destination, cursor })

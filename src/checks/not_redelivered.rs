@@ -6,11 +6,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
-use super::observed::{HandedOver, handed_over, message, other_roles, source_positions};
+use super::queries::{
+    ReportedDelivery, non_consumer_processes, reported_deliveries, source_positions,
+    without_batch_index,
+};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{Event, ReadWhy};
-use crate::names::{CallOutcome, EventSet, Grade, Operation, Position, TopicRole};
+use crate::evidence::event::{Event, ReadKind};
+use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
 
 /// Requires that these events are not redelivered after their ACK.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -43,30 +46,31 @@ impl Check for NotRedeliveredSpec {
             Since::Visible => "its ACK was visible on the broker",
         };
         let expected = format!("no event (set `{}`) redelivered after {since}", self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         if scope.destinations.len() > 1 {
-            return tally
-                .unknown("worker reports do not distinguish between groups or subscriptions");
+            return tally.finish_undecided(
+                "worker reports do not distinguish between groups or subscriptions",
+            );
         }
-        let deliveries_by_event = handed_over(history);
+        let deliveries_by_event = reported_deliveries(history);
         let acks = match self.since {
             Since::Reported => reported_acks(history, &deliveries_by_event),
             Since::Visible => visible_acks(history, scope),
         };
         // Deliveries are self-reported, unless the broker's counter confirms their number.
         let reported: usize = deliveries_by_event.values().map(Vec::len).sum();
-        let counters = history.counts(TopicRole::Source, ReadWhy::Final);
+        let counters = history.topic_counts(TopicRole::Source, ReadKind::Final);
         let dispatched = counters.and_then(|counters| counters.messages_out);
         if self.since == Since::Reported || dispatched != Some(reported as u64) {
-            tally.rests_on(Grade::Claimed);
+            tally.limit_grade(EvidenceSource::Claimed);
         }
         let positions = source_positions(history);
         let mut redelivered = 0;
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let copies = positions.get(&event).map_or(0, BTreeSet::len);
             let deliveries = deliveries_by_event.get(event.as_str());
             for ack in acks.get(&event).into_iter().flatten() {
-                tally.examined();
+                tally.count_item();
                 for delivery in deliveries.into_iter().flatten() {
                     if delivery.seq <= ack.seq {
                         continue;
@@ -75,17 +79,16 @@ impl Check for NotRedeliveredSpec {
                         Some(true) => {
                             redelivered += 1;
                             let process = &delivery.at.process;
-                            tally.broken_because(&event, format!("redelivered to {process}"));
+                            tally.fail_with_reason(&event, format!("redelivered to {process}"));
                         }
                         Some(false) => {}
-                        None => {
-                            tally.undecided(&event, "redelivered, possibly as a different copy")
-                        }
+                        None => tally
+                            .mark_undecided(&event, "redelivered, possibly as a different copy"),
                     }
                 }
             }
         }
-        tally.decide(format!("deliveries after an ACK: {redelivered} of {reported}"))
+        tally.finish(format!("deliveries after an ACK: {redelivered} of {reported}"))
     }
 }
 
@@ -98,9 +101,9 @@ struct FirstAck {
 impl FirstAck {
     /// Whether the delivery is of the acknowledged message. Without both positions, that is known
     /// only if the event has fewer than two `copies` in the topic.
-    fn is_same_message(&self, delivery: &HandedOver<'_>, copies: usize) -> Option<bool> {
+    fn is_same_message(&self, delivery: &ReportedDelivery<'_>, copies: usize) -> Option<bool> {
         match (&self.position, &delivery.at.position) {
-            (Some(acked), Some(delivered)) => Some(*acked == message(delivered)),
+            (Some(acked), Some(delivered)) => Some(*acked == without_batch_index(delivered)),
             _ => (copies < 2).then_some(true),
         }
     }
@@ -118,9 +121,9 @@ fn add_if_first(acks: &mut AcksByEvent, event: &str, seq: u64, position: Option<
 /// The ACK calls that consumers reported as successful.
 fn reported_acks(
     history: &History,
-    deliveries_by_event: &BTreeMap<&str, Vec<HandedOver<'_>>>,
+    deliveries_by_event: &BTreeMap<&str, Vec<ReportedDelivery<'_>>>,
 ) -> AcksByEvent {
-    let non_consumers = other_roles(history);
+    let non_consumers = non_consumer_processes(history);
     let mut acks = AcksByEvent::new();
     for record in history.records() {
         let Event::ClaimResult(result) = &record.event else { continue };
@@ -135,7 +138,8 @@ fn reported_acks(
                 && delivery.at.process == result.process
                 && result.delivery.is_none_or(|ordinal| ordinal == delivery.at.delivery)
         });
-        let position = delivery.and_then(|delivery| delivery.at.position.as_ref()).map(message);
+        let position =
+            delivery.and_then(|delivery| delivery.at.position.as_ref()).map(without_batch_index);
         add_if_first(&mut acks, &result.event, record.seq, position);
     }
     acks
@@ -150,11 +154,11 @@ fn visible_acks(history: &History, scope: &Scope) -> AcksByEvent {
             Event::Probe(probe)
                 if probe.acked == Some(true) && scope.destinations.contains(&probe.destination) =>
             {
-                let position = probe.position.as_ref().map(message);
+                let position = probe.position.as_ref().map(without_batch_index);
                 add_if_first(&mut acks, &probe.event, record.seq, position);
             }
             Event::Stands { topic: TopicRole::Source, destination, why, cursor }
-                if *why == ReadWhy::During && scope.destinations.contains(destination) =>
+                if *why == ReadKind::During && scope.destinations.contains(destination) =>
             {
                 for (event, positions) in &positions_by_event {
                     for position in positions {

@@ -7,14 +7,14 @@ use rustc_hash::FxHashMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::disposition::{Account, shared_accounts};
+use super::disposition::{EventAccount, cached_accounts};
 use super::finding::Tally;
-use super::observed::{changes, other_roles};
-use super::unavailable::{Unavailable, unavailable};
+use super::outages::{OutageMetrics, outage_metrics};
+use super::queries::{audited_changes, non_consumer_processes};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{At, Event, SettleStep};
-use crate::names::{CallOutcome, Grade, Operation, Point};
+use crate::evidence::event::{Event, FailpointHit, SettleStep};
+use crate::names::{CallOutcome, EvidenceSource, Failpoint, Operation};
 
 /// Bounds on metrics for the whole scenario, named as in the JSON report.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -81,7 +81,7 @@ impl Check for NumbersSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        self.decide(&Metrics::of(history, scope), unavailable(history))
+        self.check_metrics(&Metrics::of(history, scope), outage_metrics(history))
     }
 }
 
@@ -89,41 +89,43 @@ impl Check for NumbersSpec {
 #[derive(Default)]
 pub(crate) struct Metrics {
     /// Why the final state of the events is unknown.
-    pub unread: Option<String>,
+    pub read_error: Option<String>,
     pub deliveries: u64,
     pub effects: u64,
     /// Unresolved events, listed once for each destination.
     pub unresolved: Vec<String>,
     /// Events with an unresolved dead letter.
-    pub waiting: BTreeSet<String>,
-    pub longest: Longest,
+    pub unresolved_dead_letters: BTreeSet<String>,
+    pub longest: LongestDurations,
 }
 
 impl Metrics {
     pub(crate) fn of(history: &History, scope: &Scope) -> Self {
-        let accounts = shared_accounts(history, scope);
-        let events_where = |predicate: fn(&Account) -> bool| -> Vec<String> {
+        let accounts = cached_accounts(history, scope);
+        let events_where = |predicate: fn(&EventAccount) -> bool| -> Vec<String> {
             let accounts = accounts.iter().flat_map(|by_event| by_event.iter());
             let matching = accounts.filter(|(_, account)| predicate(account));
             matching.map(|((event, _), _)| event.clone()).collect()
         };
         Self {
-            deliveries: deliveries(history),
-            effects: history.cached(changes).values().map(|changes| changes.made).sum(),
-            unresolved: events_where(Account::is_unresolved),
-            waiting: events_where(Account::waits_dead).into_iter().collect(),
-            longest: longest(history),
-            unread: accounts.err(),
+            deliveries: total_deliveries(history),
+            effects: history.cached(audited_changes).values().map(|changes| changes.made).sum(),
+            unresolved: events_where(EventAccount::is_unresolved),
+            unresolved_dead_letters: events_where(EventAccount::is_dead_lettered)
+                .into_iter()
+                .collect(),
+            longest: longest_durations(history),
+            read_error: accounts.err(),
         }
     }
 
     pub(crate) fn merge(&mut self, slice: Self) {
-        self.unread = self.unread.take().or(slice.unread);
+        self.read_error = self.read_error.take().or(slice.read_error);
         self.deliveries += slice.deliveries;
         self.effects += slice.effects;
         self.unresolved.extend(slice.unresolved);
-        self.waiting.extend(slice.waiting);
-        self.longest = Longest {
+        self.unresolved_dead_letters.extend(slice.unresolved_dead_letters);
+        self.longest = LongestDurations {
             retry_ms: self.longest.retry_ms.max(slice.longest.retry_ms),
             dlq_ms: self.longest.dlq_ms.max(slice.longest.dlq_ms),
             ack_latency_ms: self.longest.ack_latency_ms.max(slice.longest.ack_latency_ms),
@@ -132,19 +134,19 @@ impl Metrics {
 }
 
 impl NumbersSpec {
-    pub(crate) fn decide(&self, metrics: &Metrics, outages: Unavailable) -> Finding {
+    pub(crate) fn check_metrics(&self, metrics: &Metrics, outages: OutageMetrics) -> Finding {
         let bounds = self.bounds();
         let expected: Vec<String> =
             bounds.iter().map(|(name, bound)| format!("{name}: {bound}")).collect();
-        let mut tally = Tally::new(self.name(), expected.join(", "), Grade::Ledger);
-        if let Some(reason) = &metrics.unread {
-            return tally.unknown(reason);
+        let mut tally = Tally::new(self.name(), expected.join(", "), EvidenceSource::Ledger);
+        if let Some(reason) = &metrics.read_error {
+            return tally.finish_undecided(reason);
         }
         let mut observed = Vec::new();
         for (name, bound) in bounds {
             let events: Vec<&String> = match name {
                 "unresolved" => metrics.unresolved.iter().collect(),
-                "dead_letters_unresolved" => metrics.waiting.iter().collect(),
+                "dead_letters_unresolved" => metrics.unresolved_dead_letters.iter().collect(),
                 _ => Vec::new(),
             };
             let value = match name {
@@ -159,37 +161,37 @@ impl NumbersSpec {
                 _ => outages.recovery_ms,
             };
             if name == "deliveries" || name.ends_with("_ms") {
-                tally.rests_on(Grade::Claimed);
+                tally.limit_grade(EvidenceSource::Claimed);
             }
             let Some(value) = value else {
-                tally.doubt(format!("{name}: no samples to measure"));
+                tally.mark_check_undecided(format!("{name}: no samples to measure"));
                 continue;
             };
-            tally.examined();
+            tally.count_item();
             observed.push(format!("{name}: {value}"));
-            if bound.admits(value) {
+            if bound.allows(value) {
                 continue;
             }
             // A total, a duration or a count of zero cannot be attributed to any event.
             if events.is_empty() {
-                tally.breach(format!("{name} is {value}"));
+                tally.fail_check(format!("{name} is {value}"));
             }
             for event in events {
-                tally.broken_because(event, name);
+                tally.fail_with_reason(event, name);
             }
         }
-        tally.decide(observed.join(", "))
+        tally.finish(observed.join(", "))
     }
 }
 
 /// The number of deliveries to consumers, as reported by workers or seen by the proxy.
-pub fn deliveries(history: &History) -> u64 {
-    history.cached(super::deliveries::claims).values().sum()
+pub fn total_deliveries(history: &History) -> u64 {
+    history.cached(super::deliveries::count_deliveries).values().sum()
 }
 
 /// The longest durations of a history, by the runner's clock. Each is `None` without a sample.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Longest {
+pub struct LongestDurations {
     /// From the first to the last delivery of one event.
     pub retry_ms: Option<u64>,
     /// From publishing a dead letter to its redrive, or to the final reads if it was not redriven.
@@ -198,8 +200,8 @@ pub struct Longest {
     pub ack_latency_ms: Option<u64>,
 }
 
-pub fn longest(history: &History) -> Longest {
-    let non_consumers = other_roles(history);
+pub fn longest_durations(history: &History) -> LongestDurations {
+    let non_consumers = non_consumer_processes(history);
     let mut timers = EventTimers::default();
     for record in history.records() {
         match &record.event {
@@ -233,24 +235,24 @@ pub fn longest(history: &History) -> Longest {
 #[derive(Default)]
 struct EventTimers<'a> {
     first_delivery_us: FxHashMap<&'a str, u64>,
-    last_commit: BTreeMap<&'a str, (u64, &'a At)>,
+    last_commit: BTreeMap<&'a str, (u64, &'a FailpointHit)>,
     dead_lettered_us: BTreeMap<&'a str, u64>,
-    maxima: Longest,
+    maxima: LongestDurations,
 }
 
 impl<'a> EventTimers<'a> {
-    fn on_failpoint(&mut self, at: &'a At, at_us: u64) {
+    fn on_failpoint(&mut self, at: &'a FailpointHit, at_us: u64) {
         let event = at.event.as_str();
         match at.point {
-            Point::Received => {
+            Failpoint::Received => {
                 let since_us = self.first_delivery_us.get(event).copied();
                 keep_longest(&mut self.maxima.retry_ms, since_us, at_us);
                 self.first_delivery_us.entry(event).or_insert(at_us);
             }
-            Point::EffectCommitted => {
+            Failpoint::EffectCommitted => {
                 self.last_commit.insert(event, (at_us, at));
             }
-            Point::AckReturned => {
+            Failpoint::AckReturned => {
                 if let Some(&(commit_us, commit)) = self.last_commit.get(event)
                     && commit.process == at.process
                     && commit.delivery == at.delivery
@@ -268,3 +270,6 @@ pub(super) fn keep_longest(longest_ms: &mut Option<u64>, since_us: Option<u64>, 
     let elapsed_ms = since_us.map(|since_us| at_us.saturating_sub(since_us) / 1000);
     *longest_ms = elapsed_ms.max(*longest_ms);
 }
+
+#[cfg(not(test))]
+pub use crate::compat::checks::numbers::*;

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::windows::{Window, windows};
+use super::fault_windows::{FaultWindow, fault_windows};
+use super::finding::{Tally, format_count};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{Event, ReadWhy, SettleStep};
-use crate::names::{Grade, Place, Position, TopicRole};
+use crate::evidence::event::{Event, ReadKind, SettleStep};
+use crate::names::{EvidenceSource, LogCoordinates, Position, TopicRole};
 use crate::spec::FaultSpec;
 
 /// How long after a fault a retried commit can still arrive: Kafka's default request timeout.
@@ -38,13 +38,13 @@ impl Check for OffsetsSpec {
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let unless = if self.strict { "" } else { " further than a fault explains" };
         let expected = format!("no committed offset or cursor moves backwards{unless}");
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
-        let faults = with_frame_delays(windows(history.records()), scope);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
+        let faults = with_frame_delays(fault_windows(history.records()), scope);
         let mut compared = 0;
         let mut explained = 0;
         for (destination, samples) in samples_by_destination(history) {
             for (&(earlier_us, earlier), &(later_us, later)) in samples.iter().zip(&samples[1..]) {
-                tally.examined();
+                tally.count_item();
                 compared += 1;
                 let Some(position) = lost_ack(earlier, later) else { continue };
                 let since_us = earlier_us.saturating_sub(LATE_COMMIT_US);
@@ -54,23 +54,23 @@ impl Check for OffsetsSpec {
                 if !self.strict && is_explained(recent_faults, &samples, later) {
                     explained += 1;
                 } else {
-                    tally.breach(format!(
+                    tally.fail_check(format!(
                         "`{destination}` no longer acknowledges {position} after {} ms",
                         later_us / 1000
                     ));
                 }
             }
         }
-        tally.decide(format!(
+        tally.finish(format!(
             "{} compared, {} explained by faults",
-            counted(compared, "sample"),
-            counted(explained, "backward move")
+            format_count(compared, "sample"),
+            format_count(explained, "backward move")
         ))
     }
 }
 
 /// Extends the window of each delayed frame backwards, because it is recorded when the delay ends.
-fn with_frame_delays(mut windows: Vec<Window>, scope: &Scope) -> Vec<Window> {
+fn with_frame_delays(mut windows: Vec<FaultWindow>, scope: &Scope) -> Vec<FaultWindow> {
     for fault in &scope.faults {
         if let FaultSpec::Frame(spec) = fault
             && let Some(delay) = spec.delay(scope.ack_timeout_ms)
@@ -91,7 +91,7 @@ fn samples_by_destination(history: &History) -> BTreeMap<&str, Vec<Sample<'_>>> 
             Event::Sampled { destination, cursor, .. } if !workers_stopped => (destination, cursor),
             Event::Stands {
                 topic: TopicRole::Source,
-                why: ReadWhy::Final,
+                why: ReadKind::Final,
                 destination,
                 cursor,
             } => (destination, cursor),
@@ -102,7 +102,7 @@ fn samples_by_destination(history: &History) -> BTreeMap<&str, Vec<Sample<'_>>> 
             _ => continue,
         };
         // A group is also absent while the broker loads it.
-        if !cursor.is_blank() {
+        if !cursor.has_no_state() {
             samples.entry(destination).or_default().push((record.at_us, cursor));
         }
     }
@@ -111,13 +111,13 @@ fn samples_by_destination(history: &History) -> BTreeMap<&str, Vec<Sample<'_>>> 
 
 /// Whether one of the faults explains the backward move to `cursor`.
 fn is_explained<'a>(
-    mut recent_faults: impl Iterator<Item = &'a Window>,
+    mut recent_faults: impl Iterator<Item = &'a FaultWindow>,
     samples: &[Sample<'_>],
     cursor: &Cursor,
 ) -> bool {
     if matches!(cursor, Cursor::MarkDelete { .. }) {
         // Pulsar persists cursors lazily, but a late ACK never moves one back.
-        return recent_faults.any(|fault| fault.reloads);
+        return recent_faults.any(|fault| fault.may_reload_broker);
     }
     // Kafka keeps the last commit to arrive. A delayed one is no older than its fault.
     recent_faults.any(|fault| {
@@ -128,9 +128,10 @@ fn is_explained<'a>(
 
 /// Describes a message up to which `earlier` has acknowledged a partition, and `later` has not.
 pub(super) fn lost_ack(earlier: &Cursor, later: &Cursor) -> Option<String> {
-    let offset_before =
-        |partition, next: i64| (next > 0).then(|| Place::Offset { partition, offset: next - 1 });
-    let last_acked: Vec<Place> = match earlier {
+    let offset_before = |partition, next: i64| {
+        (next > 0).then(|| LogCoordinates::Offset { partition, offset: next - 1 })
+    };
+    let last_acked: Vec<LogCoordinates> = match earlier {
         Cursor::Committed(offsets) => {
             offsets.iter().filter_map(|&(partition, next)| offset_before(partition, next)).collect()
         }
@@ -142,13 +143,17 @@ pub(super) fn lost_ack(earlier: &Cursor, later: &Cursor) -> Option<String> {
             let prefixes = acked_ranges.iter().filter(|(from, _)| from.1 < 0 && mark_delete.1 < 0);
             let ends = prefixes.map(|(_, to)| to).chain([mark_delete]);
             let ends = ends.filter(|(_, entry)| (0..i64::MAX).contains(entry));
-            ends.map(|&(ledger, entry)| Place::Entry { ledger, entry, batch: None }).collect()
+            ends.map(|&(ledger, entry)| LogCoordinates::Entry { ledger, entry, batch: None })
+                .collect()
         }
         Cursor::Absent => Vec::new(),
     };
-    let is_lost = |&place: &Place| !later.acknowledges(&Position { topic: String::new(), place });
+    let is_lost =
+        |&place: &LogCoordinates| !later.acknowledges(&Position { topic: String::new(), place });
     Some(match last_acked.into_iter().find(is_lost)? {
-        Place::Offset { partition, offset } => format!("offset {offset} of partition {partition}"),
-        Place::Entry { ledger, entry, .. } => format!("entry {ledger}:{entry}"),
+        LogCoordinates::Offset { partition, offset } => {
+            format!("offset {offset} of partition {partition}")
+        }
+        LogCoordinates::Entry { ledger, entry, .. } => format!("entry {ledger}:{entry}"),
     })
 }

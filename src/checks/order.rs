@@ -4,12 +4,12 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{final_reads_done, handed_over, source_positions};
+use super::finding::{Tally, format_count};
+use super::queries::{final_reads_done, reported_deliveries, source_positions};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{AuditRow, ReadWhy};
-use crate::names::{Grade, Place};
+use crate::evidence::event::{AuditRow, ReadKind};
+use crate::names::{EvidenceSource, LogCoordinates};
 
 /// Requires events with the same key to be processed in publish order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -40,26 +40,27 @@ impl Check for OrderSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let (sequence_name, grade) = match self.by {
-            OrderBy::Effect => ("effects", Grade::Ledger),
-            OrderBy::Delivery => ("first deliveries", Grade::Claimed),
-            OrderBy::FirstEffect => ("first effects", Grade::Ledger),
+            OrderBy::Effect => ("effects", EvidenceSource::Ledger),
+            OrderBy::Delivery => ("first deliveries", EvidenceSource::Claimed),
+            OrderBy::FirstEffect => ("first effects", EvidenceSource::Ledger),
         };
         let expected = format!("{sequence_name} in publish order for each key");
         let mut tally = Tally::new(self.name(), expected, grade);
         let steps = match self.by {
             OrderBy::Effect | OrderBy::FirstEffect if !final_reads_done(history) => {
-                return tally.unknown("the audit table was not fully read");
+                return tally.finish_undecided("the audit table was not fully read");
             }
             OrderBy::Effect => effects(history),
             OrderBy::FirstEffect => first_effects(history),
             OrderBy::Delivery if scope.destinations.len() > 1 => {
-                return tally
-                    .unknown("worker reports do not distinguish between groups or subscriptions");
+                return tally.finish_undecided(
+                    "worker reports do not distinguish between groups or subscriptions",
+                );
             }
             OrderBy::Delivery => first_deliveries(history),
         };
         let workload: FxHashMap<&str, (usize, &str)> = history
-            .planned()
+            .planned_events()
             .enumerate()
             .map(|(index, planned)| (planned.event.as_str(), (index, planned.key.as_str())))
             .collect();
@@ -71,7 +72,7 @@ impl Check for OrderSpec {
             let Some((workload_index, key)) = workload.get(event).copied() else { continue };
             let log_position = log.as_ref().and_then(|log| Some(log.get(event)?.first()?.place));
             let partition = match log_position {
-                Some(Place::Offset { partition, .. }) => Some(partition),
+                Some(LogCoordinates::Offset { partition, .. }) => Some(partition),
                 None if log.is_some() => continue,
                 _ => None,
             };
@@ -80,22 +81,22 @@ impl Check for OrderSpec {
             let (newest, newest_event) = *newest_by_stream.entry(stream).or_insert((rank, event));
             // A key with only one event proves nothing about order.
             if rank != newest {
-                tally.examined();
+                tally.count_item();
                 compared += 1;
                 compared_keys.insert(key);
             }
             // Pulsar may have trimmed an earlier copy, so the workload order has to agree.
             if rank < newest && (partition.is_some() || workload_index < newest.workload_index) {
                 let reason = format!("overtaken by {newest_event}, which has the same key");
-                tally.broken_because(event, reason);
+                tally.fail_with_reason(event, reason);
             } else {
                 newest_by_stream.insert(stream, (rank, event));
             }
         }
-        tally.decide(format!(
+        tally.finish(format!(
             "{} compared across {} with multiple events",
-            counted(compared, "step"),
-            counted(compared_keys.len() as u64, "key")
+            format_count(compared, "step"),
+            format_count(compared_keys.len() as u64, "key")
         ))
     }
 }
@@ -103,7 +104,7 @@ impl Check for OrderSpec {
 /// An event's place in the publish order. Only `first_effect` uses the position in the log.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
-    log_position: Option<Place>,
+    log_position: Option<LogCoordinates>,
     workload_index: usize,
 }
 
@@ -115,7 +116,7 @@ struct Step<'a> {
 
 /// The effects in commit order. An event's changes in one transaction are one effect.
 fn effects(history: &History) -> Vec<Step<'_>> {
-    let mut rows: Vec<&AuditRow> = history.audit(ReadWhy::Final).collect();
+    let mut rows: Vec<&AuditRow> = history.audit_rows(ReadKind::Final).collect();
     rows.sort_by_key(|row| row.audit_seq);
     let mut seen = FxHashSet::default();
     rows.retain(|row| seen.insert((&row.event, &row.destination, row.transaction)));
@@ -130,7 +131,7 @@ fn first_effects(history: &History) -> Vec<Step<'_>> {
 }
 
 fn first_deliveries(history: &History) -> Vec<Step<'_>> {
-    let mut events_by_seq: Vec<(u64, &str)> = handed_over(history)
+    let mut events_by_seq: Vec<(u64, &str)> = reported_deliveries(history)
         .into_iter()
         .filter_map(|(event, deliveries)| Some((deliveries.first()?.seq, event)))
         .collect();

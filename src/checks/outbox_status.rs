@@ -4,11 +4,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{final_reads_done, outbox_rows};
+use super::finding::{Tally, format_count};
+use super::queries::{final_reads_done, outbox_transitions};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{EventSet, Grade, RowStatus, wire_name};
+use crate::names::{EventSet, EvidenceSource, RowStatus, serialized_name};
 
 /// Checks the status sequence of each event's outbox row.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -34,34 +34,35 @@ impl Check for OutboxStatusSpec {
         let mut expected =
             format!("outbox rows (set `{}`) with status sequence {sequence}", self.of);
         if let Some(failures) = self.failures {
-            expected += &format!(", and {}", failures.of("failure"));
+            expected += &format!(", and {}", failures.describe("failure"));
         }
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the outbox audit table was not fully read");
+            return tally.finish_undecided("the outbox audit table was not fully read");
         }
-        let rows = outbox_rows(history);
-        for event in history.ids(self.of) {
+        let rows = outbox_transitions(history);
+        for event in history.event_ids(self.of) {
             let Some(steps) = rows.get(event.as_str()) else {
-                tally.undecided(&event, "it has no outbox row");
+                tally.mark_undecided(&event, "it has no outbox row");
                 continue;
             };
-            tally.examined();
+            tally.count_item();
             let mut statuses: Vec<RowStatus> = steps.iter().map(|step| step.status).collect();
             let is_failure =
                 |status: &&RowStatus| matches!(status, RowStatus::Failed | RowStatus::Dead);
             let failures = statuses.iter().filter(is_failure).count() as u64;
             statuses.dedup();
             if statuses != self.passes {
-                tally.broken_because(&event, join_statuses(&statuses));
-            } else if self.failures.is_some_and(|bound| !bound.admits(failures)) {
-                tally.broken_because(&event, counted(failures, "failure"));
+                tally.fail_with_reason(&event, join_statuses(&statuses));
+            } else if self.failures.is_some_and(|bound| !bound.allows(failures)) {
+                tally.fail_with_reason(&event, format_count(failures, "failure"));
             }
         }
-        tally.decide(format!("{} in the outbox audit table", counted(rows.len() as u64, "row")))
+        tally
+            .finish(format!("{} in the outbox audit table", format_count(rows.len() as u64, "row")))
     }
 }
 
 fn join_statuses(statuses: &[RowStatus]) -> String {
-    statuses.iter().map(wire_name).collect::<Vec<_>>().join(", ")
+    statuses.iter().map(serialized_name).collect::<Vec<_>>().join(", ")
 }

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{is_consumer, waits, writers_of};
+use super::finding::{Tally, format_count};
+use super::queries::{is_consumer, lock_waits, writers_of};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::names::{EventSet, Grade, Point};
+use crate::names::{EventSet, EvidenceSource, Failpoint};
 
 /// Requires each of these events to be handled by two processes concurrently.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -28,34 +28,34 @@ impl Check for OverlapSpec {
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) handled by two processes at once", self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         let mut with_lock_wait = 0;
         let mut with_second_effect = 0;
-        for event in history.ids(self.of) {
-            tally.examined();
-            if !waits(history, &event).is_empty() {
+        for event in history.event_ids(self.of) {
+            tally.count_item();
+            if !lock_waits(history, &event).is_empty() {
                 with_lock_wait += 1;
             } else if has_concurrent_effect(history, &event) {
                 with_second_effect += 1;
             } else if receivers(history, &event).len() > 1 {
-                tally.rests_on(Grade::Claimed);
+                tally.limit_grade(EvidenceSource::Claimed);
                 let reason = "multiple processes reported it, but no overlap was observed";
-                tally.undecided(&event, reason);
+                tally.mark_undecided(&event, reason);
             } else {
-                tally.rests_on(Grade::Claimed);
-                tally.broken_because(&event, "delivered to at most one process");
+                tally.limit_grade(EvidenceSource::Claimed);
+                tally.fail_with_reason(&event, "delivered to at most one process");
             }
         }
-        tally.decide(format!(
+        tally.finish(format!(
             "{} with a database lock wait, {with_second_effect} with a second effect",
-            counted(with_lock_wait, "event")
+            format_count(with_lock_wait, "event")
         ))
     }
 }
 
 fn receivers<'a>(history: &'a History, event: &str) -> BTreeSet<&'a Process> {
-    let processes = history.about(event).filter_map(|record| match &record.event {
-        Event::ClaimAt(at) if at.point == Point::Received => Some(&at.process),
+    let processes = history.records_for_event(event).filter_map(|record| match &record.event {
+        Event::ClaimAt(at) if at.point == Failpoint::Received => Some(&at.process),
         _ => None,
     });
     processes.filter(|process| is_consumer(history, process)).collect()
@@ -83,7 +83,7 @@ impl Hold<'_> {
     /// Whether the event gained an effect after the first probe of this hold. Older effects are no
     /// evidence of concurrency.
     fn saw_new_effect(&self, history: &History, event: &str) -> bool {
-        let records = history.about(event);
+        let records = history.records_for_event(event);
         let mut first_count = None;
         let mut max_count = 0;
         let mut audit_rows = BTreeSet::new();
@@ -108,7 +108,7 @@ impl Hold<'_> {
 fn holds_before_commit<'a>(history: &'a History, event: &str) -> Vec<Hold<'a>> {
     let mut holds = Vec::new();
     let mut trigger: Option<(&'a str, &'a Process, u64)> = None;
-    for record in history.global() {
+    for record in history.global_records() {
         let Event::Fault(step) = &record.event else { continue };
         match &step.stage {
             FaultStage::Triggered {

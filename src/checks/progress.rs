@@ -4,12 +4,12 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{is_consumer, writers_of};
+use super::finding::{Tally, format_count};
+use super::queries::{is_consumer, writers_of};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::names::{EventSet, Grade, ID_PATTERN, Point};
+use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN};
 
 /// Requires these events to have their effect while a fault is still active.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -37,37 +37,42 @@ impl Check for ProgressSpec {
             "an effect for each event (set `{}`){by} during fault {}",
             self.of, self.during
         );
-        let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         if scope.destinations.len() > 1 && self.worker.is_none() {
-            return tally
-                .unknown("worker reports do not distinguish between groups or subscriptions");
+            return tally.finish_undecided(
+                "worker reports do not distinguish between groups or subscriptions",
+            );
         }
         let Some((from_seq, to_seq)) = self.window(history) else {
-            return tally.unknown(format!("the start or end of fault {} is missing", self.during));
+            return tally
+                .finish_undecided(format!("the start or end of fault {} is missing", self.during));
         };
         let is_audited = |event: &str, process: &Process| {
             writers_of(history, event).contains(&process.to_string())
         };
         let mut effects = 0;
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             match self.first_effect(history, &event) {
                 Some((seq, _)) if seq < from_seq => {
-                    tally.undecided(&event, format!("its effect predates fault {}", self.during));
+                    tally.mark_undecided(
+                        &event,
+                        format!("its effect predates fault {}", self.during),
+                    );
                 }
                 Some((seq, process)) if seq < to_seq && !is_audited(&event, process) => {
-                    tally.undecided(&event, "the reported effect is not in the database");
+                    tally.mark_undecided(&event, "the reported effect is not in the database");
                 }
                 Some((seq, _)) if seq < to_seq => {
-                    tally.examined();
+                    tally.count_item();
                     effects += 1;
                 }
                 _ => {
-                    tally.examined();
-                    tally.broken_because(&event, "no effect before the fault ended");
+                    tally.count_item();
+                    tally.fail_with_reason(&event, "no effect before the fault ended");
                 }
             }
         }
-        tally.decide(format!("{} while the fault was active", counted(effects, "effect")))
+        tally.finish(format!("{} while the fault was active", format_count(effects, "effect")))
     }
 }
 
@@ -104,10 +109,10 @@ impl ProgressSpec {
     fn first_effect<'h>(&self, history: &'h History, event: &str) -> Option<(u64, &'h Process)> {
         let is_selected = |process| {
             is_consumer(history, process)
-                && self.worker.as_ref().is_none_or(|worker| process.is_of(worker))
+                && self.worker.as_ref().is_none_or(|worker| process.belongs_to(worker))
         };
-        history.about(event).find_map(|record| match &record.event {
-            Event::ClaimAt(at) if at.point == Point::EffectCommitted && at.event == event => {
+        history.records_for_event(event).find_map(|record| match &record.event {
+            Event::ClaimAt(at) if at.point == Failpoint::EffectCommitted && at.event == event => {
                 is_selected(&at.process).then_some((record.seq, &at.process))
             }
             _ => None,

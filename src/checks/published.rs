@@ -5,15 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::aborted::aborted_reads;
-use super::compacted::Newest;
-use super::finding::{Tally, counted};
-use super::observed::{entries, final_cursors, has_played, keeps_acknowledged, message};
+use super::aborted_reads::aborted_reads;
+use super::compaction::Compaction;
+use super::finding::{Tally, format_count};
+use super::queries::{
+    committed_entries, final_cursors, has_worker_with_role, keeps_acknowledged, without_batch_index,
+};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{Event, PlannedEvent, ReadWhy};
-use crate::names::{CallOutcome, Grade, Operation, Position, Role, TopicRole};
+use crate::evidence::event::{Event, PlannedEvent, ReadKind};
+use crate::names::{CallOutcome, EvidenceSource, Operation, Position, Role, TopicRole};
 
 /// The event id and position of each message that the runner read from the source topic.
 type StoredMessages<'a> = FxHashSet<(Option<&'a str>, Position)>;
@@ -32,64 +34,71 @@ impl Check for Published {
             "every message that the broker accepted to be readable unchanged, or acknowledged by \
              all consumers",
         );
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
-        if history.log(TopicRole::Source, ReadWhy::Final).is_none() {
-            return tally.unknown("the source topic was not fully read");
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
+        if history.log_entries(TopicRole::Source, ReadKind::Final).is_none() {
+            return tally.finish_undecided("the source topic was not fully read");
         }
-        let log: Vec<_> = entries(history, TopicRole::Source).collect();
+        let log: Vec<_> = committed_entries(history, TopicRole::Source).collect();
         let stored_ids: BTreeSet<_> =
             log.iter().filter_map(|entry| entry.event.as_deref()).collect();
-        let stored: StoredMessages<'_> =
-            log.iter().map(|entry| (entry.event.as_deref(), message(&entry.position))).collect();
+        let stored: StoredMessages<'_> = log
+            .iter()
+            .map(|entry| (entry.event.as_deref(), without_batch_index(&entry.position)))
+            .collect();
         let may_trim = !keeps_acknowledged(history);
         let cursors = final_cursors(history, &scope.destinations);
-        let compaction = Newest::of_keys(history);
+        let compaction = Compaction::from_history(history);
         let mut trimmed = 0;
         let mut compacted = 0;
-        for (event, positions) in history.cached(History::confirmed).iter() {
+        for (event, positions) in history.cached(History::published_positions).iter() {
             if positions.is_empty() {
-                tally.examined();
+                tally.count_item();
                 let is_missing = !stored_ids.contains(event.as_str());
                 if is_missing && may_trim {
-                    tally.undecided(event, "the producer acknowledgment has no position");
+                    tally.mark_undecided(event, "the producer acknowledgment has no position");
                 } else if is_missing {
-                    tally.broken_because(event, "accepted but not in the log");
+                    tally.fail_with_reason(event, "accepted but not in the log");
                 }
             }
-            for position in positions.iter().map(message) {
-                tally.examined();
+            for position in positions.iter().map(without_batch_index) {
+                tally.count_item();
                 if stored.contains(&(Some(event.as_str()), position.clone())) {
                     continue;
                 }
-                if compaction.as_ref().is_some_and(|newest| newest.is_behind(event, &position)) {
+                if compaction
+                    .as_ref()
+                    .is_some_and(|newest| newest.may_have_removed(event, &position))
+                {
                     compacted += 1;
                     continue;
                 }
                 let missing = format!("accepted at {position} but not readable there");
                 // Pulsar with retention 0 deletes a message once all subscriptions acknowledge it.
                 match &cursors {
-                    Err(error) if may_trim => tally.undecided(event, format!("{missing}; {error}")),
+                    Err(error) if may_trim => {
+                        tally.mark_undecided(event, format!("{missing}; {error}"))
+                    }
                     Ok(cursors) if may_trim && acked_by_all(cursors, &position) => trimmed += 1,
-                    _ => tally.broken_because(event, missing),
+                    _ => tally.fail_with_reason(event, missing),
                 }
             }
         }
         check_unplanned(history, &stored_ids, &mut tally);
         check_contents(history, &mut tally);
         for (event, position) in aborted_reads(history) {
-            tally.broken_because(event, format!("a consumer read its aborted record {position}"));
+            tally.fail_with_reason(event, format!("a consumer read its aborted record {position}"));
         }
         if !may_trim && compaction.is_none() {
             check_acks_without_position(history, &stored, &mut tally);
         }
         // The log has an entry for each read of a message.
         let distinct: FxHashSet<_> = log.iter().map(|entry| &entry.position).collect();
-        tally.decide(summary(distinct.len(), trimmed, compacted))
+        tally.finish(summary(distinct.len(), trimmed, compacted))
     }
 }
 
 fn summary(messages: usize, trimmed: u64, compacted: u64) -> String {
-    let mut text = format!("{} in the log", counted(messages as u64, "message"));
+    let mut text = format!("{} in the log", format_count(messages as u64, "message"));
     for (count, reason) in [
         (trimmed, "trimmed after all consumers acknowledged"),
         (compacted, "compacted by a newer message with the same key"),
@@ -103,13 +112,14 @@ fn summary(messages: usize, trimmed: u64, compacted: u64) -> String {
 
 fn check_unplanned(history: &History, stored_ids: &BTreeSet<&str>, tally: &mut Tally) {
     // A redrive can assign new ids. The scenario's checks decide whether it may.
-    if has_played(history, Role::Redriver) {
+    if has_worker_with_role(history, Role::Redriver) {
         return;
     }
-    let planned: BTreeSet<_> = history.planned().map(|planned| planned.event.as_str()).collect();
+    let planned: BTreeSet<_> =
+        history.planned_events().map(|planned| planned.event.as_str()).collect();
     for event in stored_ids.difference(&planned) {
-        tally.examined();
-        tally.broken_because(event, "not in the workload");
+        tally.count_item();
+        tally.fail_with_reason(event, "not in the workload");
     }
 }
 
@@ -117,7 +127,7 @@ fn check_unplanned(history: &History, stored_ids: &BTreeSet<&str>, tally: &mut T
 /// messages at acknowledged positions.
 fn check_acks_without_position(history: &History, stored: &StoredMessages<'_>, tally: &mut Tally) {
     let mut acks_without_position: BTreeMap<&str, usize> = BTreeMap::new();
-    for result in history.results(Operation::Publish) {
+    for result in history.call_results(Operation::Publish) {
         if result.outcome == CallOutcome::Ok && result.position.is_none() {
             *acks_without_position.entry(&result.event).or_default() += 1;
         }
@@ -129,16 +139,16 @@ fn check_acks_without_position(history: &History, stored: &StoredMessages<'_>, t
     for event in stored.iter().filter_map(|(event, _)| *event) {
         *copies_by_event.entry(event).or_default() += 1;
     }
-    let confirmed = history.confirmed();
+    let confirmed = history.published_positions();
     for (event, without_position) in acks_without_position {
         // An event without any copy has already failed.
         let Some(&copies) = copies_by_event.get(event) else { continue };
         let positions: BTreeSet<_> = confirmed.get(event).into_iter().flatten().collect();
         let acks = without_position + positions.len();
         if acks > copies {
-            let copies = counted(copies as u64, "message");
+            let copies = format_count(copies as u64, "message");
             let reason = format!("{acks} producer acknowledgments but only {copies}");
-            tally.broken_because(event, reason);
+            tally.fail_with_reason(event, reason);
         }
     }
 }
@@ -158,12 +168,12 @@ fn check_contents(history: &History, tally: &mut Tally) {
         let Some(versions) = versions_by_event.get(id) else { continue };
         let position = &entry.position;
         if !versions.iter().any(|planned| planned.payload_sha256 == entry.payload_sha256) {
-            tally.broken_because(id, format!("payload at {position} differs from the workload"));
+            tally.fail_with_reason(id, format!("payload at {position} differs from the workload"));
         }
         let has_key = |planned: &&PlannedEvent| entry.key.as_ref() == Some(&planned.key);
         if entry.topic == TopicRole::Source && !versions.iter().any(has_key) {
             let key = entry.key.as_ref().map_or("no key".to_owned(), |key| format!("key '{key}'"));
-            tally.broken_because(id, format!("key mismatch at {position}: found {key}"));
+            tally.fail_with_reason(id, format!("key mismatch at {position}: found {key}"));
         }
     }
 }

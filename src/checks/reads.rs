@@ -6,14 +6,16 @@ use rustc_hash::FxHashSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::aborted::aborted_reads;
-use super::compacted::Newest;
-use super::finding::{Tally, counted};
-use super::observed::{has_played, keeps_acknowledged, other_roles, source_positions};
+use super::aborted_reads::aborted_reads;
+use super::compaction::Compaction;
+use super::finding::{Tally, format_count};
+use super::queries::{
+    has_worker_with_role, keeps_acknowledged, non_consumer_processes, source_positions,
+};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{Event, ReadWhy};
-use crate::names::{Grade, Point, Position, Role, TopicRole};
+use crate::evidence::event::{Event, ReadKind};
+use crate::names::{EvidenceSource, Failpoint, Position, Role, TopicRole};
 use crate::spec::FaultSpec;
 
 /// Forbids aborted reads, and phantom reads of messages that the topic never committed.
@@ -28,46 +30,46 @@ impl Check for ReadsSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = String::from("no aborted or phantom reads");
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
-        if history.log(TopicRole::Source, ReadWhy::Final).is_none() {
-            return tally.unknown("the source topic was not fully read");
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        if history.log_entries(TopicRole::Source, ReadKind::Final).is_none() {
+            return tally.finish_undecided("the source topic was not fully read");
         }
         let workload: FxHashSet<&str> =
-            history.planned().map(|planned| planned.event.as_str()).collect();
+            history.planned_events().map(|planned| planned.event.as_str()).collect();
         let stored = history.cached(source_positions);
         let aborted = aborted_reads(history);
         // In an incomplete log, an unconfirmed copy may have been read and then deleted.
         let is_log_complete = keeps_acknowledged(history)
-            && Newest::of_keys(history).is_none()
+            && Compaction::from_history(history).is_none()
             && !scope.faults.iter().any(|fault| matches!(fault, FaultSpec::Admin(_)));
         // A redrive can assign new ids.
-        let has_redriver = has_played(history, Role::Redriver);
-        let non_consumers = other_roles(history);
+        let has_redriver = has_worker_with_role(history, Role::Redriver);
+        let non_consumers = non_consumer_processes(history);
         let mut reads = 0;
         for record in history.events() {
             let (event, position) = match record {
                 Event::ClaimAt(at)
-                    if at.point == Point::Received && !non_consumers.contains(&at.process) =>
+                    if at.point == Failpoint::Received && !non_consumers.contains(&at.process) =>
                 {
-                    tally.rests_on(Grade::Claimed);
+                    tally.limit_grade(EvidenceSource::Claimed);
                     (at.event.as_str(), at.position.as_ref())
                 }
-                Event::AuditRow(row) if row.why == ReadWhy::Final => (row.event.as_str(), None),
+                Event::AuditRow(row) if row.why == ReadKind::Final => (row.event.as_str(), None),
                 _ => continue,
             };
-            tally.examined();
+            tally.count_item();
             reads += 1;
             if let Some(position) = aborted.get(event) {
-                tally.broken_because(event, format!("aborted read of {position}"));
+                tally.fail_with_reason(event, format!("aborted read of {position}"));
             } else if !workload.contains(event) && !has_redriver {
-                tally.broken_because(event, "phantom read: not in the workload");
+                tally.fail_with_reason(event, "phantom read: not in the workload");
             } else if is_log_complete
                 && let Some(reason) = log_mismatch(stored.get(event), position)
             {
-                tally.broken_because(event, format!("phantom read: {reason}"));
+                tally.fail_with_reason(event, format!("phantom read: {reason}"));
             }
         }
-        tally.decide(format!("{} in deliveries and effects", counted(reads, "read")))
+        tally.finish(format!("{} in deliveries and effects", format_count(reads, "read")))
     }
 }
 

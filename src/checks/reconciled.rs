@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::final_reads_done;
+use super::finding::{Tally, format_count};
+use super::queries::final_reads_done;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Requires reconciliation to list the keys of these events and no others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -28,9 +28,9 @@ impl Check for ReconciledSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected =
             format!("drift reported for each event's key (set `{}`) and no other", self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the drift list was not fully read");
+            return tally.finish_undecided("the drift list was not fully read");
         }
         let listed_keys: BTreeSet<&str> = history
             .events()
@@ -39,23 +39,26 @@ impl Check for ReconciledSpec {
                 _ => None,
             })
             .collect();
-        let events = history.ids(self.of);
-        let drifted = history.planned().filter(|planned| events.contains(&planned.event));
+        let events = history.event_ids(self.of);
+        let drifted = history.planned_events().filter(|planned| events.contains(&planned.event));
         let key_by_event: BTreeMap<&str, &str> =
             drifted.map(|planned| (planned.event.as_str(), planned.key.as_str())).collect();
         for (event, key) in &key_by_event {
-            tally.examined();
+            tally.count_item();
             if !listed_keys.contains(key) {
-                tally.broken_because(event, format!("{key} is missing from the drift list"));
+                tally.fail_with_reason(event, format!("{key} is missing from the drift list"));
             }
         }
         let drifted_keys: BTreeSet<&str> = key_by_event.into_values().collect();
-        for planned in history.planned() {
+        for planned in history.planned_events() {
             let key = planned.key.as_str();
             if listed_keys.contains(key) && !drifted_keys.contains(key) {
-                tally.broken_because(&planned.event, format!("{key} is wrongly listed as drifted"));
+                tally.fail_with_reason(
+                    &planned.event,
+                    format!("{key} is wrongly listed as drifted"),
+                );
             }
         }
-        tally.decide(counted(listed_keys.len() as u64, "key"))
+        tally.finish(format_count(listed_keys.len() as u64, "key"))
     }
 }

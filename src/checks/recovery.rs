@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
+use super::fault_windows::{FaultWindow, fault_windows};
+use super::finding::{Tally, format_count};
 use super::offsets::lost_ack;
-use super::windows::{Window, windows};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, Record, SettleStep};
-use crate::names::{Grade, Role};
-use crate::spec::time::Time;
+use crate::names::{EvidenceSource, Role};
+use crate::spec::duration::DurationSpec;
 
 /// Limits the time from the end of a fault until each group or subscription acknowledges a message
 /// or has no backlog.
@@ -21,7 +21,7 @@ use crate::spec::time::Time;
 #[serde(deny_unknown_fields)]
 pub struct RecoverySpec {
     /// The longest acceptable recovery time.
-    pub within: Time,
+    pub within: DurationSpec,
 }
 
 /// How one group or subscription recovered from one fault. Sampling gives only bounds.
@@ -42,36 +42,43 @@ impl Check for RecoverySpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("acknowledgments resume within {} of each fault's end", self.within);
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
-        let Some(limit_ms) = self.within.ms(scope.ack_timeout_ms) else {
-            return tally.unknown("the consumers have no ack timeout; use a fixed duration");
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
+        let Some(limit_ms) = self.within.to_millis(scope.ack_timeout_ms) else {
+            return tally
+                .finish_undecided("the consumers have no ack timeout; use a fixed duration");
         };
         let mut measured = 0;
         let mut longest_ms = 0;
-        for Recovery { fault, destination, stalled_ms, within_ms } in recoveries(history.records())
+        for Recovery { fault, destination, stalled_ms, within_ms } in
+            measure_recoveries(history.records())
         {
             let subject = format!("after `{fault}`, `{destination}`");
             match within_ms {
                 _ if stalled_ms > limit_ms => {
-                    tally.breach(format!("{subject} acknowledged nothing for {stalled_ms} ms"));
+                    tally.fail_check(format!("{subject} acknowledged nothing for {stalled_ms} ms"));
                 }
                 Some(ms) if ms > limit_ms => {
-                    tally.doubt(format!("{subject} took between {stalled_ms} and {ms} ms"));
+                    tally.mark_check_undecided(format!(
+                        "{subject} took between {stalled_ms} and {ms} ms"
+                    ));
                 }
                 Some(_) => {}
                 None => continue,
             }
-            tally.examined();
+            tally.count_item();
             measured += 1;
             longest_ms = within_ms.unwrap_or(stalled_ms).max(longest_ms);
         }
-        tally.decide(format!("{} measured, longest {longest_ms} ms", counted(measured, "recovery")))
+        tally.finish(format!(
+            "{} measured, longest {longest_ms} ms",
+            format_count(measured, "recovery")
+        ))
     }
 }
 
 /// The recoveries in each fault-free period. Of overlapping faults, only the last to end has one.
-pub(crate) fn recoveries(records: &[Record]) -> Vec<Recovery> {
-    let faults = windows(records);
+pub(crate) fn measure_recoveries(records: &[Record]) -> Vec<Recovery> {
+    let faults = fault_windows(records);
     let timeline = records_while_consuming(records);
     let pauses = records.iter().filter_map(|record| match record.event {
         Event::Gap { gap_us, ended_us } => Some((ended_us, gap_us)),
@@ -79,7 +86,7 @@ pub(crate) fn recoveries(records: &[Record]) -> Vec<Recovery> {
     });
     let pauses: RunnerPauses = pauses.collect();
     let mut measured = Vec::new();
-    let mut last_to_end: Option<&Window> = None;
+    let mut last_to_end: Option<&FaultWindow> = None;
     for (index, fault) in faults.iter().enumerate() {
         let last = last_to_end.filter(|earlier| earlier.to_us > fault.to_us).unwrap_or(fault);
         last_to_end = Some(last);

@@ -3,11 +3,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted, named};
-use super::observed::{handed_over, publications};
+use super::finding::{Tally, format_count, format_ids};
+use super::queries::{publish_status_by_event, reported_deliveries};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Checks the redelivery counts that the client passes to the handler: the full sequence, the
 /// number of resets, or both.
@@ -31,18 +31,19 @@ impl Check for RedeliveryCountsSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let mut tally = Tally::new(self.name(), self.expected(), Grade::Claimed);
+        let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Claimed);
         if scope.destinations.len() > 1 {
-            return tally
-                .unknown("worker reports do not distinguish between groups or subscriptions");
+            return tally.finish_undecided(
+                "worker reports do not distinguish between groups or subscriptions",
+            );
         }
-        let deliveries_by_event = handed_over(history);
-        let statuses = publications(history);
+        let deliveries_by_event = reported_deliveries(history);
+        let statuses = publish_status_by_event(history);
         let mut totals = Totals::default();
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let Some(deliveries) = deliveries_by_event.get(event.as_str()) else {
                 if !statuses.get(&event).is_some_and(|status| status.may_be_unsent(scope)) {
-                    tally.undecided(&event, "never delivered to a handler");
+                    tally.mark_undecided(&event, "never delivered to a handler");
                 }
                 continue;
             };
@@ -50,14 +51,17 @@ impl Check for RedeliveryCountsSpec {
                 deliveries.iter().filter_map(|delivery| delivery.at.redelivery_count).collect();
             let missing = deliveries.len() - counts.len();
             if missing > 0 {
-                let total = counted(deliveries.len() as u64, "delivery");
-                tally.undecided(&event, format!("{missing} of {total} had no redelivery count"));
+                let total = format_count(deliveries.len() as u64, "delivery");
+                tally.mark_undecided(
+                    &event,
+                    format!("{missing} of {total} had no redelivery count"),
+                );
                 continue;
             }
             totals.add(&counts);
             self.check_event(&event, &counts, &mut tally);
         }
-        tally.decide(totals.describe())
+        tally.finish(totals.describe())
     }
 }
 
@@ -65,28 +69,28 @@ impl RedeliveryCountsSpec {
     fn expected(&self) -> String {
         let sequence =
             self.sequence.as_ref().map(|counts| format!("redelivery counts {}", listed(counts)));
-        let resets = self.resets.map(|bound| bound.of("redelivery count reset"));
+        let resets = self.resets.map(|bound| bound.describe("redelivery count reset"));
         let parts: Vec<String> = sequence.into_iter().chain(resets).collect();
         format!("for each event (set `{}`): {}", self.of, parts.join(", "))
     }
 
     fn check_event(&self, event: &str, counts: &[u32], tally: &mut Tally) {
         if let Some(sequence) = &self.sequence {
-            tally.examined();
+            tally.count_item();
             if sequence != counts {
-                tally.broken_because(event, listed(counts));
+                tally.fail_with_reason(event, listed(counts));
             }
         }
         let Some(bound) = self.resets else { return };
         if counts.len() > 1 {
-            tally.examined();
+            tally.count_item();
             let resets = count_resets(counts);
-            if !bound.admits(resets) {
-                let resets = counted(resets, "reset");
-                tally.broken_because(event, format!("{resets} in {}", listed(counts)));
+            if !bound.allows(resets) {
+                let resets = format_count(resets, "reset");
+                tally.fail_with_reason(event, format!("{resets} in {}", listed(counts)));
             }
-        } else if bound.needs_some() {
-            tally.undecided(event, "delivered only once");
+        } else if bound.excludes_zero() {
+            tally.mark_undecided(event, "delivered only once");
         }
     }
 }
@@ -97,7 +101,7 @@ fn count_resets(counts: &[u32]) -> u64 {
 
 /// Formats the counts as `0, 1, 2`, shortening a long list.
 fn listed(counts: &[u32]) -> String {
-    named(&counts.iter().map(u32::to_string).collect::<Vec<_>>())
+    format_ids(&counts.iter().map(u32::to_string).collect::<Vec<_>>())
 }
 
 #[derive(Default)]
@@ -117,9 +121,9 @@ impl Totals {
     }
 
     fn describe(&self) -> String {
-        let deliveries = counted(self.deliveries, "delivery");
-        let events = counted(self.events, "event");
-        let resets = counted(self.resets, "reset");
+        let deliveries = format_count(self.deliveries, "delivery");
+        let events = format_count(self.events, "event");
+        let resets = format_count(self.resets, "reset");
         format!("{deliveries} of {events}, highest redelivery count {}, {resets}", self.highest)
     }
 }

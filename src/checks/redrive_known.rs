@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{changes_of, message, role_of, source_entries};
+use super::finding::{Tally, format_count};
+use super::queries::{audited_changes_of, role_of, source_entries, without_batch_index};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{Event, FaultStage, ProbeWhen};
-use crate::names::{EventSet, Grade, Role};
+use crate::evidence::event::{Event, FaultStage, ProbeTiming};
+use crate::names::{EventSet, EvidenceSource, Role};
 
 /// Requires each of these dead letters to be recorded as redriven.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -50,8 +50,8 @@ impl Check for RedriveKnownSpec {
             expected +=
                 &format!("; at most {at_most_per_s} per second after a canary batch of {pilot}");
         }
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
-        let events = history.ids(self.of);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
+        let events = history.event_ids(self.of);
         let recorded: BTreeSet<String> = history
             .events()
             .filter_map(|event| match event {
@@ -60,15 +60,16 @@ impl Check for RedriveKnownSpec {
             })
             .collect();
         for event in &events {
-            tally.examined();
+            tally.count_item();
             if !recorded.contains(event) {
-                tally.broken_because(event, "not recorded as redriven");
+                tally.fail_with_reason(event, "not recorded as redriven");
             } else if !was_republished(history, event) {
-                tally.broken_because(event, "recorded as redriven, but has no new copy or effect");
+                tally
+                    .fail_with_reason(event, "recorded as redriven, but has no new copy or effect");
             }
         }
         for event in recorded.difference(&events) {
-            tally.broken_because(event, "unexpectedly recorded as redriven");
+            tally.fail_with_reason(event, "unexpectedly recorded as redriven");
         }
         if let Some(ramp_up) = &self.growth {
             ramp_up.check_rate(history, &recorded, &mut tally);
@@ -78,11 +79,11 @@ impl Check for RedriveKnownSpec {
             crash.check_progress(events.len() as u64, &mut tally);
         }
         if crashes.is_empty() {
-            tally.doubt("redrive progress was not read at the interruption");
+            tally.mark_check_undecided("redrive progress was not read at the interruption");
         }
-        let dead_letters = counted(recorded.len() as u64, "dead letter");
+        let dead_letters = format_count(recorded.len() as u64, "dead letter");
         let progress = crashes.iter().map(RedriverCrash::describe).collect::<Vec<_>>().join(", ");
-        tally.decide(format!("{dead_letters} recorded{progress}"))
+        tally.finish(format!("{dead_letters} recorded{progress}"))
     }
 }
 
@@ -98,17 +99,18 @@ impl Growth {
         times_us.sort_unstable();
         let after_canary = times_us.get(self.pilot as usize..).unwrap_or_default();
         let [first_us, .., last_us] = after_canary else {
-            return tally.doubt("fewer than two dead letters followed the canary batch");
+            return tally
+                .mark_check_undecided("fewer than two dead letters followed the canary batch");
         };
         // This cannot catch a redriver that publishes all at once and records its rows slowly.
-        tally.rests_on(Grade::Claimed);
+        tally.limit_grade(EvidenceSource::Claimed);
         let intervals = after_canary.len() as u128 - 1;
         let elapsed_us = u128::from(last_us.abs_diff(*first_us));
         if elapsed_us * u128::from(self.at_most_per_s) < intervals * 1_000_000 {
-            let count = counted(after_canary.len() as u64, "dead letter");
-            tally.breach(format!("{count} in {} ms after the canary batch", elapsed_us / 1000));
+            let count = format_count(after_canary.len() as u64, "dead letter");
+            tally.fail_check(format!("{count} in {} ms after the canary batch", elapsed_us / 1000));
             // The rate belongs to the whole redrive, so all of its events fail.
-            recorded.iter().for_each(|event| tally.broken(event));
+            recorded.iter().for_each(|event| tally.fail_event(event));
         }
     }
 }
@@ -116,11 +118,14 @@ impl Growth {
 /// Looks for evidence that is independent of the redriver: an extra copy in the source topic, or an
 /// effect.
 fn was_republished(history: &History, event: &str) -> bool {
-    let copies: BTreeSet<_> =
-        source_entries(history, event).into_iter().map(|entry| message(&entry.position)).collect();
-    let has_effect = changes_of(history, event).iter().any(|changes| changes.standing > 0);
-    let confirmed = history.cached(History::confirmed);
-    let originals: BTreeSet<_> = confirmed.get(event).into_iter().flatten().map(message).collect();
+    let copies: BTreeSet<_> = source_entries(history, event)
+        .into_iter()
+        .map(|entry| without_batch_index(&entry.position))
+        .collect();
+    let has_effect = audited_changes_of(history, event).iter().any(|changes| changes.standing > 0);
+    let confirmed = history.cached(History::published_positions);
+    let originals: BTreeSet<_> =
+        confirmed.get(event).into_iter().flatten().map(without_batch_index).collect();
     copies.len() > originals.len().max(1) || has_effect
 }
 
@@ -132,7 +137,7 @@ struct RedriverCrash {
 }
 
 fn redriver_crashes(history: &History) -> Vec<RedriverCrash> {
-    let probes = |when: ProbeWhen| {
+    let probes = |when: ProbeTiming| {
         history.events().filter_map(move |event| match event {
             Event::Probe(probe) if probe.when == when && hit_redriver(history, &probe.fault) => {
                 Some((probe, probe.redriven?))
@@ -141,8 +146,8 @@ fn redriver_crashes(history: &History) -> Vec<RedriverCrash> {
         })
     };
     let mut crashes = Vec::new();
-    for (probe, before) in probes(ProbeWhen::Before) {
-        let later_probe = probes(ProbeWhen::After).find(|(later, _)| later.fault == probe.fault);
+    for (probe, before) in probes(ProbeTiming::Before) {
+        let later_probe = probes(ProbeTiming::After).find(|(later, _)| later.fault == probe.fault);
         let after = later_probe.map(|(_, redriven)| redriven);
         crashes.push(RedriverCrash { event: probe.event.clone(), before, after });
     }
@@ -164,17 +169,17 @@ impl RedriverCrash {
         let event = &self.event;
         let before = self.before;
         let Some(after) = self.after else {
-            return tally.undecided(event, "redrive progress was not read after the crash");
+            return tally.mark_undecided(event, "redrive progress was not read after the crash");
         };
         let change = format!("{before} recorded before the crash, {after} after");
         if after < before {
-            tally.broken_because(event, change);
+            tally.fail_with_reason(event, change);
         } else if after > before {
-            tally.undecided(event, change);
+            tally.mark_undecided(event, change);
         } else if before == 0 {
-            tally.undecided(event, "interrupted before anything was redriven");
+            tally.mark_undecided(event, "interrupted before anything was redriven");
         } else if before >= dead_letters && dead_letters > 1 {
-            tally.undecided(event, "interrupted after everything was redriven");
+            tally.mark_undecided(event, "interrupted after everything was redriven");
         }
     }
 

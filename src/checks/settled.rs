@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use super::finding::Tally;
-use super::observed::{final_reads_done, settle_step, source_positions};
+use super::queries::{final_reads_done, settle_step_done, source_positions};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{Event, ReadWhy, SettleStep};
-use crate::names::{Grade, TopicRole};
+use crate::evidence::event::{Event, ReadKind, SettleStep};
+use crate::names::{EvidenceSource, TopicRole};
 
 /// The `settled` check, which has no options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,20 +21,20 @@ impl Check for Settled {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = String::from("no changes after the final reads");
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the final reads did not complete");
+            return tally.finish_undecided("the final reads did not complete");
         }
         let positions_by_event = history.cached(source_positions);
         for destination in &scope.destinations {
             let cursor_at = |read| history.cursor(TopicRole::Source, destination, read);
-            let cursors = cursor_at(ReadWhy::Final).zip(cursor_at(ReadWhy::Teardown));
+            let cursors = cursor_at(ReadKind::Final).zip(cursor_at(ReadKind::Teardown));
             let Some((at_end, at_teardown)) = cursors else {
-                return tally.unknown(format!(
+                return tally.finish_undecided(format!(
                     "the committed offset or cursor of `{destination}` was not read twice"
                 ));
             };
-            tally.examined();
+            tally.count_item();
             if at_end == at_teardown {
                 continue;
             }
@@ -43,7 +43,7 @@ impl Check for Settled {
                 let has_changed =
                     |position| at_end.acknowledges(position) != at_teardown.acknowledges(position);
                 if positions.iter().any(has_changed) {
-                    tally.broken_because(
+                    tally.fail_with_reason(
                         event,
                         format!("ACK state for `{destination}` changed after the final read"),
                     );
@@ -51,20 +51,24 @@ impl Check for Settled {
             }
         }
         let rows_at = |read| -> BTreeMap<i64, &str> {
-            history.audit(read).map(|row| (row.audit_seq, row.event.as_str())).collect()
+            history.audit_rows(read).map(|row| (row.audit_seq, row.event.as_str())).collect()
         };
         let is_unchanged =
             history.global_events().any(|event| matches!(event, Event::AuditUnchanged { .. }));
-        let teardown_rows = rows_at(if is_unchanged { ReadWhy::Final } else { ReadWhy::Teardown });
-        let final_rows = rows_at(ReadWhy::Final);
+        let teardown_rows =
+            rows_at(if is_unchanged { ReadKind::Final } else { ReadKind::Teardown });
+        let final_rows = rows_at(ReadKind::Final);
         for (seq, event) in final_rows.iter().chain(&teardown_rows) {
-            tally.examined();
+            tally.count_item();
             if !is_unchanged && final_rows.contains_key(seq) != teardown_rows.contains_key(seq) {
-                tally.broken_because(event, format!("audit row {seq} is in only one of two reads"));
+                tally.fail_with_reason(
+                    event,
+                    format!("audit row {seq} is in only one of two reads"),
+                );
             }
         }
         report_timeouts(history, &mut tally);
-        tally.decide(format!(
+        tally.finish(format!(
             "audit rows: {} at the final read, {} at teardown",
             final_rows.len(),
             teardown_rows.len()
@@ -76,10 +80,12 @@ impl Check for Settled {
 fn report_timeouts(history: &History, tally: &mut Tally) {
     for event in history.global_events() {
         if let Event::Waited { what: condition, met: false, last_seen, .. } = event {
-            tally.doubt(format!("timed out waiting for {condition}, last seen: {last_seen}"));
+            tally.mark_check_undecided(format!(
+                "timed out waiting for {condition}, last seen: {last_seen}"
+            ));
         }
     }
-    if settle_step(history, SettleStep::Expected) != Some(true) {
-        tally.doubt("the expected state was not reached before the deadline");
+    if settle_step_done(history, SettleStep::Expected) != Some(true) {
+        tally.mark_check_undecided("the expected state was not reached before the deadline");
     }
 }

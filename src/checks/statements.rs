@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::is_consumer;
+use super::finding::{Tally, format_count};
+use super::queries::is_consumer;
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
-use crate::names::{EventSet, Grade, Role};
+use crate::names::{EventSet, EvidenceSource, Role};
 
 /// Counts the SQL statements of all consumers, including those that begin and end transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -27,8 +27,8 @@ impl Check for StatementsSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = format!("{} for the whole workload", self.count.of("SQL statement"));
-        let mut tally = Tally::new(self.name(), expected, Grade::Wire);
+        let expected = format!("{} for the whole workload", self.count.describe("SQL statement"));
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         let sent_by_consumer: BTreeMap<&Process, u64> = history
             .events()
             .filter_map(|event| match event {
@@ -39,26 +39,28 @@ impl Check for StatementsSpec {
             })
             .collect();
         if sent_by_consumer.is_empty() {
-            return tally.unknown("the consumers' SQL statements were not counted");
+            return tally.finish_undecided("the consumers' SQL statements were not counted");
         }
         // A partial count could be within the bound although the full count is not.
         for event in history.events() {
             if let Event::WorkerStarted { process, role: Role::Consumer, .. } = event
                 && !sent_by_consumer.contains_key(process)
             {
-                tally.doubt(format!("the SQL statements of {process} were not counted"));
+                tally.mark_check_undecided(format!(
+                    "the SQL statements of {process} were not counted"
+                ));
             }
         }
         let total: u64 = sent_by_consumer.into_values().sum();
-        let events = history.ids(EventSet::All);
+        let events = history.event_ids(EventSet::All);
         for event in &events {
-            tally.examined();
+            tally.count_item();
             // The count belongs to the whole workload, so all events fail together.
-            if !self.count.admits(total) {
-                tally.broken(event);
+            if !self.count.allows(total) {
+                tally.fail_event(event);
             }
         }
-        let workload = counted(events.len() as u64, "event");
-        tally.decide(format!("{} for {workload}", counted(total, "statement")))
+        let workload = format_count(events.len() as u64, "event");
+        tally.finish(format!("{} for {workload}", format_count(total, "statement")))
     }
 }

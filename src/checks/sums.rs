@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{final_reads_done, published_by_key};
+use super::finding::{Tally, format_count};
+use super::queries::{final_reads_done, published_by_key};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::Grade;
+use crate::names::EvidenceSource;
 
 /// Requires each key's total to equal the sum of its events.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -24,33 +24,38 @@ impl Check for SumsSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = "each key's total to equal the sum of its events".to_owned();
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the totals were not read");
+            return tally.finish_undecided("the totals were not read");
         }
         let totals = totals_by_destination_and_key(history);
         let mut observed = Vec::new();
         for destination in &scope.destinations {
             for (key, events) in published_by_key(history) {
-                tally.examined();
+                tally.count_item();
                 let total = totals.get(&(destination.as_str(), key)).copied().unwrap_or(0);
-                let event_count = counted(events.len() as u64, "event");
+                let event_count = format_count(events.len() as u64, "event");
                 observed.push(format!("{key}: {total} from {event_count}"));
                 let sum = events
                     .iter()
                     .try_fold(0_i64, |sum, planned| Some(sum.saturating_add(planned.amount?)));
                 match sum {
-                    None => tally.doubt(format!("an event with key {key} has no amount")),
+                    None => {
+                        tally.mark_check_undecided(format!("an event with key {key} has no amount"))
+                    }
                     Some(sum) if sum == total => {}
                     // Any of the key's events may be the lost or duplicated one.
                     Some(sum) => {
-                        events.iter().for_each(|planned| tally.broken(&planned.event));
-                        tally.broken_because(&events[0].event, format!("{key} should total {sum}"));
+                        events.iter().for_each(|planned| tally.fail_event(&planned.event));
+                        tally.fail_with_reason(
+                            &events[0].event,
+                            format!("{key} should total {sum}"),
+                        );
                     }
                 }
             }
         }
-        tally.decide(observed.join(", "))
+        tally.finish(observed.join(", "))
     }
 }
 

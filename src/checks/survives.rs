@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::message;
+use super::finding::{Tally, format_count};
+use super::queries::without_batch_index;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, LogEntry};
-use crate::names::{Grade, ID_PATTERN, Position, Properties, TopicRole};
+use crate::names::{EvidenceSource, ID_PATTERN, Position, Properties, TopicRole};
 
 /// Requires the broker's state to be the same before and after a fault: every unacknowledged
 /// message with its payload, key and properties, the ACKs of later messages, every dead letter, and
@@ -32,43 +32,49 @@ impl Check for SurvivesSpec {
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected = format!("the same broker state before and after fault {}", self.during);
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let Some((from_seq, to_seq)) = self.window(history) else {
-            return tally.unknown(format!("the start or end of fault {} is missing", self.during));
+            return tally
+                .finish_undecided(format!("the start or end of fault {} is missing", self.during));
         };
         let mut observed = Vec::new();
         let mut all_empty = true;
         for (topic, snapshots) in snapshots_around(history, from_seq, to_seq) {
             let BeforeAndAfter { before: Some(before), after: Some(after) } = snapshots else {
-                tally.doubt(format!("the `{topic}` topic was not read both before and after"));
+                tally.mark_check_undecided(format!(
+                    "the `{topic}` topic was not read both before and after"
+                ));
                 continue;
             };
             if let Some(process) = active_process(history, before.seq, after.seq) {
-                return tally.unknown(format!("{process} was active between the two reads"));
+                return tally
+                    .finish_undecided(format!("{process} was active between the two reads"));
             }
             all_empty &= before.entries.is_empty() && after.entries.is_empty();
             observed.push(format!("{topic}: {}", before.compare(&after, &mut tally)));
         }
         if all_empty {
-            tally.doubt("every topic was empty before and after the fault");
+            tally.mark_check_undecided("every topic was empty before and after the fault");
         }
         let settings_before = settings_reads(history).rfind(|(seq, _)| *seq < from_seq);
         let settings_after = settings_reads(history).find(|(seq, _)| *seq > to_seq);
         match (settings_before, settings_after) {
             (None, _) => {}
-            (Some(_), None) => tally.doubt("the settings were not read both before and after"),
+            (Some(_), None) => {
+                tally.mark_check_undecided("the settings were not read both before and after")
+            }
             (Some((_, before)), Some((_, after))) => {
                 for (name, old_value) in before {
-                    tally.examined();
+                    tally.count_item();
                     let new_value = after.get(name).map_or("unset", String::as_str);
                     if new_value != old_value {
-                        tally.breach(format!("{name} changed from {old_value} to {new_value}"));
+                        tally.fail_check(format!("{name} changed from {old_value} to {new_value}"));
                     }
                 }
-                observed.push(counted(before.len() as u64, "setting"));
+                observed.push(format_count(before.len() as u64, "setting"));
             }
         }
-        tally.decide(observed.join("; "))
+        tally.finish(observed.join("; "))
     }
 }
 
@@ -158,45 +164,47 @@ impl TopicSnapshot<'_> {
     /// Adds the differences to the tally, and describes what was compared.
     fn compare(&self, after: &Self, tally: &mut Tally) -> String {
         for (group, cursor) in &self.cursors {
-            let is_gone = after.cursors.get(group).is_none_or(|cursor| cursor.is_blank());
-            if !cursor.is_blank() && is_gone {
-                tally
-                    .breach(format!("the broker lost the committed offset or cursor of `{group}`"));
+            let is_gone = after.cursors.get(group).is_none_or(|cursor| cursor.has_no_state());
+            if !cursor.has_no_state() && is_gone {
+                tally.fail_check(format!(
+                    "the broker lost the committed offset or cursor of `{group}`"
+                ));
             }
         }
         let mut backlog = BTreeSet::new();
         for (position, entry) in &self.entries {
             let event = entry.event.clone().unwrap_or_else(|| position.to_string());
             let pending_before = self.pending_groups(position);
-            tally.examined();
+            tally.count_item();
             match after.entries.get(position) {
                 // The broker may delete a message that every group has acknowledged.
                 None if pending_before.is_empty() && !self.cursors.is_empty() => continue,
-                None => tally.broken_because(&event, "missing after the fault"),
+                None => tally.fail_with_reason(&event, "missing after the fault"),
                 Some(later) if !same_content(entry, later) => {
-                    tally.broken_because(&event, "changed")
+                    tally.fail_with_reason(&event, "changed")
                 }
                 Some(_) => {
                     let pending_after = after.pending_groups(position);
                     for group in pending_before.difference(&pending_after) {
-                        tally.broken_because(&event, format!("skipped unprocessed for `{group}`"));
+                        tally
+                            .fail_with_reason(&event, format!("skipped unprocessed for `{group}`"));
                     }
                     for group in pending_after.difference(&pending_before) {
-                        tally.broken_because(&event, format!("the ACK from `{group}` was lost"));
+                        tally.fail_with_reason(&event, format!("the ACK from `{group}` was lost"));
                     }
                 }
             }
             if !pending_before.is_empty() {
-                backlog.insert(message(position));
+                backlog.insert(without_batch_index(position));
             }
         }
         for (position, entry) in &after.entries {
             if !self.entries.contains_key(position) {
                 let event = entry.event.clone().unwrap_or_else(|| position.to_string());
-                tally.broken_because(&event, "appeared only after the fault");
+                tally.fail_with_reason(&event, "appeared only after the fault");
             }
         }
-        let messages = counted(self.entries.len() as u64, "message");
+        let messages = format_count(self.entries.len() as u64, "message");
         format!("{messages}, {} unacknowledged", backlog.len())
     }
 

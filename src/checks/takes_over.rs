@@ -4,13 +4,13 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
+use super::finding::{Tally, format_count};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
-use crate::names::Grade;
+use crate::names::EvidenceSource;
 use crate::spec::FaultSpec;
-use crate::spec::swap::Ending;
+use crate::spec::swap::UpgradeOutcome;
 
 /// Requires each version to accept another version's data, or to reject it if the upgrade path
 /// declares that.
@@ -27,16 +27,16 @@ impl Check for TakesOverSpec {
         let expected = String::from(
             "each version to accept or reject the existing data as the upgrade path declares",
         );
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let Some(path) = &scope.path else {
-            return tally.unknown("the plan has no upgrade path");
+            return tally.finish_undecided("the plan has no upgrade path");
         };
         let mut accepted = 0;
         let mut rejected = 0;
         for fault in &scope.faults {
             let FaultSpec::Swap(swap) = fault else { continue };
             let version = path.version(swap.to);
-            let declared = path.ending(swap);
+            let declared = path.expected_outcome(swap);
             let stages: Vec<&FaultStage> =
                 history.fault_steps(&swap.id).map(|(_, stage)| stage).collect();
             // Brokers restart one at a time, and each restart ends with `Healed`.
@@ -51,21 +51,23 @@ impl Check for TakesOverSpec {
                     matches!(restart.last(), Some(FaultStage::Healed { verified: true, .. }));
                 match (refusal, declared) {
                     // A server that merely failed to start has not rejected the data.
-                    (None, _) if !is_ready => tally.doubt(format!("{version} never became ready")),
-                    (Some(_), Ending::Refuses) => rejected += 1,
-                    (None, Ending::TakesOver) => accepted += 1,
-                    (Some(reason), Ending::TakesOver) => {
-                        tally.breach(format!("{version} rejected the data: {reason}"));
+                    (None, _) if !is_ready => {
+                        tally.mark_check_undecided(format!("{version} never became ready"))
                     }
-                    (None, Ending::Refuses) => {
-                        tally.breach(format!("{version} accepted data that it should reject"));
+                    (Some(_), UpgradeOutcome::Refuses) => rejected += 1,
+                    (None, UpgradeOutcome::TakesOver) => accepted += 1,
+                    (Some(reason), UpgradeOutcome::TakesOver) => {
+                        tally.fail_check(format!("{version} rejected the data: {reason}"));
+                    }
+                    (None, UpgradeOutcome::Refuses) => {
+                        tally.fail_check(format!("{version} accepted data that it should reject"));
                     }
                 }
-                tally.examined();
+                tally.count_item();
             }
         }
-        let accepted = counted(accepted, "time");
-        let rejected = counted(rejected, "time");
-        tally.decide(format!("data accepted {accepted}, rejected as expected {rejected}"))
+        let accepted = format_count(accepted, "time");
+        let rejected = format_count(rejected, "time");
+        tally.finish(format!("data accepted {accepted}, rejected as expected {rejected}"))
     }
 }

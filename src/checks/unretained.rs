@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted, named};
-use super::observed::final_cursors;
+use super::finding::{Tally, format_count, format_ids};
+use super::queries::final_cursors;
 use super::{Check, Finding, FindingResult, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{Event, FaultStage, ReadWhy, TopicCounts};
-use crate::names::{EventSet, Grade, TopicRole};
+use crate::evidence::event::{Event, FaultStage, ReadKind, TopicCounts};
+use crate::names::{EventSet, EvidenceSource, TopicRole};
 
 /// Requires that the dead letters of these events are no longer retained.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -28,19 +28,19 @@ impl Check for UnretainedSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("dead letters (set `{}`) published but not retained", self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let Some(action_seq) = first_admin_action_seq(history) else {
-            return tally.unknown("no administrative action took effect");
+            return tally.finish_undecided("no administrative action took effect");
         };
         let Some(retained) = dlq_events_after(history, action_seq) else {
-            return tally.unknown("the DLQ was not fully read after the action");
+            return tally.finish_undecided("the DLQ was not fully read after the action");
         };
-        let events = history.ids(self.of);
+        let events = history.event_ids(self.of);
         let mut deleted = Vec::new();
         for event in &events {
-            tally.examined();
+            tally.count_item();
             if retained.contains(event.as_str()) {
-                tally.broken_because(event, "still in the DLQ");
+                tally.fail_with_reason(event, "still in the DLQ");
             } else {
                 deleted.push(event);
             }
@@ -48,13 +48,14 @@ impl Check for UnretainedSpec {
         let counters = dlq_counters_before(history, action_seq);
         if deleted.len() == events.len() {
             match counters {
-                None => tally.doubt("the broker's counters were not read before the action"),
+                None => tally
+                    .mark_check_undecided("the broker's counters were not read before the action"),
                 Some(counters) if !counters.subscriptions.is_empty() => {
                     let subscriptions = counters.subscriptions.join(", ");
-                    tally.doubt(format!("DLQ subscriptions exist: {subscriptions}"));
+                    tally.mark_check_undecided(format!("DLQ subscriptions exist: {subscriptions}"));
                 }
                 Some(counters) if counters.messages_in.unwrap_or(0) < events.len() as u64 => {
-                    tally.doubt("the broker counted fewer dead letters than events");
+                    tally.mark_check_undecided("the broker counted fewer dead letters than events");
                 }
                 Some(_) => {}
             }
@@ -62,10 +63,10 @@ impl Check for UnretainedSpec {
         }
         let published = counters.and_then(|counters| counters.messages_in);
         let published = published.map_or_else(|| String::from("?"), |count| count.to_string());
-        let mut finding = tally.decide(format!(
+        let mut finding = tally.finish(format!(
             "{published} published, {} retained; deleted: {}",
-            counted(retained.len() as u64, "event"),
-            named(deleted)
+            format_count(retained.len() as u64, "event"),
+            format_ids(deleted)
         ));
         if finding.result == FindingResult::Holds {
             finding.events = events;
@@ -112,14 +113,17 @@ fn dlq_events_after(history: &History, seq: u64) -> Option<BTreeSet<&str>> {
 
 /// An event is not lost while its source message can still be redelivered.
 fn check_source_acked(history: &History, scope: &Scope, ids: &BTreeSet<String>, tally: &mut Tally) {
-    let Some(log) = history.log(TopicRole::Source, ReadWhy::Final) else { return };
+    let Some(log) = history.log_entries(TopicRole::Source, ReadKind::Final) else { return };
     let cursors = final_cursors(history, &scope.destinations).unwrap_or_default();
     for entry in log {
         if let Some(event) = &entry.event
             && ids.contains(event)
             && cursors.values().any(|cursor| !cursor.acknowledges(&entry.position))
         {
-            tally.undecided(event, "its source message is unacknowledged and will be redelivered");
+            tally.mark_undecided(
+                event,
+                "its source message is unacknowledged and will be redelivered",
+            );
         }
     }
 }

@@ -3,13 +3,13 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::absence::Absence;
 use super::finding::Tally;
-use super::observed::is_consumer;
+use super::queries::is_consumer;
+use super::runner_stalls::RunnerStalls;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::{EventSet, Grade, Point};
+use crate::names::{EventSet, EvidenceSource, Failpoint};
 
 /// Requires each of these events to be handled within the ack timeout.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -26,39 +26,39 @@ impl Check for WithinLimitSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) handled within the ack timeout", self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         let Some(limit_ms) = scope.ack_timeout_ms else {
-            return tally.unknown("no ack timeout is configured");
+            return tally.finish_undecided("no ack timeout is configured");
         };
-        let Some(runner_pauses) = Absence::of(history) else {
-            return tally.unknown("the runner's health was not recorded");
+        let Some(runner_pauses) = RunnerStalls::from_history(history) else {
+            return tally.finish_undecided("the runner's health was not recorded");
         };
         let limit_us = limit_ms.saturating_mul(1000);
         let mut longest_us = 0;
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let handlings = handlings(history, &event);
             if handlings.is_empty() {
-                tally.undecided(&event, "never delivered to a handler");
+                tally.mark_undecided(&event, "never delivered to a handler");
             }
             for Handling { from_us, to_us } in handlings {
                 let Some(to_us) = to_us else {
-                    tally.undecided(&event, "its ACK call never returned");
+                    tally.mark_undecided(&event, "its ACK call never returned");
                     continue;
                 };
-                tally.examined();
+                tally.count_item();
                 let elapsed_us = to_us.saturating_sub(from_us);
                 longest_us = longest_us.max(elapsed_us);
                 // The runner timestamps the reports, so its pauses are the measurement error.
-                let pause_us = runner_pauses.around(from_us, to_us);
+                let pause_us = runner_pauses.longest_during(from_us, to_us);
                 if elapsed_us.abs_diff(limit_us) < pause_us {
                     let pause_ms = pause_us / 1000;
-                    tally.undecided(&event, format!("the runner stalled for {pause_ms} ms"));
+                    tally.mark_undecided(&event, format!("the runner stalled for {pause_ms} ms"));
                 } else if elapsed_us >= limit_us {
-                    tally.broken_because(&event, format!("took {} ms", elapsed_us / 1000));
+                    tally.fail_with_reason(&event, format!("took {} ms", elapsed_us / 1000));
                 }
             }
         }
-        tally.decide(format!(
+        tally.finish(format!(
             "longest handling time {} ms, timeout {limit_ms} ms",
             longest_us / 1000
         ))
@@ -72,18 +72,18 @@ struct Handling {
 }
 
 fn handlings(history: &History, event: &str) -> Vec<Handling> {
-    let reports_at = |point: Point| {
-        history.about(event).filter_map(move |record| match &record.event {
+    let reports_at = |point: Failpoint| {
+        history.records_for_event(event).filter_map(move |record| match &record.event {
             Event::ClaimAt(at) if at.point == point && at.event == event => {
                 Some((record.at_us, at))
             }
             _ => None,
         })
     };
-    reports_at(Point::Received)
+    reports_at(Failpoint::Received)
         .filter(|(_, received)| is_consumer(history, &received.process))
         .map(|(from_us, received)| {
-            let ack = reports_at(Point::AckReturned).find(|(at_us, ack)| {
+            let ack = reports_at(Failpoint::AckReturned).find(|(at_us, ack)| {
                 *at_us >= from_us
                     && ack.process == received.process
                     && ack.delivery == received.delivery

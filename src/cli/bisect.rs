@@ -9,7 +9,7 @@ use super::selection::{PlanArguments, SelectionArguments};
 use super::{exit, output};
 use crate::drivers::Error;
 use crate::drivers::bisect::{self, BisectRequest};
-use crate::evidence::secrets::hide;
+use crate::evidence::secrets::redact;
 use crate::suite::notation;
 
 #[derive(Debug, Args)]
@@ -39,7 +39,7 @@ pub(super) struct BisectArguments {
 fn parse_version(text: &str) -> Result<String, &'static str> {
     match text.trim() {
         "" => Err("expected a version"),
-        text => Ok(notation::version(text).unwrap_or(text).to_owned()),
+        text => Ok(notation::strip_version_prefix(text).unwrap_or(text).to_owned()),
     }
 }
 
@@ -47,7 +47,7 @@ pub(super) async fn run(arguments: BisectArguments) -> Result<u8, Error> {
     let BisectArguments { name, good, bad, versions, selection, planning, out, execution } =
         arguments;
     let selection = selection.with(planning);
-    let options = execution.manner(out);
+    let options = execution.into_run_options(out);
     let request = BisectRequest { name, good, bad, versions, selection, options };
     let result = bisect::run(&request).await?;
     let code = match result.error {
@@ -55,5 +55,5 @@ pub(super) async fn run(arguments: BisectArguments) -> Result<u8, Error> {
         None if result.is_exact => exit::OK,
         None => exit::INCONCLUSIVE,
     };
-    Ok(output::result(&output::printable(&hide(&result.summary)), code))
+    Ok(output::result(&output::printable(&redact(&result.summary)), code))
 }

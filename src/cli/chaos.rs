@@ -7,7 +7,7 @@ use super::{exit, output};
 use crate::drivers::Error;
 use crate::drivers::pipeline::interrupt::is_interrupted;
 use crate::drivers::planning::worker_dirs;
-use crate::evidence::secrets::hide;
+use crate::evidence::secrets::redact;
 
 pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
     let manifests = worker_dirs::manifests(&arguments.shared.workers, "--workers")?;
@@ -26,7 +26,7 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
         }
         match seed.shrink().await {
             Ok(summary) => {
-                output::result(&format!("\n{}", hide(&summary)), exit::BROKEN);
+                output::result(&format!("\n{}", redact(&summary)), exit::BROKEN);
             }
             Err(reason) => output::message(&format!("cannot shrink {}: {reason}", seed.cell.id)),
         }

@@ -3,14 +3,14 @@
 //! It must never touch a run that lives.
 
 use super::{exit, output};
-use crate::checks::counted;
-use crate::env::engine::Engine;
-use crate::env::sweep::{SweepScope, sweep};
+use crate::checks::format_count;
+use crate::containers::cleanup::{CleanupScope, remove_dead_runs};
+use crate::containers::engine::DockerEngine;
 
 /// Sweeps and says what was removed.
-pub async fn clean(scope: SweepScope) -> u8 {
-    let swept = match Engine::connect().await {
-        Ok(engine) => sweep(&engine, scope).await,
+pub async fn clean(scope: CleanupScope) -> u8 {
+    let swept = match DockerEngine::connect().await {
+        Ok(engine) => remove_dead_runs(&engine, scope).await,
         Err(error) => Err(error),
     };
     match swept {
@@ -18,10 +18,10 @@ pub async fn clean(scope: SweepScope) -> u8 {
             let runs: Vec<&str> = swept.runs.iter().map(String::as_str).collect();
             let removed = format!(
                 "removed {}, {}, {} from {}{}{}",
-                counted(swept.containers as u64, "container"),
-                counted(swept.volumes as u64, "volume"),
-                counted(swept.networks as u64, "network"),
-                counted(runs.len() as u64, "run"),
+                format_count(swept.containers as u64, "container"),
+                format_count(swept.volumes as u64, "volume"),
+                format_count(swept.networks as u64, "network"),
+                format_count(runs.len() as u64, "run"),
                 if runs.is_empty() { "" } else { ": " },
                 runs.join(", ")
             );

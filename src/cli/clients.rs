@@ -10,7 +10,7 @@ use super::list::{Form, columns};
 use crate::drivers::planning::worker_dirs;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
-use crate::suite::manifest::Manifest;
+use crate::suite::manifest::WorkerManifest;
 
 /// The clients that a run could have.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -46,7 +46,7 @@ pub fn clients(workers: &Path) -> Result<Clients, Vec<Problem>> {
     Ok(Clients { clients })
 }
 
-fn of(manifest: &Manifest) -> impl Iterator<Item = Client> {
+fn of(manifest: &WorkerManifest) -> impl Iterator<Item = Client> {
     manifest.clients.iter().map(|(broker, client)| Client {
         client: client.library.clone(),
         broker: *broker,

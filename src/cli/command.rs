@@ -15,17 +15,17 @@ use super::run_options::{RunArguments, Verbosity};
 use super::selection::{PlanArguments, SelectionArguments};
 use super::{
     bisect, chaos, clean, compare, completions, conform, diff, doctor, exit, explain, export,
-    images, init, judge, list, man, output,
+    images, init, judge, list, man, output, plan, report, rerun, run, schema, sweep, try_command,
+    validate, verify,
 };
-use super::{plan, report, rerun, run, schema, sweep, try_command, validate, verify};
+use crate::containers::cleanup::CleanupScope;
+use crate::containers::image::ImageChoice;
 use crate::drivers::pipeline::baseline::BaselineReport;
 use crate::drivers::pipeline::options::RunOptions;
 use crate::drivers::pipeline::{interrupt, pins_lock, progress, reaper};
 use crate::drivers::planning::selection::Selection;
 use crate::drivers::planning::{secrets, worker_dirs};
-use crate::env::image::ImageChoice;
-use crate::env::settings::Settings;
-use crate::env::sweep::SweepScope;
+use crate::env::settings::ServerSettings;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
 
@@ -345,11 +345,11 @@ async fn dispatch(verb: Verb) -> u8 {
                 Err(problems) => return output::report_problems(&problems),
             };
             let lock = locked.then_some(lock_file);
-            let options = RunOptions { lock, baseline, ..running.manner(out) };
+            let options = RunOptions { lock, baseline, ..running.into_run_options(out) };
             run::run_if_comparable(&options, command_line(), &runnable).await
         }
         Verb::Rerun { dir, workers, out, running, .. } => {
-            rerun::rerun(&dir, &workers, running.manner(out)).await
+            rerun::rerun(&dir, &workers, running.into_run_options(out)).await
         }
         Verb::Try { arguments, service, .. } => {
             try_command::run_with(&arguments, &service).await.unwrap_or_else(report_error)
@@ -388,7 +388,8 @@ async fn dispatch(verb: Verb) -> u8 {
         }
         Verb::Images { selection, images, doing } => get_images(selection, images, &doing).await,
         Verb::Clean { all } => {
-            clean::clean(if all { SweepScope::DeadAndKeptRuns } else { SweepScope::DeadRuns }).await
+            clean::clean(if all { CleanupScope::DeadAndKeptRuns } else { CleanupScope::DeadRuns })
+                .await
         }
     }
 }
@@ -407,7 +408,7 @@ fn print_plan(selection: &Selection, json: bool) -> u8 {
 }
 
 async fn get_images(selection: SelectionArguments, choice: ImageChoice, doing: &Doing) -> u8 {
-    if let Err(problems) = Settings::from_environment() {
+    if let Err(problems) = ServerSettings::from_environment() {
         return output::report_invalid_variables(&problems);
     }
     match selection.with(PlanArguments::DEFAULT).load_and_plan() {

@@ -7,12 +7,12 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use super::{exit, merge, output};
-use crate::evidence::source::Source;
-use crate::reports::divergence::{Divergence, Row};
+use crate::evidence::source::HistorySource;
+use crate::reports::client_comparison::{ClientComparison, ComparisonRow};
 use crate::reports::json;
 use crate::saved::combine;
 use crate::saved::parts::SavedRun;
-use crate::verdict::shown::Shown;
+use crate::verdict::client_behaviour::ClientBehaviour;
 
 /// How the comparison is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub fn compare(dirs: &[PathBuf], form: Form) -> u8 {
                 for (unit, files) in
                     all.flat_map(|files| files.keys().map(move |unit| (unit, files)))
                 {
-                    if let Some(Err(why)) = Source::Disk(files).whole(unit) {
+                    if let Some(Err(why)) = HistorySource::Disk(files).load_whole(unit) {
                         output::message(&format!("skipped {unit}: {why}"));
                         code = exit::INCONCLUSIVE;
                     }
@@ -63,11 +63,11 @@ pub fn compare(dirs: &[PathBuf], form: Form) -> u8 {
         output::message("nothing to compare: no cell has a history");
         return exit::INCONCLUSIVE;
     }
-    let divergence = Divergence::of(rows);
+    let divergence = ClientComparison::from_rows(rows);
     let text = match form {
         Form::Text => Ok(divergence.text()),
         Form::Markdown => Ok(divergence.markdown()),
-        Form::Json => json::text(&divergence),
+        Form::Json => json::to_pretty_string(&divergence),
     };
     match text {
         Ok(text) => output::result(&text, code),
@@ -79,19 +79,19 @@ pub fn compare(dirs: &[PathBuf], form: Form) -> u8 {
 }
 
 /// A row for each cell whose story was told and recorded.
-fn rows_of(run: &SavedRun, dir: &str) -> Vec<(String, String, Row)> {
-    let chosen = combine::chosen(&run.parts);
+fn rows_of(run: &SavedRun, dir: &str) -> Vec<(String, String, ComparisonRow)> {
+    let chosen = combine::effective_results(&run.parts);
     let row = |result: &crate::verdict::CellReport| {
         let evidence = &run.parts[chosen.get(result.id.as_str())?.0].evidence;
         let cell = evidence.plan.cells.iter().find(|cell| cell.id == result.id)?;
-        let history = Source::Disk(&evidence.files).whole(&cell.subject)?.ok()?;
-        let row = Row {
+        let history = HistorySource::Disk(&evidence.files).load_whole(&cell.subject)?.ok()?;
+        let row = ComparisonRow {
             cell: cell.id.clone(),
             client: format!("{}@{}", cell.client.library, cell.client.version),
             server: format!("{}@{}", cell.broker, cell.server_pin),
             run: dir.to_owned(),
             outcome: result.outcome,
-            shown: Shown::of(&history),
+            shown: ClientBehaviour::from_history(&history),
         };
         Some((cell.scenario.clone(), cell.broker.to_string(), row))
     };

@@ -8,18 +8,18 @@ use std::path::{Path, PathBuf};
 
 use super::arguments::command_line;
 use super::{exit, output, run};
-use crate::checks::counted;
+use crate::checks::format_count;
 use crate::drivers::pipeline::interrupt;
 use crate::drivers::pipeline::options::RunOptions;
 use crate::drivers::planning::worker_dirs;
 use crate::env::EnvError;
-use crate::env::process::Spawner;
 use crate::env::run_lock::{Keep, RunLock, state_folder};
 use crate::plan::Request;
+use crate::process::spawner::Spawner;
 use crate::suite;
-use crate::suite::manifest::Manifest;
+use crate::suite::manifest::WorkerManifest;
 use crate::workers::build::{self, BuiltWorker};
-use crate::workers::probe::{Answer, Probe, probe};
+use crate::workers::probe::{ProbeResult, ProtocolProbe, run_probe};
 
 /// The stories and what they are run on, by the names under which they are kept.
 const STORIES: [(&str, &str); 3] = [
@@ -65,7 +65,7 @@ pub async fn conform(candidate: &Candidate) -> u8 {
     }
     if wrong > 0 {
         let left = "fix them before the scenarios can run on real servers";
-        output::message(&format!("{} failed; {left}", counted(wrong as u64, "probe")));
+        output::message(&format!("{} failed; {left}", format_count(wrong as u64, "probe")));
         return exit::BROKEN;
     }
     let options = match stories(candidate, &manifests) {
@@ -90,19 +90,19 @@ pub async fn conform(candidate: &Candidate) -> u8 {
 }
 
 /// Builds the worker and makes every probe on every broker that it has a client for.
-async fn answers(manifest: &Manifest, folder: &Path) -> Result<Vec<Answer>, EnvError> {
-    let lock = RunLock::take(Keep::Nothing)?;
+async fn answers(manifest: &WorkerManifest, folder: &Path) -> Result<Vec<ProbeResult>, EnvError> {
+    let lock = RunLock::acquire(Keep::Nothing)?;
     let error = |e: io::Error| EnvError::new(folder.display().to_string(), e);
     output::message(&format!("building worker {}", manifest.name));
     let folder = folder.canonicalize().map_err(error)?;
     let BuiltWorker { program, .. } = build::build(manifest, &folder).await?;
-    let spawner = Spawner::start()?.labelled(lock.labels());
+    let spawner = Spawner::start()?.with_labels(lock.labels());
     let mark = format!("ap-{}-probe", lock.id());
     let mut answers = Vec::new();
     for broker in manifest.clients.keys() {
-        for asked in Probe::ALL {
-            let answer = probe(&spawner, &program, manifest, (asked, *broker), &mark).await?;
-            let is_mute = asked == Probe::Hello && answer.wrong.is_some();
+        for asked in ProtocolProbe::ALL {
+            let answer = run_probe(&spawner, &program, manifest, (asked, *broker), &mark).await?;
+            let is_mute = asked == ProtocolProbe::Hello && answer.wrong.is_some();
             answers.push(answer);
             // Each of the others would wait for the same `hello`.
             if is_mute {
@@ -114,15 +114,18 @@ async fn answers(manifest: &Manifest, folder: &Path) -> Result<Vec<Answer>, EnvE
 }
 
 /// Prints the answers; gives the number of those that are wrong.
-fn told(manifest: &Manifest, answers: &[Answer]) -> usize {
-    let lines: Vec<String> = answers.iter().map(Answer::to_string).collect();
+fn told(manifest: &WorkerManifest, answers: &[ProbeResult]) -> usize {
+    let lines: Vec<String> = answers.iter().map(ProbeResult::to_string).collect();
     output::result(&format!("worker {}\n{}", manifest.name, lines.join("\n")), exit::OK);
     answers.iter().filter(|answer| answer.wrong.is_some()).count()
 }
 
 /// The stories that need servers, to be run like any suite. They stay where they are written, so
 /// that the commands in the report find them.
-fn stories(candidate: &Candidate, own: &[(Manifest, PathBuf)]) -> io::Result<run::RunRequest> {
+fn stories(
+    candidate: &Candidate,
+    own: &[(WorkerManifest, PathBuf)],
+) -> io::Result<run::RunRequest> {
     let folder = state_folder().join("conformance");
     std::fs::create_dir_all(&folder)?;
     let has = |library| own.iter().any(|(manifest, _)| manifest.libraries().any(|l| l == library));
@@ -147,7 +150,7 @@ fn stories(candidate: &Candidate, own: &[(Manifest, PathBuf)]) -> io::Result<run
 }
 
 /// The brokers that a worker has a client for: nobody asks it for another one.
-fn own_brokers(own: &[(Manifest, PathBuf)]) -> Vec<String> {
+fn own_brokers(own: &[(WorkerManifest, PathBuf)]) -> Vec<String> {
     let brokers: BTreeSet<_> = own.iter().flat_map(|(worker, _)| worker.clients.keys()).collect();
     brokers.into_iter().map(|broker| format!("broker({broker})")).collect()
 }
@@ -155,7 +158,7 @@ fn own_brokers(own: &[(Manifest, PathBuf)]) -> Vec<String> {
 /// A folder that has the worker and the one that publishes for it, and the stories of the first.
 fn with_producer(
     stories: &Path,
-    own: &[(Manifest, PathBuf)],
+    own: &[(WorkerManifest, PathBuf)],
     producer: &Path,
 ) -> io::Result<(PathBuf, Request)> {
     let wrong = |why: &str| io::Error::new(io::ErrorKind::InvalidInput, why.to_owned());
@@ -206,7 +209,7 @@ fn needs(stories: &[PathBuf]) -> BTreeSet<String> {
 }
 
 /// Says which of its declared capabilities no story here has looked at.
-fn tell_unshown(manifest: &Manifest, shown: &BTreeSet<String>) {
+fn tell_unshown(manifest: &WorkerManifest, shown: &BTreeSet<String>) {
     for (broker, client) in &manifest.clients {
         let mut unshown = client.capabilities.clone();
         unshown.retain(|capability| !shown.contains(capability));

@@ -12,7 +12,7 @@ use super::{exit, output};
 use crate::drivers::pipeline::baseline::{BaselineReport, ComparedRun};
 use crate::plan::Plan;
 use crate::reports::console::Style;
-use crate::reports::diff::{Aspect, Budget, Budgets, Report, Terms, Verdict};
+use crate::reports::diff::{Aspect, Budget, Budgets, DiffOptions, Report, Verdict};
 use crate::reports::json;
 use crate::verdict::RunReport;
 
@@ -64,16 +64,16 @@ pub fn diff(arguments: &Arguments) -> u8 {
         output::message(&problem);
         return exit::USAGE;
     }
-    let terms = Terms {
-        budgets: Budgets::with(&arguments.budgets),
+    let terms = DiffOptions {
+        budgets: Budgets::with_defaults(&arguments.budgets),
         accepted: arguments.accept.iter().copied().collect(),
     };
     let diff = old.diff(&new, &terms);
     let here = if io::stdout().is_terminal() { Format::Text } else { Format::Markdown };
     let text = match arguments.format.unwrap_or(here) {
-        Format::Text => Ok(diff.text(Style::of(&io::stdout()))),
+        Format::Text => Ok(diff.text(Style::for_stream(&io::stdout()))),
         Format::Markdown => Ok(diff.markdown()),
-        Format::Json => json::text(&diff),
+        Format::Json => json::to_pretty_string(&diff),
         Format::Junit => diff.junit(),
     };
     match text {
@@ -96,7 +96,7 @@ fn code(verdict: Verdict) -> u8 {
 /// A budget for a number that no report has would never be exceeded.
 fn refuse_unknown(budgets: &[Budget], reports: &[&Report]) -> Result<(), String> {
     let cells = reports.iter().flat_map(|report| &report.cells);
-    let known: BTreeSet<&String> = cells.flat_map(|cell| cell.numbers()).map(|(n, _)| n).collect();
+    let known: BTreeSet<&String> = cells.flat_map(|cell| cell.metrics()).map(|(n, _)| n).collect();
     match budgets.iter().find(|budget| !known.contains(&budget.number)) {
         Some(Budget { number, .. }) if !known.is_empty() => {
             let known: Vec<_> = known.into_iter().map(String::as_str).collect();
@@ -125,10 +125,11 @@ impl BaselineReport {
         };
         let plans = plan.map(std::slice::from_ref).unwrap_or_default();
         let accepted = BTreeSet::from([Aspect::Missing]);
-        let diff = self
-            .0
-            .diff(&ComparedRun::new(new, plans), &Terms { budgets: Budgets::with(&[]), accepted });
-        let text = format!("\n{}", diff.text(Style::of(&io::stdout())));
+        let diff = self.0.diff(
+            &ComparedRun::new(new, plans),
+            &DiffOptions { budgets: Budgets::with_defaults(&[]), accepted },
+        );
+        let text = format!("\n{}", diff.text(Style::for_stream(&io::stdout())));
         output::result(&text, worse(ended, code(diff.verdict)))
     }
 }
@@ -137,3 +138,6 @@ fn worse(one: u8, other: u8) -> u8 {
     let worst_first = [exit::INTERRUPTED, exit::USAGE, exit::BROKEN, exit::INCONCLUSIVE];
     worst_first.into_iter().find(|code| [one, other].contains(code)).unwrap_or(exit::OK)
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::diff::*;

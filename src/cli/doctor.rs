@@ -7,13 +7,13 @@ use nix::unistd::{AccessFlags, access};
 
 use super::hidden::hide_what_is_asked_for;
 use super::{exit, output};
-use crate::checks::counted;
+use crate::checks::format_count;
+use crate::containers::cleanup::container_counts_by_run;
+use crate::containers::engine::DockerEngine;
+use crate::containers::image::recipes_folder;
 use crate::drivers::planning::worker_dirs::manifest_paths;
-use crate::env::engine::Engine;
-use crate::env::image::recipes_folder;
 use crate::env::run_lock::state_folder;
-use crate::env::settings::Settings;
-use crate::env::sweep::leftovers;
+use crate::env::settings::ServerSettings;
 use crate::suite::manifest;
 use crate::workers::build::probe_toolchain;
 use crate::workers::cache;
@@ -33,19 +33,21 @@ pub async fn doctor(workers: &Path) -> u8 {
         "system",
         if linux { os.into() } else { format!("{os} is not supported; use Linux") },
     );
-    let problems = [hide_what_is_asked_for().err(), Settings::from_environment().err()];
+    let problems = [hide_what_is_asked_for().err(), ServerSettings::from_environment().err()];
     match problems.into_iter().flatten().flatten().collect::<Vec<_>>() {
         none if none.is_empty() => line(true, "environment variables", "valid".into()),
         problems => problems.into_iter().for_each(|why| line(false, "environment variable", why)),
     }
-    match Engine::connect().await {
+    match DockerEngine::connect().await {
         Ok(engine) => {
             line(true, "container engine", engine.version().to_owned());
             line(true, "engine address", engine.address());
-            if let Ok(left) = leftovers(&engine).await {
+            if let Ok(left) = container_counts_by_run(&engine).await {
                 let runs: Vec<String> = left
                     .iter()
-                    .map(|(run, count)| format!("{run} ({})", counted(*count as u64, "container")))
+                    .map(|(run, count)| {
+                        format!("{run} ({})", format_count(*count as u64, "container"))
+                    })
                     .collect();
                 let detail = if runs.is_empty() { "none".into() } else { runs.join(", ") };
                 line(true, "runs with containers", detail);
@@ -83,7 +85,7 @@ pub async fn doctor(workers: &Path) -> u8 {
     output::result(&lines.join("\n"), code)
 }
 
-async fn check_ports(engine: &Engine) -> (bool, String) {
+async fn check_ports(engine: &DockerEngine) -> (bool, String) {
     match engine.probe_ports().await {
         Ok(true) => (true, "reachable on 127.0.0.1".into()),
         Ok(false) => (true, "not tested without a server image; run `ackproof images`".into()),
@@ -94,7 +96,7 @@ async fn check_ports(engine: &Engine) -> (bool, String) {
 /// Describes how the worker of a manifest is obtained, or why it is unavailable.
 async fn check_worker(path: &Path) -> Result<String, String> {
     let manifest = manifest::load(path).map_err(|problems| {
-        format!("{}; run `validate`", counted(problems.len() as u64, "problem"))
+        format!("{}; run `validate`", format_count(problems.len() as u64, "problem"))
     })?;
     let Some(toolchain) = &manifest.toolchain else {
         let image = manifest.image.as_deref().unwrap_or_default();

@@ -13,11 +13,13 @@ use std::path::Path;
 use super::command;
 use super::report_words::{ProtocolWords, ReportWords, Texts};
 use crate::drivers::planning::{self, worker_dirs};
+use crate::suite::keywords::{
+    Keyword, KeywordIndex, Presence, SchemaPath, UNIMPLEMENTED, ValueInfo, file_keywords,
+};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{FileKind, schema_of};
-use crate::suite::source::{At, Source};
-use crate::suite::words::{Holds, Place, Presence, UNIMPLEMENTED, Word, Words, of_files};
-use crate::suite::{self, Loaded, Problem, problem};
+use crate::suite::source::{SourceFile, YamlStep};
+use crate::suite::{self, LoadedFiles, Problem, problem};
 
 /// Used where the suites at hand have no example.
 const EXAMPLES: [(&str, &str); 7] = [
@@ -36,8 +38,8 @@ const MOST_LINES: usize = 8;
 const COLUMNS: usize = 96;
 
 /// Everything that can be explained.
-pub fn vocabulary() -> Words {
-    let mut words = of_files().clone();
+pub fn vocabulary() -> KeywordIndex {
+    let mut words = file_keywords().clone();
     words.add("report.json", &schema_of::<ReportWords>());
     words.add("worker protocol", &schema_of::<ProtocolWords>());
     words.add(GLOSSARY, &schema_of::<Texts>());
@@ -62,7 +64,7 @@ pub fn list() -> String {
 /// Everything that is known about the words: their meanings, and suites to look them up in.
 #[derive(Debug)]
 pub struct Explanations {
-    words: Words,
+    words: KeywordIndex,
     library: Library,
 }
 
@@ -81,7 +83,7 @@ impl Explanations {
             let note = "A scenario with this fault is reported as unsupported.";
             return Ok(format!("{word}  (not implemented)\n  {note}\n"));
         }
-        let meanings = self.words.meanings(word);
+        let meanings = self.words.lookup(word);
         let texts = meanings.into_iter().map(|word| self.one(word));
         let option = options::explain(word, &self.library.loaded.libraries);
         let texts = concepts::explain(word).into_iter().chain(option).chain(texts);
@@ -90,13 +92,13 @@ impl Explanations {
         if texts.is_empty() { Err(self.unknown(word)) } else { Ok(texts.join("\n")) }
     }
 
-    fn one(&self, word: &Word) -> String {
+    fn one(&self, word: &Keyword) -> String {
         let mut text = format!("{}  ({})\n", word.word, word.group);
         let _ = writeln!(text, "  {}", word.meaning);
         if let Some(holds) = &word.holds {
             let _ = writeln!(text, "  type: {}", holds.kind);
             let _ = writeln!(text, "  {}", presence(holds));
-            text.push_str(&each(&self.words.behind(word)));
+            text.push_str(&each(&self.words.values_of(word)));
         }
         let places: Vec<_> = word.places.iter().filter(|place| place.file != GLOSSARY).collect();
         if !places.is_empty() {
@@ -121,18 +123,18 @@ impl Explanations {
     }
 
     fn unknown(&self, word: &str) -> Problem {
-        let mut near = self.words.near(word);
+        let mut near = self.words.similar(word);
         let mut others = options::names(&self.library.loaded.libraries);
         others.extend(concepts::names());
-        let other = problem::near(word, others).filter(|other| !near.contains(other));
+        let other = problem::closest_match(word, others).filter(|other| !near.contains(other));
         near.extend(other);
         let near: Vec<String> = near.iter().map(|near| format!("`{near}`")).collect();
         let help = match near.is_empty() {
             true => "run `ackproof explain` to list all keywords".to_owned(),
             false => format!("did you mean {}?", near.join(" or ")),
         };
-        let words = problem::Words::new(format!("unknown keyword `{word}`")).help(help);
-        Problem::of_request(Rule::UnknownWord, words)
+        let words = problem::ProblemDetails::new(format!("unknown keyword `{word}`")).help(help);
+        Problem::in_request(Rule::UnknownWord, words)
     }
 }
 
@@ -143,7 +145,7 @@ fn rule(word: &str) -> Option<String> {
     let commands = match rule {
         Rule::OccupiedFolder => "`init` and `export`",
         Rule::NoWorker | Rule::NoPins => "`validate` and `plan`",
-        _ if rule.is_of_request() => "`plan` and `run`",
+        _ if rule.is_command_line_rule() => "`plan` and `run`",
         _ => "`validate` and `plan`",
     };
     Some(format!("{word}  ({severity} of {commands})\n  {about}\n  help: {help}\n"))
@@ -171,14 +173,14 @@ fn of_command_line(word: &str) -> Vec<String> {
 }
 
 /// The words that may stand behind a key, each with its meaning on the same line.
-fn each(words: &[&Word]) -> String {
+fn each(words: &[&Keyword]) -> String {
     let width = words.iter().map(|word| word.word.chars().count()).max().unwrap_or_default();
-    let line = |word: &&Word| format!("    {:<width$}  {}\n", word.word, word.meaning);
+    let line = |word: &&Keyword| format!("    {:<width$}  {}\n", word.word, word.meaning);
     let lines: String = words.iter().map(line).collect();
     if lines.is_empty() { lines } else { format!("  values:\n{lines}") }
 }
 
-fn presence(holds: &Holds) -> String {
+fn presence(holds: &ValueInfo) -> String {
     match (holds.presence, holds.default.as_deref()) {
         (Presence::Required, _) => "required".to_owned(),
         (Presence::OneOf, _) => "one of several alternatives; set exactly one".to_owned(),
@@ -206,8 +208,8 @@ fn wrapped(words: &[&str]) -> String {
 /// Suites in which words are looked up.
 #[derive(Debug)]
 struct Library {
-    loaded: Loaded,
-    builtin: Vec<(&'static str, Source)>,
+    loaded: LoadedFiles,
+    builtin: Vec<(&'static str, SourceFile)>,
 }
 
 /// Where a word is used.
@@ -228,7 +230,7 @@ impl Library {
         let path = suites.exists().then_some(suites);
         let loaded = planning::load(path.as_slice(), &worker_dirs::all());
         let source = |(kind, text): (&'static str, &str)| {
-            let source = Source::new("sample".into(), String::new(), text.to_owned());
+            let source = SourceFile::new("sample".into(), String::new(), text.to_owned());
             Some((kind, source.ok()?))
         };
         let pieces = loaded.fragments.iter().map(|file| (FileKind::Fragments.name(), &*file.text));
@@ -236,7 +238,7 @@ impl Library {
         Self { loaded, builtin }
     }
 
-    fn uses(&self, places: &[Place]) -> Uses {
+    fn uses(&self, places: &[SchemaPath]) -> Uses {
         let mut uses = Uses::default();
         for read in &self.loaded.suites {
             let mut scenarios = BTreeSet::new();
@@ -269,16 +271,16 @@ impl Uses {
     fn look(
         &mut self,
         kind: &str,
-        source: &Source,
-        places: &[Place],
+        source: &SourceFile,
+        places: &[SchemaPath],
         scenarios: &mut BTreeSet<usize>,
     ) {
-        let places: Vec<&Place> = places.iter().filter(|place| place.file == kind).collect();
+        let places: Vec<&SchemaPath> = places.iter().filter(|place| place.file == kind).collect();
         source.visit(&mut |way, range| {
-            if !places.iter().any(|place| place.is(way)) {
+            if !places.iter().any(|place| place.matches(way)) {
                 return;
             }
-            if let [At::Key("scenarios"), At::Item(index), ..] = way {
+            if let [YamlStep::Key("scenarios"), YamlStep::Item(index), ..] = way {
                 scenarios.insert(*index);
             }
             self.example.get_or_insert_with(|| example(source, range));
@@ -287,8 +289,8 @@ impl Uses {
 }
 
 /// The lines of a range, without the space in front that all of them have.
-fn example(source: &Source, range: Range<usize>) -> Example {
-    let text = source.filled();
+fn example(source: &SourceFile, range: Range<usize>) -> Example {
+    let text = source.expanded_text();
     let start = text[..range.start].rfind('\n').map_or(0, |newline| newline + 1);
     let held = text[start..range.end].trim_end();
     let end = text[start + held.len()..].find('\n').map_or(text.len(), |n| start + held.len() + n);

@@ -12,7 +12,7 @@ use crate::drivers::planning::worker_dirs::{WORKERS_DIR, built_in_names};
 use crate::env::checkout::embedded;
 use crate::suite::Problem;
 use crate::suite::schema::FileKind;
-use crate::verdict::command::quoted;
+use crate::verdict::command::shell_quote;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
@@ -57,7 +57,7 @@ pub(super) fn export(arguments: &Arguments) -> Result<String, Problem> {
             add_schema(&path).map_err(|error| unwritable(&path, &error))?;
         }
     }
-    Ok(format!("wrote {shown}\n\nUse it with:\n  ackproof {command} {}\n", quoted(&shown)))
+    Ok(format!("wrote {shown}\n\nUse it with:\n  ackproof {command} {}\n", shell_quote(&shown)))
 }
 
 /// Points a manifest to a schema next to it. In suites and pins this would change the suite hash.

@@ -19,8 +19,10 @@ pub fn hide_what_is_asked_for() -> Result<(), Vec<String>> {
     let named = |why: String| format!("{REDACTION_VARIABLE}={}: {why}", file.display());
     let bytes = std::fs::read(&file).map_err(|error| vec![named(error.to_string())])?;
     let text = decode(&bytes).map_err(|why| vec![named(why)])?;
-    let patterns = secrets::patterns(&text);
-    secrets::hide_also(patterns.map_err(|whys| whys.into_iter().map(named).collect::<Vec<_>>())?);
+    let patterns = secrets::parse_patterns(&text);
+    secrets::set_user_patterns(
+        patterns.map_err(|whys| whys.into_iter().map(named).collect::<Vec<_>>())?,
+    );
     Ok(())
 }
 
@@ -29,7 +31,7 @@ pub fn hide_what_is_asked_for() -> Result<(), Vec<String>> {
 pub fn capture_environment() {
     for (name, value) in std::env::vars_os() {
         if let (Ok(name), Ok(value)) = (name.into_string(), value.into_string()) {
-            secrets::inherit(name, value);
+            secrets::inherit_variable(name, value);
         }
     }
 }
@@ -39,7 +41,7 @@ pub(super) struct RedactedStderr;
 
 impl Write for RedactedStderr {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        io::stderr().write_all(secrets::hide(&String::from_utf8_lossy(bytes)).as_bytes())?;
+        io::stderr().write_all(secrets::redact(&String::from_utf8_lossy(bytes)).as_bytes())?;
         Ok(bytes.len())
     }
 
@@ -47,3 +49,6 @@ impl Write for RedactedStderr {
         io::stderr().flush()
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::hidden::*;

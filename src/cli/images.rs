@@ -9,24 +9,25 @@ use std::time::Instant;
 use tokio::sync::mpsc;
 
 use super::{exit, output};
+use crate::containers::engine::DockerEngine;
+use crate::containers::image;
+use crate::containers::image::{ImageChoice, ResolvedImage};
 use crate::drivers::pipeline::{interrupt, pins_lock};
 use crate::drivers::planning::RunnablePlan;
-use crate::env::engine::Engine;
-use crate::env::image::{self, ImageChoice, ResolvedImage};
-use crate::env::ports::Ports;
+use crate::env::ports::PortAllocator;
 use crate::env::run_lock::{Keep, RunLock};
-use crate::env::settings::Settings;
+use crate::env::settings::ServerSettings;
 use crate::plan::{LeaseKind, Plan, ServerKey, Unit};
 use crate::run::servers::{BootSetup, Lease, NO_ADDRESSES, Servers, server_spec};
 
 /// Gets every image that the plan needs; without an engine, says which ones that would be.
 pub async fn images(plan: &Plan, choice: ImageChoice) -> u8 {
-    let engine = match Engine::connect().await {
+    let engine = match DockerEngine::connect().await {
         Ok(engine) => engine,
         Err(error) => {
             for key in keys(plan) {
                 if let Ok(spec) = server_spec(&key, NO_ADDRESSES) {
-                    let names = image::candidates(&spec, choice).join(" or ");
+                    let names = image::candidate_names(&spec, choice).join(" or ");
                     let needed = format!("{} {}: needs {names}", key.kind, key.pin);
                     // The code is that of the missing engine, whatever became of this line.
                     output::result(&needed, exit::INCONCLUSIVE);
@@ -63,13 +64,13 @@ pub async fn images(plan: &Plan, choice: ImageChoice) -> u8 {
 /// Writes what the images and workers hold beside `pins.yaml`.
 pub async fn lock(runnable: &RunnablePlan, choice: ImageChoice, path: &Path) -> u8 {
     let written = async {
-        let run = RunLock::take(Keep::Nothing).map_err(|e| e.to_string())?;
-        let engine = Engine::connect().await.map_err(|e| e.to_string())?;
+        let run = RunLock::acquire(Keep::Nothing).map_err(|e| e.to_string())?;
+        let engine = DockerEngine::connect().await.map_err(|e| e.to_string())?;
         let found = pins_lock::inspect(&engine, runnable, choice, &run.labels()).await;
         let found = found.map_err(|e| e.to_string())?;
         let said = found.servers.iter().map(|(pin, hash)| format!("{pin}: sha256 {hash}\n"));
         let said: String = said.collect();
-        found.add_to(path).map(|()| format!("{said}written to {}", path.display()))
+        found.merge_into(path).map(|()| format!("{said}written to {}", path.display()))
     };
     match written.await {
         Ok(said) => output::result(&said, exit::OK),
@@ -82,18 +83,18 @@ pub async fn lock(runnable: &RunnablePlan, choice: ImageChoice, path: &Path) -> 
 
 /// Starts every server that the plan needs, side by side, and says when each was ready.
 pub async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
-    let settings = match Settings::from_environment() {
+    let settings = match ServerSettings::from_environment() {
         Ok(settings) => settings,
         Err(problems) => return output::report_invalid_variables(&problems),
     };
-    let lock = match RunLock::take(Keep::Nothing) {
+    let lock = match RunLock::acquire(Keep::Nothing) {
         Ok(lock) => lock,
         Err(error) => {
             output::message(&error.to_string());
             return exit::INCONCLUSIVE;
         }
     };
-    let engine = match Engine::connect_for_servers().await {
+    let engine = match DockerEngine::connect_for_servers().await {
         Ok(engine) => engine,
         Err(error) => {
             output::message(&error.to_string());
@@ -107,7 +108,7 @@ pub async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
         run: lock.id().to_owned(),
         labels: lock.labels(),
         keep: Keep::Nothing,
-        ports: Ports::new(settings.ports.clone()),
+        ports: PortAllocator::new(settings.ports.clone()),
         settings,
         cancel: interrupt::on_signal("removing servers"),
     };

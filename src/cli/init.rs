@@ -9,10 +9,10 @@ use std::path::Path;
 use super::schema;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
-use crate::suite::problem::Words;
+use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
 use crate::suite::schema::FileKind;
-use crate::verdict::command::quoted;
+use crate::verdict::command::shell_quote;
 
 const SUITE: &str = include_str!("../../fixtures/init/killed-before-ack.yaml");
 const PROFILE: &str = include_str!("../../fixtures/init/quick.yaml");
@@ -86,7 +86,7 @@ pub fn init(folder: &Path, choice: Choice) -> Result<String, Problem> {
         let _ = writeln!(text, "wrote {}", path.display());
     }
     let _ = writeln!(text, "\nRun the suite with the built-in Rust worker:");
-    let shown = quoted(&shown);
+    let shown = shell_quote(&shown);
     let _ = writeln!(text, "  ackproof run {shown} --workers rust");
     let _ = writeln!(text, "Or run it with your own worker (see docs/workers.md):");
     let _ = writeln!(text, "  ackproof run {shown} --workers YOUR_WORKER_DIR");
@@ -106,14 +106,14 @@ pub(super) fn occupied(path: &Path, help: &str) -> Problem {
         true => "the file already exists",
         false => "the path already exists and is not an empty directory",
     };
-    let words = Words::new(message).help(help.to_owned());
-    Problem::of_file(Rule::OccupiedFolder, &path.display().to_string(), words)
+    let words = ProblemDetails::new(message).help(help.to_owned());
+    Problem::in_file(Rule::OccupiedFolder, &path.display().to_string(), words)
 }
 
 pub(super) fn unwritable(path: &Path, error: &io::Error) -> Problem {
     let message = format!("cannot write the file: {error}");
-    let words = Words::new(message).help("choose a writable directory".to_owned());
-    Problem::of_file(Rule::UnreadableFile, &path.display().to_string(), words)
+    let words = ProblemDetails::new(message).help("choose a writable directory".to_owned());
+    Problem::in_file(Rule::UnreadableFile, &path.display().to_string(), words)
 }
 
 fn write(path: &Path, text: &str) -> io::Result<()> {

@@ -9,16 +9,16 @@ use super::verify::{Stored, listed};
 use super::{exit, merge, output};
 use crate::drivers::pipeline::output_dir;
 use crate::reports;
-use crate::saved::limit::Limit;
+use crate::saved::limit::SizeLimit;
 
 /// Where a report goes that the evidence does not bear out; the next one is `….former.2`.
 const FORMER: &str = "report.json.former";
 
 /// Judges a run again and says whether `report.json` held the same.
 pub fn judge(dir: &Path) -> u8 {
-    let document = dir.join(reports::JSON);
+    let document = dir.join(reports::JSON_FILE);
     // A pipe would never end.
-    let before = document.is_file().then(|| Limit::REPORT.bytes(&document)).transpose();
+    let before = document.is_file().then(|| SizeLimit::REPORT.read_bytes(&document)).transpose();
     let (before, audit) = match before.and_then(|before| Ok((before, Audit::of(dir)?))) {
         Ok(loaded) => loaded,
         Err(error) => {
@@ -52,12 +52,13 @@ pub fn judge(dir: &Path) -> u8 {
 
 /// Saves a report that differs from the new one. Returns the explanation and an exit code.
 fn superseded(dir: &Path, audit: &Audit, before: &[u8]) -> (String, u8) {
-    let found = Stored::read(&dir.join(reports::JSON)).ok().map(|stored| stored.check(audit));
+    let found = Stored::read(&dir.join(reports::JSON_FILE)).ok().map(|stored| stored.check(audit));
     let Some(found) = found.filter(|found| audit.is_old() && found.unexplained.is_empty()) else {
         let kept = keep(dir, FORMER, before);
         return (format!("judged again: the report DIFFERS; {kept}"), exit::INCONCLUSIVE);
     };
-    let kept = keep(dir, &format!("{}.revision-{}", reports::JSON, audit.run.revision), before);
+    let kept =
+        keep(dir, &format!("{}.revision-{}", reports::JSON_FILE, audit.run.revision), before);
     if found.corrected.is_empty() {
         return (format!("judged again: same results in the current wording; {kept}"), exit::OK);
     }
@@ -73,10 +74,12 @@ fn keep(dir: &Path, base: &str, report: &[u8]) -> String {
     let is_free = |name: &String| {
         let path = dir.join(name);
         path.symlink_metadata().is_err()
-            || Limit::REPORT.file(&path).is_ok_and(|kept| kept.as_bytes() == report)
+            || SizeLimit::REPORT
+                .read_regular_file(&path)
+                .is_ok_and(|kept| kept.as_bytes() == report)
     };
     let name = names.find(is_free).unwrap_or_else(|| base.to_owned());
-    match std::fs::rename(dir.join(reports::JSON), dir.join(&name)) {
+    match std::fs::rename(dir.join(reports::JSON_FILE), dir.join(&name)) {
         Ok(()) => format!("the previous report is now {name}"),
         Err(error) => format!("cannot save the previous report as {name}: {error}"),
     }

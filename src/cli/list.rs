@@ -16,9 +16,9 @@ use crate::drivers::planning::load;
 use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR};
 use crate::names::{BrokerKind, Level};
 use crate::plan;
-use crate::suite::problem::refuse_errors;
+use crate::suite::problem::fail_on_errors;
 use crate::suite::vocabulary::CLAUSES;
-use crate::suite::{self, Loaded, Problem, meanings, scenario_id};
+use crate::suite::{self, LoadedFiles, Problem, descriptions, scenario_id};
 
 /// What `ackproof list` is asked.
 #[derive(Debug, Args)]
@@ -110,13 +110,13 @@ pub enum Form {
 /// Every problem of the files, or of the profile.
 pub fn list<P: AsRef<Path>>(paths: &[P], profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
     let loaded = load(paths, &worker_dirs::all());
-    refuse_errors(suite::validate(&loaded))?;
+    fail_on_errors(suite::validate(&loaded))?;
     list_valid(&loaded, profile)
 }
 
-fn list_valid(loaded: &Loaded, profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
-    let taken = plan::scenarios(loaded, profile)?;
-    let entry = |(read, _, scenario): (&suite::Read<suite::model::SuiteFile>, _, _)| {
+fn list_valid(loaded: &LoadedFiles, profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
+    let taken = plan::profile_scenario_ids(loaded, profile)?;
+    let entry = |(read, _, scenario): (&suite::ParsedFile<suite::model::SuiteFile>, _, _)| {
         let scenario: &suite::model::Scenario = scenario;
         Entry {
             id: scenario_id(&read.file, scenario),
@@ -207,7 +207,7 @@ impl Contract {
 }
 
 fn meaning(clause: &str) -> &'static str {
-    let known = meanings::CLAUSES.iter().find(|(id, _)| *id == clause);
+    let known = descriptions::CLAUSES.iter().find(|(id, _)| *id == clause);
     known.map_or("", |(_, meaning)| meaning)
 }
 

@@ -11,8 +11,10 @@ use crate::drivers::pipeline::{output_dir, output_files};
 use crate::names::Outcome;
 use crate::plan::Cell;
 use crate::reports::{self, json};
-use crate::saved::parts::{Index, MERGED, MERGED_VERSION, PARTS, Part, SavedRun, is_merged};
-use crate::saved::{PLAN, combine};
+use crate::saved::parts::{
+    MERGED_FILE, MERGED_VERSION, MergeIndex, PARTS_DIR, RunPart, SavedRun, is_merged,
+};
+use crate::saved::{PLAN_FILE, combine};
 use crate::verdict::REVISION;
 
 /// Holds a file until its copy is complete.
@@ -31,7 +33,7 @@ pub fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
 
 /// Names the shards that a merged run lacks, which make a success inconclusive.
 pub(super) fn require_shards(dir: &Path, run: &SavedRun, code: u8) -> u8 {
-    let missing = if is_merged(dir) { combine::missing(&run.parts) } else { Vec::new() };
+    let missing = if is_merged(dir) { combine::missing_shards(&run.parts) } else { Vec::new() };
     if missing.is_empty() {
         return code;
     }
@@ -43,41 +45,42 @@ pub(super) fn require_shards(dir: &Path, run: &SavedRun, code: u8) -> u8 {
 /// Both make a success inconclusive.
 pub(super) fn require_complete(dir: &Path, run: &SavedRun, code: u8) -> u8 {
     let code = require_shards(dir, run, code);
-    let Some(why) = reports::early_end(&run.report) else { return code };
+    let Some(why) = reports::early_end_reason(&run.report) else { return code };
     output::message(&format!("{} ended early: {why}", dir.display()));
     if code == exit::OK { exit::INCONCLUSIVE } else { code }
 }
 
 fn merged(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
-    if out.join(PLAN).exists() {
+    if out.join(PLAN_FILE).exists() {
         let out = out.display();
         return Err(format!("{out} already contains a run; use a different --out").into());
     }
-    let mut parts: Vec<Part> = Vec::new();
+    let mut parts: Vec<RunPart> = Vec::new();
     for dir in dirs {
         parts.extend(SavedRun::load(dir)?.parts);
     }
-    combine::of_one_run(&parts)?;
-    combine::sort(&mut parts);
+    combine::require_same_run(&parts)?;
+    combine::sort_by_start(&mut parts);
     without_overlap(&parts)?;
-    reports::files().try_for_each(|name| output_files::check_writable(out, name))?;
-    let earlier = match out.join(MERGED).symlink_metadata() {
-        Ok(_) => Index::read(out).map_err(|e| format!("{e}; use a different --out"))?.parts,
+    reports::file_names().try_for_each(|name| output_files::check_writable(out, name))?;
+    let earlier = match out.join(MERGED_FILE).symlink_metadata() {
+        Ok(_) => MergeIndex::read(out).map_err(|e| format!("{e}; use a different --out"))?.parts,
         Err(_) => BTreeSet::new(),
     };
     fs::create_dir_all(out).map_err(|e| format!("{}: {e}", out.display()))?;
     let _lock = output_dir::lock(out.to_owned())?;
-    let mut index = Index { version: MERGED_VERSION, revision: REVISION, parts: BTreeSet::new() };
+    let mut index =
+        MergeIndex { version: MERGED_VERSION, revision: REVISION, parts: BTreeSet::new() };
     for part in parts {
         copy(&part, out).map_err(|e| format!("cannot copy {}: {e}", part.dir.display()))?;
         index.parts.insert(part.name);
     }
     output_files::remove(out, &output_files::documents(out))?;
-    reports::write_atomically(out, MERGED, &json::text(&index)?)?;
+    reports::write_atomically(out, MERGED_FILE, &json::to_pretty_string(&index)?)?;
     let run = SavedRun::load(out)?;
     output_dir::write_reports(out, &run.report)?;
     for name in earlier.difference(&index.parts) {
-        let dir = out.join(PARTS).join(name);
+        let dir = out.join(PARTS_DIR).join(name);
         if !dir.is_symlink() {
             output_files::remove(&dir, &output_files::all(&dir))?;
             let _ = fs::remove_dir(dir);
@@ -87,7 +90,7 @@ fn merged(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
 }
 
 /// Copies through a staging file, because the source can be the target of an earlier merge.
-fn copy(part: &Part, out: &Path) -> io::Result<()> {
+fn copy(part: &RunPart, out: &Path) -> io::Result<()> {
     let (staging, target) = (out.join(STAGING), out.join(part.folder()));
     for file in output_files::evidence(&part.dir) {
         let path = target.join(&file);
@@ -99,8 +102,8 @@ fn copy(part: &Part, out: &Path) -> io::Result<()> {
 }
 
 /// A cell may appear again only as the rerun of a failed or inconclusive result.
-fn without_overlap(parts: &[Part]) -> Result<(), String> {
-    let mut seen: BTreeMap<&str, (&Part, &Cell, Outcome)> = BTreeMap::new();
+fn without_overlap(parts: &[RunPart]) -> Result<(), String> {
+    let mut seen: BTreeMap<&str, (&RunPart, &Cell, Outcome)> = BTreeMap::new();
     let mut twice = Vec::new();
     let mut names = BTreeSet::new();
     for part in parts {

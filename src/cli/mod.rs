@@ -35,3 +35,6 @@ pub mod sweep;
 pub mod try_command;
 pub mod validate;
 pub mod verify;
+
+#[cfg(not(test))]
+pub use crate::compat::cli::*;

@@ -36,7 +36,7 @@ pub fn document(what: &str, text: serde_json::Result<String>) -> u8 {
 /// Shows the end of a run whose reports are in `dir`, and gives the exit code of its verdicts.
 pub fn report(report: &RunReport, dir: &Path) -> u8 {
     let code = if report.run.cancelled { exit::INTERRUPTED } else { report.exit_code() };
-    result(&console::render(report, dir, Style::of(&io::stdout())), code)
+    result(&console::render(report, dir, Style::for_stream(&io::stdout())), code)
 }
 
 /// The exit code after a result was written, or not.

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use crate::drivers::planning::{load, worker_dirs};
 use crate::plan::{self, Plan, Request, Unit, UnitKind};
-use crate::suite::{Loaded, Problem, scenario_id};
+use crate::suite::{LoadedFiles, Problem, scenario_id};
 
 /// Plans everything under the paths that the request takes. Manifests among the files are added to
 /// those of the request.
@@ -52,11 +52,11 @@ pub fn table(plan: &Plan) -> String {
 }
 
 /// The table, followed by the default values that each planned scenario uses.
-pub(super) fn with_defaults(plan: &Plan, loaded: &Loaded) -> String {
+pub(super) fn with_defaults(plan: &Plan, loaded: &LoadedFiles) -> String {
     let mut text = table(plan);
     for (read, index, scenario) in loaded.scenarios() {
         let id = scenario_id(&read.file, scenario);
-        let mut defaults = read.source.defaults(index);
+        let mut defaults = read.source.applied_defaults(index);
         // These repeat the author's text, which is not redacted here.
         defaults.retain(|(key, _)| key != "title" && key != "about");
         if !defaults.is_empty() && plan.cells.iter().any(|cell| cell.scenario == id) {

@@ -7,18 +7,18 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 
 use super::{exit, merge, output};
-use crate::checks::counted;
+use crate::checks::format_count;
 use crate::drivers::pipeline::output_files;
-use crate::names::wire_name;
+use crate::names::serialized_name;
 use crate::reports::conformance::coverage::Coverage;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::conformance::{
-    CONFORMANCE, Conformance, Implementation, LevelCounts, side_by_side,
+    CONFORMANCE_FILE, Conformance, Implementation, LevelCounts, comparison_table,
 };
 use crate::reports::write_atomically;
-use crate::saved::limit::Limit;
+use crate::saved::limit::SizeLimit;
 use crate::saved::parts::{SavedRun, fingerprints};
-use crate::suite::parse::document;
+use crate::suite::parse::parse_document;
 use crate::verdict::RunReport;
 
 /// What is to be made.
@@ -68,22 +68,22 @@ pub fn report(wanted: &Wanted) -> u8 {
 
 fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
     let named = |why: String| format!("{}: {why}", implementation.display());
-    let text = Limit::CONFORMANCE.text(implementation).map_err(|e| e.to_string())?;
-    let own: Implementation = document(&text).map_err(named)?;
-    own.check().map_err(named)?;
+    let text = SizeLimit::CONFORMANCE.read_text(implementation).map_err(|e| e.to_string())?;
+    let own: Implementation = parse_document(&text).map_err(named)?;
+    own.validate().map_err(named)?;
     let run = SavedRun::load(dir).map_err(|e| format!("cannot judge: {e}"))?;
     let file = measured(&run, &run.report, own);
-    let (shown, text) = (&file.results, file.text()?);
-    output_files::check_writable(dir, CONFORMANCE)
-        .and_then(|()| write_atomically(dir, CONFORMANCE, &text))
-        .map_err(|e| format!("cannot write {CONFORMANCE}: {e}"))?;
+    let (shown, text) = (&file.results, file.to_yaml()?);
+    output_files::check_writable(dir, CONFORMANCE_FILE)
+        .and_then(|()| write_atomically(dir, CONFORMANCE_FILE, &text))
+        .map_err(|e| format!("cannot write {CONFORMANCE_FILE}: {e}"))?;
     let levels = shown.levels.iter().map(|(level, own)| {
         let LevelCounts { passed, failed, skipped, unsupported } = own.counts;
-        let cells = counted((passed + failed + skipped + unsupported) as u64, "cell");
-        format!("{level}: {}, {passed} of {cells} passed", wire_name(&own.result))
+        let cells = format_count((passed + failed + skipped + unsupported) as u64, "cell");
+        format!("{level}: {}, {passed} of {cells} passed", serialized_name(&own.result))
     });
     let partial = shown.run.partial.iter().map(|why| format!("partial: {why}"));
-    let place = format!("wrote {}", dir.join(CONFORMANCE).display());
+    let place = format!("wrote {}", dir.join(CONFORMANCE_FILE).display());
     let gaps = file.coverage.iter().flat_map(gaps);
     Ok(levels.chain(partial).chain(gaps).chain([place]).collect::<Vec<_>>().join("\n"))
 }
@@ -118,15 +118,15 @@ pub(super) fn measured(run: &SavedRun, report: &RunReport, own: Implementation) 
     let ran = fingerprints(run.parts.iter().map(|part| &part.evidence.plan));
     // A rerun keeps the scenarios of the run that it repeats.
     let revision = run.parts.iter().map(|part| part.revision).min().unwrap_or(run.revision);
-    ConformanceFile::of(report, &ran, &run.plan_sha256(), revision, own)
+    ConformanceFile::from_report(report, &ran, &run.plan_sha256(), revision, own)
 }
 
 fn compare(paths: &[PathBuf]) -> Result<String, String> {
     let read = |path: &PathBuf| {
         let named = |why: String| format!("{}: {why}", path.display());
-        let text = Limit::CONFORMANCE.text(path).map_err(|e| e.to_string())?;
+        let text = SizeLimit::CONFORMANCE.read_text(path).map_err(|e| e.to_string())?;
         ConformanceFile::parse(&text).map(|file| file.results).map_err(named)
     };
     let documents: Vec<Conformance> = paths.iter().map(read).collect::<Result<_, _>>()?;
-    Ok(side_by_side(&documents))
+    Ok(comparison_table(&documents))
 }

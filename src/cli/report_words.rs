@@ -5,7 +5,7 @@
 use schemars::JsonSchema;
 
 use crate::checks::{AlwaysOn, FindingResult};
-use crate::names::{CallOutcome, Cause, Grade, Operation, Outcome};
+use crate::names::{CallOutcome, Cause, EvidenceSource, Operation, Outcome};
 
 /// Keys and values of `report.json`.
 #[derive(Debug, JsonSchema)]
@@ -36,7 +36,7 @@ pub struct Finding {
     /// The number of items checked. A check cannot pass on zero items.
     pub examined: u64,
     /// The weakest evidence source that the result relies on.
-    pub grade: Grade,
+    pub grade: EvidenceSource,
 }
 
 /// Keys and values of the worker protocol.

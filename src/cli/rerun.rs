@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::run::run_plan;
 use super::{exit, merge, output};
-use crate::checks::counted;
+use crate::checks::format_count;
 use crate::drivers::pipeline::options::{KnownDeviations, RunOptions};
 use crate::drivers::planning::worker_dirs::{self, WorkerManifests};
 use crate::drivers::planning::{RunnablePlan, client_pins, secrets};
@@ -14,10 +14,10 @@ use crate::names::Outcome;
 use crate::plan::{Plan, Unit, ignored_options};
 use crate::saved::parts::SavedRun;
 use crate::suite::Problem;
-use crate::suite::manifest::Manifest;
-use crate::suite::problem::Words;
+use crate::suite::manifest::WorkerManifest;
+use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
-use crate::verdict::command::{quoted, shell_line, unchosen};
+use crate::verdict::command::{shell_line, shell_quote, without_selection_options};
 
 /// Reruns cells of the run in `dir`, prints the results and returns the exit code.
 pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
@@ -36,7 +36,7 @@ pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
         .filter(|cell| matches!(cell.outcome, Outcome::Fail | Outcome::Inconclusive))
         .map(|cell| cell.id.clone())
         .collect();
-    let total = counted(report.cells.len() as u64, "cell");
+    let total = format_count(report.cells.len() as u64, "cell");
     if cells.is_empty() {
         let path = dir.display();
         output::message(&format!("nothing failed or was inconclusive in {path} ({total})"));
@@ -50,7 +50,7 @@ pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
         Ok(manifests) => manifests,
         Err(problems) => return output::report_problems(&problems),
     };
-    let available: Vec<&Manifest> = manifests.iter().map(|(manifest, _)| manifest).collect();
+    let available: Vec<&WorkerManifest> = manifests.iter().map(|(manifest, _)| manifest).collect();
     for warning in ignored_options::remove(&mut plan, &available) {
         output::message(&warning);
     }
@@ -63,7 +63,8 @@ pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
     drop(earlier);
     let code = run_plan(&options, command, &RunnablePlan { plan, manifests }, None).await;
     if matches!(code, exit::OK | exit::BROKEN) {
-        let dirs = [dir, options.out.as_path()].map(|dir| quoted(&dir.to_string_lossy())).join(" ");
+        let dirs =
+            [dir, options.out.as_path()].map(|dir| shell_quote(&dir.to_string_lossy())).join(" ");
         output::message(&format!("for one result of all cells: ackproof report merge {dirs}"));
     }
     code
@@ -78,20 +79,21 @@ fn manifests_for(
     let mut manifests = worker_dirs::manifests(workers, "--workers")?;
     client_pins::add_for_rerun(plan, earlier_command, &mut manifests)?;
     let mut problems = Vec::new();
-    let needed: BTreeSet<&String> = plan.units.iter().flat_map(Unit::manifests).collect();
+    let needed: BTreeSet<&String> = plan.units.iter().flat_map(Unit::manifest_names).collect();
     for worker in needed {
         if manifests.iter().any(|(manifest, _)| manifest.name == *worker) {
             continue;
         }
         // The earlier run added its producer without --workers, so this one does too.
         let only_publishes = plan.units.iter().all(|unit| unit.worker_manifest != *worker);
-        let is_producer = |manifest: &Manifest| only_publishes && manifest.name == *worker;
+        let is_producer = |manifest: &WorkerManifest| only_publishes && manifest.name == *worker;
         if let Some(producer) = worker_dirs::find_built_in(is_producer) {
             manifests.push(producer);
         } else {
             let message = format!("worker `{worker}` from the earlier run was not found");
             let help = "specify its directory with --workers".to_owned();
-            problems.push(Problem::of_request(Rule::NoWorker, Words::new(message).help(help)));
+            problems
+                .push(Problem::in_request(Rule::NoWorker, ProblemDetails::new(message).help(help)));
         }
     }
     if problems.is_empty() { Ok(manifests) } else { Err(problems) }
@@ -111,7 +113,7 @@ fn equivalent_command(
     const STRICT: &str = "--strict";
     let filters: Vec<String> = cells.iter().map(|cell| format!("id({cell})")).collect();
     let mut words: Vec<String> = earlier.iter().take(1).cloned().collect();
-    words.extend(unchosen(earlier).into_iter().filter(|word| word != STRICT));
+    words.extend(without_selection_options(earlier).into_iter().filter(|word| word != STRICT));
     if options.known == KnownDeviations::Failure {
         words.push(STRICT.to_owned());
     }

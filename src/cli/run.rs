@@ -38,7 +38,7 @@ pub(super) async fn run_if_comparable(
     runnable: &RunnablePlan,
 ) -> u8 {
     if let Some(baseline) = &options.baseline
-        && let Err(reason) = baseline.fits(&runnable.plan)
+        && let Err(reason) = baseline.check_comparable(&runnable.plan)
     {
         output::message(&reason);
         return exit::INCONCLUSIVE;
@@ -60,7 +60,7 @@ pub async fn run_plan(
     };
     let code = output::report(&finished.report, &finished.dir);
     let Some(baseline) = &options.baseline else { return code };
-    match saved::plan(&finished.dir) {
+    match saved::read_plan(&finished.dir) {
         Ok(plan) => baseline.compare_planned(&finished.report, Some(&plan), code),
         Err(error) => {
             output::message(&format!("cannot compare with the baseline: {error}"));
@@ -68,3 +68,6 @@ pub async fn run_plan(
         }
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::run::*;

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::arguments::one_or_more;
+use crate::containers::image::ImageChoice;
 use crate::drivers::pipeline::options::{KnownDeviations, OnFailure, ProgressOutput, RunOptions};
-use crate::env::image::ImageChoice;
 use crate::env::run_lock::Keep;
 
 /// The options that `run` and `rerun` share.
@@ -50,18 +50,18 @@ pub(super) struct Verbosity {
 
 impl RunArguments {
     /// The options of a run that writes to `out`.
-    pub fn manner(self, out: PathBuf) -> RunOptions {
+    pub fn into_run_options(self, out: PathBuf) -> RunOptions {
         RunOptions {
             on_failure: if self.fail_fast { OnFailure::StartNoMore } else { OnFailure::GoOn },
             known: if self.strict { KnownDeviations::Failure } else { KnownDeviations::Tolerated },
-            ..self.execution.manner(out)
+            ..self.execution.into_run_options(out)
         }
     }
 }
 
 impl ExecutionArguments {
     /// The options of a run that writes to `out`.
-    pub fn manner(self, out: PathBuf) -> RunOptions {
+    pub fn into_run_options(self, out: PathBuf) -> RunOptions {
         RunOptions {
             images: self.images,
             keep: if self.keep { Keep::Everything } else { Keep::Nothing },

@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::arguments::{WORKERS_VARIABLE, one_or_more, path_or_built_in};
 use crate::drivers::planning::selection::Selection;
-use crate::plan::{Request, Subjects};
+use crate::plan::{Request, SubjectMode};
 
 #[derive(Debug, Args)]
 pub(super) struct SelectionArguments {
@@ -80,7 +80,11 @@ impl SelectionArguments {
             producer: self.producer,
             overrides: self.pins,
             filters: self.filters,
-            subjects: if self.only_controls { Subjects::OnlyControls } else { Subjects::Scenarios },
+            subjects: if self.only_controls {
+                SubjectMode::OnlyControls
+            } else {
+                SubjectMode::Scenarios
+            },
             seed: planning.seed,
             repeat: planning.repeat,
             shard: self.shard,

@@ -8,7 +8,7 @@ use super::arguments::path_or_built_in;
 use super::command::Broker;
 use super::output;
 use super::run_options::ExecutionArguments;
-use crate::crash::How;
+use crate::crash::SweepMode;
 use crate::drivers::sweep::Sweep;
 use crate::names::BrokerKind;
 use crate::plan::Request;
@@ -64,12 +64,15 @@ pub async fn sweep(arguments: SweepArguments, command: Vec<String>) -> u8 {
             filters: vec![format!("broker({})", BrokerKind::from(arguments.broker))],
             ..Request::default()
         },
-        fault: if arguments.cut { How::Cut } else { How::Kill },
+        fault: if arguments.cut { SweepMode::Cut } else { SweepMode::Kill },
         filters: arguments.filter,
     };
-    let options = arguments.execution.manner(arguments.out);
+    let options = arguments.execution.into_run_options(arguments.out);
     match sweep.run(&options, command).await {
         Ok(finished) => output::report(&finished.report, &finished.dir),
         Err(error) => output::report_error(error),
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::sweep::*;

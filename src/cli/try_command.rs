@@ -14,13 +14,13 @@ use clap::Args;
 pub(super) use self::service_options::ServiceOptions;
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
 use super::output;
-use crate::checks::named;
+use crate::checks::format_ids;
+use crate::containers::image::ImageChoice;
 use crate::drivers::Error;
 use crate::drivers::generated::Workspace;
 use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
 use crate::drivers::planning::worker_dirs;
 use crate::drivers::service::{ServiceResults, ServiceTest};
-use crate::env::image::ImageChoice;
 use crate::names::{BrokerKind, Outcome};
 use crate::verdict::CellReport;
 
@@ -160,7 +160,7 @@ fn describe_outcome(cell: &CellReport) -> String {
     let mut affected = String::new();
     for (events, label) in [(&cell.marks.lost, "lost"), (&cell.marks.doubled, "processed twice")] {
         if !events.is_empty() {
-            let _ = write!(affected, ", {} {label}", named(events));
+            let _ = write!(affected, ", {} {label}", format_ids(events));
         }
     }
     match (cell.outcome, &cell.unsupported) {

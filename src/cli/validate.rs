@@ -13,10 +13,10 @@ use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR, manifest_paths};
 use crate::drivers::planning::{defaults, load};
 use crate::names::ServerKind;
 use crate::plan;
-use crate::suite::problem::Words;
+use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
-use crate::suite::source::Route;
-use crate::suite::{self, Loaded, Problem, manifest};
+use crate::suite::source::YamlPath;
+use crate::suite::{self, LoadedFiles, Problem, manifest};
 
 /// What `ackproof validate` is asked.
 #[derive(Debug, Args)]
@@ -141,9 +141,9 @@ fn with_workers<P: AsRef<Path>>(paths: &[P], named: Option<&Path>) -> Validation
     let problems = &mut validation.problems;
     let manifests = manifest_paths(&folder);
     if named.is_some() && manifests.is_empty() {
-        let words = Words::new("no worker.yaml in this directory or its subdirectories");
+        let words = ProblemDetails::new("no worker.yaml in this directory or its subdirectories");
         let shown = folder.display().to_string();
-        problems.push(Problem::of_file(Rule::NoWorker, &shown, words));
+        problems.push(Problem::in_file(Rule::NoWorker, &shown, words));
     }
     for path in manifests {
         problems.extend(manifest::load(&path).err().unwrap_or_default());
@@ -158,7 +158,7 @@ fn examine<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Validation {
     let mut problems = suite::validate(&loaded);
     if !loaded.suites.is_empty() {
         let names = loaded.profiles.iter().map(|read| read.file.name.value.as_str());
-        let wrong = names.filter_map(|name| plan::scenarios(&loaded, Some(name)).err());
+        let wrong = names.filter_map(|name| plan::profile_scenario_ids(&loaded, Some(name)).err());
         problems.extend(wrong.flatten());
         problems.sort();
     }
@@ -176,19 +176,19 @@ fn examine<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Validation {
 }
 
 /// The `swap` faults that `plan` would reject because no upgrade path is defined.
-fn missing_paths(loaded: &Loaded) -> Vec<Problem> {
+fn missing_paths(loaded: &LoadedFiles) -> Vec<Problem> {
     let paths = || loaded.pins.iter().flat_map(|read| &read.file.paths);
     let mut problems = Vec::new();
     for (read, index, scenario) in loaded.scenarios() {
         let brokers = scenario.brokers.iter().copied().map(ServerKind::from);
         for server in brokers.chain([ServerKind::Postgres]) {
-            if scenario.faults.iter().any(|fault| fault.value.exchanges(server))
+            if scenario.faults.iter().any(|fault| fault.value.changes_version(server))
                 && !paths().any(|path| path.value.server == server)
             {
-                let route = Route::default().key("scenarios").item(index).key("faults");
-                let words = Words::new(format!("no upgrade path is defined for {server}"))
+                let route = YamlPath::default().key("scenarios").item(index).key("faults");
+                let words = ProblemDetails::new(format!("no upgrade path is defined for {server}"))
                     .help("add or pass a `kind: pins` file that defines `paths`".to_owned());
-                problems.push(read.source.said(Rule::NoPins, &route, words));
+                problems.push(read.source.problem_with_details(Rule::NoPins, &route, words));
             }
         }
     }
@@ -197,7 +197,7 @@ fn missing_paths(loaded: &Loaded) -> Vec<Problem> {
 
 /// Every rule that a file can break: name, severity, one line.
 pub fn rules() -> String {
-    let rules = || Rule::ALL.iter().filter(|rule| !rule.is_of_request());
+    let rules = || Rule::ALL.iter().filter(|rule| !rule.is_command_line_rule());
     let width = rules().map(|rule| rule.name().len()).max().unwrap_or_default();
     rules()
         .map(|rule| format!("{rule:width$}  {:7}  {}\n", rule.severity(), rule.about()))

@@ -14,8 +14,8 @@ use crate::drivers::pipeline::output_dir;
 use crate::names::Cause;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::{self, Document};
-use crate::reports::{JSON, early_end};
-use crate::saved::limit::Limit;
+use crate::reports::{JSON_FILE, early_end_reason};
+use crate::saved::limit::SizeLimit;
 use crate::saved::parse_versioned;
 use crate::verdict::{REPORT_VERSION, REVISION};
 
@@ -27,7 +27,7 @@ const SHOWN: usize = 40;
 /// Judges the evidence again and compares it with the report, and with a root hash from elsewhere.
 pub fn verify(report: &Path, expect: Option<&RootHash>) -> u8 {
     // Whoever names the folder means the report in it.
-    let report = &if report.is_dir() { report.join(JSON) } else { report.to_owned() };
+    let report = &if report.is_dir() { report.join(JSON_FILE) } else { report.to_owned() };
     let stored = match Stored::read(report) {
         Ok(stored) => stored,
         Err(error) => {
@@ -43,10 +43,10 @@ pub fn verify(report: &Path, expect: Option<&RootHash>) -> u8 {
             return output::result(&text, exit::BROKEN);
         }
     };
-    let ended_early = early_end(&audit.run.report);
+    let ended_early = early_end_reason(&audit.run.report);
     // An older merge may omit the early end, unless `judge` has rewritten its report since.
     if ended_early.is_some() && !stored.check(&audit).unexplained.is_empty() {
-        audit.run.assume_stored_early_end(dir);
+        audit.run.apply_revision_2_early_end(dir);
     }
     let (run, cells) = (&audit.run.report.run, &audit.run.report.cells);
     let hash = &run.root_hash;
@@ -115,15 +115,18 @@ enum Claimed {
 impl Stored {
     pub(super) fn read(path: &Path) -> Result<Self, String> {
         let is_yaml = path.extension().is_some_and(|suffix| suffix == "yaml");
-        let limit = if is_yaml { Limit::CONFORMANCE } else { Limit::REPORT };
-        let text = limit.file(path).map_err(|e| e.to_string())?;
+        let limit = if is_yaml { SizeLimit::CONFORMANCE } else { SizeLimit::REPORT };
+        let text = limit.read_regular_file(path).map_err(|e| e.to_string())?;
         let (canonical, claimed) = if is_yaml {
             let file = ConformanceFile::parse(&text)?;
-            (file.text()?, Claimed::Conformance(Box::new(file)))
+            (file.to_yaml()?, Claimed::Conformance(Box::new(file)))
         } else {
             let report: Document =
                 parse_versioned(path, &text, REPORT_VERSION).map_err(|e| e.to_string())?;
-            (json::text(&report).map_err(|e| e.to_string())?, Claimed::Report(Box::new(report)))
+            (
+                json::to_pretty_string(&report).map_err(|e| e.to_string())?,
+                Claimed::Report(Box::new(report)),
+            )
         };
         Ok(Self { claimed, is_canonical: text == canonical })
     }

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::{ServerKind, goes_by};
-use crate::wire::{Handling, answer_to, is_acknowledgment, is_background};
+use crate::names::{ServerKind, kind_matches};
+use crate::wire::{EventFrameFilter, is_acknowledgment, is_background, response_kind_for};
 
 /// A request or a delivery, with its response if it has one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Turn {
+pub struct RoundTrip {
     pub server: ServerKind,
     pub frame: String,
     /// Its number among the frames with this name since the event's delivery, from 1.
@@ -18,12 +18,12 @@ pub struct Turn {
     /// Microseconds since the event's delivery.
     pub at_us: u64,
     /// The response.
-    pub answer: Option<Answer>,
+    pub answer: Option<ResponseFrame>,
 }
 
 /// The frame that responds to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct ResponseFrame {
     pub frame: String,
     pub nth: u32,
     pub at_us: u64,
@@ -31,10 +31,10 @@ pub struct Answer {
 
 /// The round trips from the event's delivery, which is the first, to the last request that mentions
 /// the event or commits.
-pub fn exchange(history: &History, event: &str) -> Vec<Turn> {
-    let mut trips: Vec<Turn> = Vec::new();
+pub fn recorded_round_trips(history: &History, event: &str) -> Vec<RoundTrip> {
+    let mut trips: Vec<RoundTrip> = Vec::new();
     let mut frame_counts: BTreeMap<(ServerKind, &str), u32> = BTreeMap::new();
-    let mut handling = Handling::default();
+    let mut handling = EventFrameFilter::default();
     let mut delivered_us = None;
     let mut relevant_len = 0;
     for record in history.records() {
@@ -49,23 +49,24 @@ pub fn exchange(history: &History, event: &str) -> Vec<Turn> {
         }
         // Count as a fault does: every frame that matches the name, even through an alias.
         *frame_counts.entry((*server, frame)).or_default() += 1;
-        let matching =
-            frame_counts.iter().filter(|((peer, kind), _)| peer == server && goes_by(kind, frame));
+        let matching = frame_counts
+            .iter()
+            .filter(|((peer, kind), _)| peer == server && kind_matches(kind, frame));
         let nth = matching.map(|(_, count)| count).sum();
-        let awaits_frame = |trip: &&mut Turn| {
+        let awaits_frame = |trip: &&mut RoundTrip| {
             trip.server == *server
                 && trip.answer.is_none()
-                && answer_to(*server, &trip.frame).as_ref() == Some(frame)
+                && response_kind_for(*server, &trip.frame).as_ref() == Some(frame)
         };
         let frame = frame.clone();
         if let Some(trip) = trips.iter_mut().find(awaits_frame) {
-            trip.answer = Some(Answer { frame, nth, at_us });
+            trip.answer = Some(ResponseFrame { frame, nth, at_us });
         } else if !is_covered(&frame, &trips) {
-            if !events.is_empty() || goes_by(&frame, "Commit") {
+            if !events.is_empty() || kind_matches(&frame, "Commit") {
                 relevant_len = trips.len() + 1;
             }
-            trips.push(Turn { server: *server, frame, nth, at_us, answer: None });
-        } else if goes_by(&frame, "Commit") {
+            trips.push(RoundTrip { server: *server, frame, nth, at_us, answer: None });
+        } else if kind_matches(&frame, "Commit") {
             relevant_len = trips.len();
         }
     }
@@ -75,7 +76,7 @@ pub fn exchange(history: &History, event: &str) -> Vec<Turn> {
 
 /// Whether the crash points of an earlier round trip cover this frame too: a further response to
 /// one query, or a Sync that was sent together with its statement.
-fn is_covered(frame: &str, trips: &[Turn]) -> bool {
+fn is_covered(frame: &str, trips: &[RoundTrip]) -> bool {
     let last_query = trips.iter().rfind(|trip| trip.server == ServerKind::Postgres);
     frame.ends_with("Complete")
         || frame == "Sync+Commit" && last_query.is_some_and(|trip| trip.answer.is_none())

@@ -2,7 +2,10 @@
 //! gets one cell for each crash point before or after one of those frames.
 
 mod exchange;
-mod spread;
+mod plans;
 
-pub use exchange::{Answer, Turn, exchange};
-pub use spread::{How, Swept, recording, spread};
+pub use exchange::{ResponseFrame, RoundTrip, recorded_round_trips};
+pub use plans::{SweepMode, SweepTarget, plan_crash_points, plan_recording};
+
+#[cfg(not(test))]
+pub use crate::compat::crash::*;

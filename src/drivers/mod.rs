@@ -11,7 +11,7 @@ pub(crate) mod service;
 pub(crate) mod stderr;
 pub(crate) mod sweep;
 
-use crate::checks::counted;
+use crate::checks::format_count;
 use crate::suite::Problem;
 
 /// Why a driver has no result. `cli` chooses the exit code.
@@ -40,7 +40,7 @@ impl Error {
         match self {
             Self::Problems(problems) => {
                 stderr::problems(problems);
-                let count = counted(problems.len() as u64, "problem");
+                let count = format_count(problems.len() as u64, "problem");
                 stderr::message(&format!("{count}; nothing was run"));
             }
             Self::Environment(problems) => {

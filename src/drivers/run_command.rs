@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::planning::worker_dirs;
-use crate::env::image::ImageChoice;
+use crate::containers::image::ImageChoice;
 
 pub(super) struct RunCommand(Vec<String>);
 

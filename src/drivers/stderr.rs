@@ -2,12 +2,12 @@
 
 use std::io::{self, Write};
 
-use crate::evidence::secrets::hide;
+use crate::evidence::secrets::redact;
 use crate::suite::Problem;
 
 /// Prints a message, with secrets redacted.
 pub fn message(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "{}", hide(text.trim_end_matches('\n')));
+    let _ = writeln!(io::stderr().lock(), "{}", redact(text.trim_end_matches('\n')));
 }
 
 pub(super) fn problems(problems: &[Problem]) {

@@ -8,12 +8,12 @@ use super::pipeline::second_stage::FirstStage;
 use super::pipeline::{FinishedRun, Pipeline};
 use super::planning::RunnablePlan;
 use super::{Error, planning};
-use crate::crash::{self, How, Swept};
+use crate::crash::{self, SweepMode, SweepTarget};
 use crate::evidence::event::Event;
 use crate::evidence::store::history_path;
 use crate::plan::{self, Plan, Request};
-use crate::suite::Loaded;
-use crate::suite::control::Story;
+use crate::suite::LoadedFiles;
+use crate::suite::effective_scenario::EffectiveScenario;
 
 pub(crate) struct Sweep {
     pub(crate) suite: PathBuf,
@@ -21,7 +21,7 @@ pub(crate) struct Sweep {
     /// Replaces the pattern of the worker under test.
     pub(crate) pattern: Option<String>,
     pub(crate) request: Request,
-    pub(crate) fault: How,
+    pub(crate) fault: SweepMode,
     /// Selects among the crash points.
     pub(crate) filters: Vec<String>,
 }
@@ -40,7 +40,7 @@ impl Sweep {
         }
         let RunnablePlan { plan, manifests } =
             planning::plan_loaded(&loaded, &self.worker, self.request.clone())?;
-        let (recording_plan, target) = crash::recording(&plan).map_err(Error::Usage)?;
+        let (recording_plan, target) = crash::plan_recording(&plan).map_err(Error::Usage)?;
         let recording = RunnablePlan { plan: recording_plan, manifests };
         Pipeline::new(&recording, options, command)
             .with_second_stage("cannot plan the crash-point sweep", move |first_stage| {
@@ -54,10 +54,10 @@ impl Sweep {
     fn plan_crash_points(
         &self,
         suite_plan: &Plan,
-        target: &Swept,
+        target: &SweepTarget,
         first_stage: &FirstStage,
     ) -> Result<Option<Plan>, String> {
-        let Swept { recording, event, worker, .. } = target;
+        let SweepTarget { recording, event, worker, .. } = target;
         let unit = first_stage.plan.units.iter().find(|unit| unit.id == *recording);
         let Some(unit) = unit else { return Ok(None) };
         let Some(history) = first_stage.history(unit) else { return Ok(None) };
@@ -65,18 +65,21 @@ impl Sweep {
             return Ok(None);
         }
         let index = (*event as usize).saturating_sub(1);
-        let event_id = history.planned().nth(index).map(|planned| planned.event.clone());
-        let frames = crash::exchange(&history, &event_id.unwrap_or_default());
+        let event_id = history.planned_events().nth(index).map(|planned| planned.event.clone());
+        let frames = crash::recorded_round_trips(&history, &event_id.unwrap_or_default());
         if frames.is_empty() {
             let path = history_path(&unit.id, unit.workload.events);
             return Err(format!("no frame of `{worker}` refers to event {event}: see {path}"));
         }
-        let every_point = crash::spread(suite_plan, &first_stage.plan, target, &frames, self.fault);
-        let selected = plan::taken(&every_point, &self.filters).map_err(|problems| {
-            let messages: Vec<&str> = problems.iter().map(|problem| &*problem.rendered).collect();
-            messages.join("\n")
-        })?;
-        Ok(Some(every_point.only(&selected)))
+        let every_point =
+            crash::plan_crash_points(suite_plan, &first_stage.plan, target, &frames, self.fault);
+        let selected =
+            plan::matching_cell_ids(&every_point, &self.filters).map_err(|problems| {
+                let messages: Vec<&str> =
+                    problems.iter().map(|problem| &*problem.rendered).collect();
+                messages.join("\n")
+            })?;
+        Ok(Some(every_point.keep_cells(&selected)))
     }
 }
 
@@ -88,15 +91,17 @@ fn pins_above(suite: &Path) -> Option<PathBuf> {
 
 /// Sets the pattern of each worker that a fault targets. Removes the controls that then no longer
 /// differ from their scenario.
-fn override_pattern(loaded: &mut Loaded, pattern: &str) {
+fn override_pattern(loaded: &mut LoadedFiles, pattern: &str) {
     for scenario in loaded.suites.iter_mut().flat_map(|read| &mut read.file.scenarios) {
         let scenario = &mut scenario.value;
-        for name in scenario.faults.iter().filter_map(|fault| fault.value.awaited()) {
+        for name in scenario.faults.iter().filter_map(|fault| fault.value.triggering_worker()) {
             if let Some(worker) = scenario.workers.get_mut(name) {
                 worker.value.pattern = Some(pattern.to_owned());
             }
         }
-        let subject = Story::of(scenario);
-        scenario.controls.retain(|control| subject.clone().with(&control.value.change) != subject);
+        let subject = EffectiveScenario::from_scenario(scenario);
+        scenario
+            .controls
+            .retain(|control| subject.clone().with_overrides(&control.value.change) != subject);
     }
 }

@@ -1,7 +1,8 @@
 //! The places where a service's effects are observed. Each source presents them as tables of rows,
 //! so that one comparison serves all of them.
 
-pub(crate) mod postgres_source;
+pub mod payment_provider;
+pub mod postgres;
 pub(crate) mod topics;
 
 use async_trait::async_trait;
@@ -46,7 +47,7 @@ pub(crate) fn are_recorded_late(unit: &Unit) -> bool {
     let creates_tables = |program: &ProgramSpec| {
         program.schema.is_empty() && program.migrate.is_empty() && !program.effects.is_empty()
     };
-    unit.state().is_some() || unit.programs().any(creates_tables)
+    unit.state_check().is_some() || unit.programs().any(creates_tables)
 }
 
 pub(crate) async fn activity(

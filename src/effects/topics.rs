@@ -13,7 +13,7 @@ use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::names::{BrokerKind, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::Topology;
-use crate::suite::program::filled;
+use crate::suite::program::fill_placeholders;
 
 pub(crate) struct Topics<'a> {
     pub unit: &'a Unit,
@@ -95,7 +95,7 @@ impl Topics<'_> {
 pub(crate) fn resolve(unit: &Unit, names: &UnitNames, written: &str) -> String {
     let group = names.destinations.values().next().map_or("", String::as_str);
     let values = [("topic", names.source.as_str()), ("group", group)];
-    let name = filled(written.trim_start_matches("persistent://"), &values);
+    let name = fill_placeholders(written.trim_start_matches("persistent://"), &values);
     match unit.broker == BrokerKind::Pulsar && !name.contains('/') {
         true => format!("public/default/{name}"),
         false => name,

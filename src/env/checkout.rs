@@ -8,7 +8,7 @@ use super::settings::{self, RECIPES};
 
 /// The checkout that `ACKPROOF_ROOT` names, or else the embedded files, unpacked into the cache.
 pub fn root() -> Option<PathBuf> {
-    match settings::folder(settings::ROOT) {
+    match settings::folder_from_variable(settings::ROOT) {
         Some(root) => root.join(RECIPES).is_dir().then_some(root),
         None => embedded::unpacked(),
     }
@@ -17,8 +17,8 @@ pub fn root() -> Option<PathBuf> {
 /// `$ACKPROOF_CACHE`, or else `ackproof` in the user's cache directory.
 pub(crate) fn cache_folder() -> PathBuf {
     let in_temp = || std::env::temp_dir().join(format!("ackproof-cache-{}", nix::unistd::getuid()));
-    settings::folder("ACKPROOF_CACHE")
-        .or_else(|| settings::own_folder("XDG_CACHE_HOME", ".cache"))
+    settings::folder_from_variable("ACKPROOF_CACHE")
+        .or_else(|| settings::xdg_folder("XDG_CACHE_HOME", ".cache"))
         .unwrap_or_else(in_temp)
 }
 

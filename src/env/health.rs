@@ -1,22 +1,21 @@
 //! Measures the runner's scheduling delay and the machine's load, so that overload is not blamed on
 //! the subject.
 
-use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-use crate::evidence::event::GAP_US;
+use crate::evidence::event::MIN_GAP_US;
 
 const TICK_INTERVAL: Duration = Duration::from_millis(10);
 /// A tick that is at least this late is recorded.
-const MIN_GAP: Duration = Duration::from_micros(GAP_US);
+const MIN_GAP: Duration = Duration::from_micros(MIN_GAP_US);
 
 /// Records late ticks of a timer until it is dropped. The timer has its own thread, so that the
 /// run's tasks do not delay it.
 #[derive(Debug)]
-pub struct HealthTrack {
+pub struct HealthMonitor {
     shared: Arc<Shared>,
 }
 
@@ -35,7 +34,7 @@ pub struct TickGap {
     pub length: Duration,
 }
 
-impl HealthTrack {
+impl HealthMonitor {
     pub fn start() -> Self {
         let shared =
             Arc::new(Shared { stop: AtomicBool::new(false), gaps: Mutex::new(Vec::new()) });
@@ -54,7 +53,7 @@ impl HealthTrack {
     }
 }
 
-impl Drop for HealthTrack {
+impl Drop for HealthMonitor {
     fn drop(&mut self) {
         self.shared.stop.store(true, Ordering::Relaxed);
     }
@@ -63,7 +62,7 @@ impl Drop for HealthTrack {
 fn record_gaps(shared: &Shared) {
     let mut last_tick = Instant::now();
     while !shared.stop.load(Ordering::Relaxed) {
-        crate::wait::tick(TICK_INTERVAL);
+        crate::wait::sleep_blocking(TICK_INTERVAL);
         let now = Instant::now();
         let length = now.duration_since(last_tick).saturating_sub(TICK_INTERVAL);
         if length >= MIN_GAP {
@@ -100,3 +99,6 @@ pub fn peak_memory_mb() -> u64 {
         })
         .map_or(0, |kib| kib / 1024)
 }
+
+#[cfg(not(test))]
+pub use crate::compat::env::health::*;

@@ -3,42 +3,16 @@
 
 #[cfg(feature = "servers")]
 pub mod checkout;
-
 #[cfg(feature = "servers")]
-mod boxed;
-pub mod container;
-#[cfg(feature = "servers")]
-pub mod content;
-#[cfg(feature = "servers")]
-pub mod engine;
-#[cfg(feature = "servers")]
-pub mod family;
+pub(crate) mod docker;
 #[cfg(feature = "servers")]
 pub mod health;
 #[cfg(feature = "servers")]
-pub mod image;
-#[cfg(feature = "servers")]
-pub mod ledger;
-pub mod link;
-pub mod mark;
-#[cfg(feature = "servers")]
 pub mod ports;
-#[cfg(feature = "servers")]
-pub mod process;
-#[cfg(feature = "servers")]
-pub mod provider;
 #[cfg(feature = "servers")]
 pub mod run_lock;
 #[cfg(feature = "servers")]
-pub(crate) mod server_logs;
-#[cfg(feature = "servers")]
 pub mod settings;
-mod sock_diag;
-pub mod sockets;
-#[cfg(feature = "servers")]
-pub mod sweep;
-#[cfg(feature = "servers")]
-pub mod tool;
 
 use crate::evidence::event::Process;
 
@@ -60,14 +34,14 @@ impl EnvError {
 
 /// Two workers, of which one waits for a PostgreSQL lock that the other holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BlockedPair {
+pub struct LockWait {
     pub waiter: Process,
     pub blocker: Process,
 }
 
 /// The proxy's counters for a unit's connections to one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Traffic {
+pub struct TrafficCounters {
     /// Connections that a network fault has reset, refused, stalled or throttled.
     pub met: u64,
     /// Bytes from the server that reached the workers targeted by the last network fault.
@@ -75,3 +49,6 @@ pub struct Traffic {
     /// Bytes forwarded at a throttled rate, in both directions.
     pub slowed: u64,
 }
+
+#[cfg(not(test))]
+pub use crate::compat::env::*;

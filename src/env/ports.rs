@@ -22,13 +22,13 @@ static DEFAULT_POSITION: LazyLock<Arc<AtomicU32>> = LazyLock::new(|| {
 
 /// Allocates the ports of one run.
 #[derive(Debug, Clone)]
-pub struct Ports {
+pub struct PortAllocator {
     /// The range in `ACKPROOF_PORTS`, if it is set.
     fixed_range: Option<RangeInclusive<u16>>,
     position: Arc<AtomicU32>,
 }
 
-impl Ports {
+impl PortAllocator {
     pub fn new(fixed_range: Option<RangeInclusive<u16>>) -> Self {
         let position =
             if fixed_range.is_some() { Arc::default() } else { Arc::clone(&DEFAULT_POSITION) };
@@ -37,7 +37,7 @@ impl Ports {
 
     /// Returns a free port. Each port of a fixed range is returned only once, while the default
     /// range wraps around.
-    pub fn free(&self) -> Result<u16, EnvError> {
+    pub fn allocate(&self) -> Result<u16, EnvError> {
         let range = self.fixed_range.as_ref().unwrap_or(&DEFAULT_RANGE);
         let length = u32::from(range.end() - range.start()) + 1;
         for _ in 0..length {
@@ -54,8 +54,8 @@ impl Ports {
     }
 
     /// A port for one of the runner's listeners. Without a fixed range it is 0: the kernel chooses.
-    pub fn for_listener(&self) -> Result<u16, EnvError> {
-        if self.fixed_range.is_some() { self.free() } else { Ok(0) }
+    pub fn allocate_for_listener(&self) -> Result<u16, EnvError> {
+        if self.fixed_range.is_some() { self.allocate() } else { Ok(0) }
     }
 
     fn exhausted_error(&self) -> EnvError {
@@ -76,24 +76,27 @@ impl Ports {
     }
 }
 
+#[cfg(not(test))]
+pub use crate::compat::env::ports::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn ports_differ_and_a_taken_one_is_skipped() {
-        let ports = Ports::new(None);
-        let first = ports.free().expect("a port");
+        let ports = PortAllocator::new(None);
+        let first = ports.allocate().expect("a port");
         let _taken = TcpListener::bind((Ipv4Addr::LOCALHOST, first)).expect("still free");
-        let second = ports.free().expect("another port");
+        let second = ports.allocate().expect("another port");
         assert_ne!(first, second);
-        assert_eq!(ports.for_listener().expect("any"), 0);
+        assert_eq!(ports.allocate_for_listener().expect("any"), 0);
     }
 
     #[test]
     fn separate_allocators_do_not_repeat_an_unbound_port() {
-        let first = Ports::new(None).free().expect("a port");
-        assert_ne!(Ports::new(None).free().expect("another port"), first);
+        let first = PortAllocator::new(None).allocate().expect("a port");
+        assert_ne!(PortAllocator::new(None).allocate().expect("another port"), first);
     }
 
     /// Consecutive ports that were all free a moment ago.
@@ -108,13 +111,13 @@ mod tests {
     fn a_fixed_range_yields_each_free_port_once_and_then_fails_with_advice() {
         let range = free_range(4);
         let held = TcpListener::bind((Ipv4Addr::LOCALHOST, range.start() + 1)).expect("free");
-        let ports = Ports::new(Some(range.clone()));
+        let ports = PortAllocator::new(Some(range.clone()));
         let clone = ports.clone();
-        let allocated = [ports.free(), clone.for_listener(), ports.free()];
+        let allocated = [ports.allocate(), clone.allocate_for_listener(), ports.allocate()];
         let offsets = allocated.map(|port| port.expect("a port") - range.start());
         assert_eq!(offsets, [0, 2, 3]);
         drop(held);
-        let error = clone.free().expect_err("exhausted").to_string();
+        let error = clone.allocate().expect_err("exhausted").to_string();
         assert!(error.contains(&format!("{PORTS}={}-{}", range.start(), range.end())), "{error}");
         assert!(error.contains("wider range"), "{error}");
     }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use nix::fcntl::{Flock, FlockArg};
 
 use super::EnvError;
-use super::settings::own_folder;
+use super::settings::xdg_folder;
 
 /// Label with the run's id on every container, network and volume.
 pub const LABEL_RUN: &str = "dev.ackproof.run";
@@ -45,7 +45,7 @@ pub struct RunLock {
 
 impl RunLock {
     /// Chooses a new run id and locks its file.
-    pub fn take(keep: Keep) -> Result<Self, EnvError> {
+    pub fn acquire(keep: Keep) -> Result<Self, EnvError> {
         let folder = locks_folder();
         let failed = |e: &dyn std::fmt::Display| {
             EnvError::new(format!("cannot create a run lock in {}", folder.display()), e)
@@ -84,7 +84,7 @@ impl RunLock {
     pub fn labels(&self) -> BTreeMap<String, String> {
         let mut labels = BTreeMap::from([
             (LABEL_RUN.to_owned(), self.id.clone()),
-            (LABEL_HOST.to_owned(), machine()),
+            (LABEL_HOST.to_owned(), machine_id()),
             (LABEL_LOCK.to_owned(), self.path.display().to_string()),
         ]);
         for (label, value) in visibility_labels(&self.path) {
@@ -110,13 +110,13 @@ fn locks_folder() -> PathBuf {
 }
 
 /// The lock file of a run on this machine.
-pub fn lock_of(run: &str) -> PathBuf {
+pub fn lock_path(run: &str) -> PathBuf {
     locks_folder().join(format!("{run}.lock"))
 }
 
 /// The temporary directory for the workers of the run with these labels. Some client libraries
 /// unpack native code there, and leave it behind when they are killed.
-pub fn scratch_of(labels: &BTreeMap<String, String>) -> PathBuf {
+pub fn temp_folder_of(labels: &BTreeMap<String, String>) -> PathBuf {
     match labels.get(LABEL_LOCK) {
         Some(lock) => temp_folder_beside(Path::new(lock)),
         None => std::env::temp_dir(),
@@ -147,7 +147,7 @@ pub(crate) fn remove_if_dead(lock: &Path) {
 
 /// Whether the lock file is missing or unlocked. An unreadable file counts as locked, because it
 /// may belong to another user's live run.
-pub fn is_free(path: &Path) -> bool {
+pub fn is_unlocked(path: &Path) -> bool {
     let file = match File::open(path) {
         Ok(file) => file,
         Err(error) => return error.kind() == io::ErrorKind::NotFound,
@@ -165,7 +165,7 @@ pub(crate) fn has_ended(labels: &HashMap<String, String>) -> bool {
     // Runs of version 0.1.0 lack these labels.
     let would_be_visible = !labels.contains_key(LABEL_MOUNTS)
         || visibility_labels(lock).iter().any(|(label, value)| labels.get(*label) == Some(value));
-    (would_be_visible || lock.exists()) && is_free(lock)
+    (would_be_visible || lock.exists()) && is_unlocked(lock)
 }
 
 /// Two processes that agree on either label see the same file at this path.
@@ -186,7 +186,7 @@ pub(super) fn pid_namespace() -> u16 {
 }
 
 /// Identifies this machine, so that the clean-up spares other users of a shared engine.
-pub fn machine() -> String {
+pub fn machine_id() -> String {
     fs::read_to_string("/etc/machine-id")
         .map(|id| id.trim().to_owned())
         .ok()
@@ -201,8 +201,11 @@ pub fn machine() -> String {
 /// `$XDG_STATE_HOME/ackproof`, or else `~/.local/state/ackproof`, or else a directory in `/tmp`.
 pub fn state_folder() -> PathBuf {
     let in_temp = || std::env::temp_dir().join(format!("ackproof-{}", nix::unistd::getuid()));
-    own_folder("XDG_STATE_HOME", ".local/state").unwrap_or_else(in_temp)
+    xdg_folder("XDG_STATE_HOME", ".local/state").unwrap_or_else(in_temp)
 }
+
+#[cfg(not(test))]
+pub use crate::compat::env::run_lock::*;
 
 #[cfg(test)]
 mod tests {
@@ -210,16 +213,16 @@ mod tests {
 
     #[test]
     fn a_lock_is_held_while_the_run_lives_and_free_afterwards() {
-        let first = RunLock::take(Keep::Nothing).expect("a run");
-        let second = RunLock::take(Keep::Everything).expect("another run");
+        let first = RunLock::acquire(Keep::Nothing).expect("a run");
+        let second = RunLock::acquire(Keep::Everything).expect("another run");
         assert_ne!(first.id(), second.id());
-        assert!(!is_free(&first.path), "the run lives");
+        assert!(!is_unlocked(&first.path), "the run lives");
         assert!(second.labels().contains_key(LABEL_KEEP));
         let path = first.path.clone();
-        let scratch = scratch_of(&first.labels());
+        let scratch = temp_folder_of(&first.labels());
         fs::write(scratch.join("unpacked.so"), "left by a killed worker").expect("written");
         drop(first);
-        assert!(is_free(&path));
+        assert!(is_unlocked(&path));
         assert!(!path.exists() && !scratch.exists());
     }
 
@@ -243,6 +246,6 @@ mod tests {
     #[test]
     fn an_unreadable_lock_counts_as_locked() {
         let file = tempfile::NamedTempFile::new().expect("a file");
-        assert!(!is_free(&file.path().join("below-a-file.lock")));
+        assert!(!is_unlocked(&file.path().join("below-a-file.lock")));
     }
 }

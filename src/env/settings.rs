@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::names::syntax::is_image;
-use crate::reports::junit::Names;
+use crate::names::syntax::is_image_reference;
+use crate::reports::junit::TestNaming;
 
 /// Variable with the memory limit of each server container in MiB. The default is no limit.
 pub const MEMORY: &str = "ACKPROOF_SERVER_MEMORY_MB";
@@ -32,7 +32,7 @@ const DEFAULT_BOOT_DEADLINE: Duration = Duration::from_secs(120);
 
 /// The settings that apply to all servers of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Settings {
+pub struct ServerSettings {
     /// The memory limit of each container in MiB.
     pub memory_mb: Option<u32>,
     /// The size limit of each data volume in MiB.
@@ -42,7 +42,7 @@ pub struct Settings {
     pub ports: Option<RangeInclusive<u16>>,
 }
 
-impl Settings {
+impl ServerSettings {
     /// # Errors
     /// One message for each invalid variable.
     pub fn from_environment() -> Result<Self, Vec<String>> {
@@ -84,12 +84,12 @@ impl Settings {
         require_directory(WIRE, "", "an existing directory");
         require_directory(ROOT, RECIPES, "a checkout that contains ci/images");
         if let Some(text) = value_of(REGISTRY)
-            && !is_image(&with_registry(&text, "name"))
+            && !is_image_reference(&with_registry(&text, "name"))
         {
             problems
                 .push(format!("{REGISTRY}={text:?}: expected a registry, such as 127.0.0.1:5000"));
         }
-        problems.extend(junit_names(value_of(JUNIT_NAMES)).err());
+        problems.extend(parse_junit_names(value_of(JUNIT_NAMES)).err());
         if !problems.is_empty() {
             return Err(problems);
         }
@@ -100,25 +100,27 @@ impl Settings {
 }
 
 /// Parses the value of [`JUNIT_NAMES`].
-pub(crate) fn junit_names(value: Option<String>) -> Result<Names, String> {
-    let Some(text) = value.filter(|text| !text.is_empty()) else { return Ok(Names::Versioned) };
-    text.parse::<Names>().map_err(|expected| format!("{JUNIT_NAMES}={text:?}: {expected}"))
+pub(crate) fn parse_junit_names(value: Option<String>) -> Result<TestNaming, String> {
+    let Some(text) = value.filter(|text| !text.is_empty()) else {
+        return Ok(TestNaming::Versioned);
+    };
+    text.parse::<TestNaming>().map_err(|expected| format!("{JUNIT_NAMES}={text:?}: {expected}"))
 }
 
 /// The directory in a variable. It is made absolute, because child processes have other working
 /// directories.
-pub fn folder(variable: &str) -> Option<PathBuf> {
+pub fn folder_from_variable(variable: &str) -> Option<PathBuf> {
     let value = std::env::var_os(variable).filter(|value| !value.is_empty())?;
     let path = PathBuf::from(value);
     Some(std::path::absolute(&path).unwrap_or(path))
 }
 
 /// `ackproof` in the XDG base directory that `variable` names, or else in `~/<default_in_home>`.
-pub fn own_folder(variable: &str, default_in_home: &str) -> Option<PathBuf> {
+pub fn xdg_folder(variable: &str, default_in_home: &str) -> Option<PathBuf> {
     // `docker run --user` sets HOME to `/` for a user that the image does not know.
-    let home =
-        folder("HOME").filter(|home| home.parent().is_some() || nix::unistd::getuid().is_root());
-    let base = folder(variable).or_else(|| Some(home?.join(default_in_home)))?;
+    let home = folder_from_variable("HOME")
+        .filter(|home| home.parent().is_some() || nix::unistd::getuid().is_root());
+    let base = folder_from_variable(variable).or_else(|| Some(home?.join(default_in_home)))?;
     Some(base.join("ackproof"))
 }
 
@@ -145,12 +147,15 @@ fn parse_port(text: &str) -> Option<u16> {
     text.parse::<u16>().ok().filter(|port| *port > 0)
 }
 
+#[cfg(not(test))]
+pub use crate::compat::env::settings::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn ports(text: &str) -> Result<Settings, Vec<String>> {
-        Settings::read(|name| (name == PORTS).then(|| text.to_owned()))
+    fn ports(text: &str) -> Result<ServerSettings, Vec<String>> {
+        ServerSettings::read(|name| (name == PORTS).then(|| text.to_owned()))
     }
 
     #[test]
@@ -158,7 +163,10 @@ mod tests {
         assert_eq!(ports("20000").expect("read").ports, Some(20000..=20000));
         assert_eq!(ports("20000-20100").expect("read").ports, Some(20000..=20100));
         assert_eq!(ports("").expect("read").ports, None);
-        assert_eq!(Settings::read(|_| None).expect("read").boot_deadline, DEFAULT_BOOT_DEADLINE);
+        assert_eq!(
+            ServerSettings::read(|_| None).expect("read").boot_deadline,
+            DEFAULT_BOOT_DEADLINE
+        );
     }
 
     #[test]
@@ -179,13 +187,14 @@ mod tests {
 
     #[test]
     fn all_invalid_variables_are_reported_together() {
-        let problems = Settings::read(|_| Some(String::from("no such"))).expect_err("unreadable");
+        let problems =
+            ServerSettings::read(|_| Some(String::from("no such"))).expect_err("unreadable");
         let names = [MEMORY, DATA, BOOT_DEADLINE, PORTS, WIRE, ROOT, REGISTRY, JUNIT_NAMES];
         for (name, problem) in names.iter().zip(&problems) {
             assert!(problem.starts_with(name), "{problem}");
         }
         assert_eq!(problems.len(), names.len());
-        let zero = Settings::read(|name| (name == DATA).then(|| String::from("0")));
+        let zero = ServerSettings::read(|name| (name == DATA).then(|| String::from("0")));
         assert_eq!(zero.expect_err("nothing fits").len(), 1);
     }
 }

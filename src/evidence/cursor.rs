@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::{Place, Position};
+use crate::names::{LogCoordinates, Position};
 
 /// A BookKeeper ledger id and an entry id in that ledger.
 pub type EntryId = (u64, i64);
@@ -18,7 +18,7 @@ pub enum Cursor {
     /// are the later `acked_ranges`. A range excludes its start and includes its end.
     MarkDelete { mark_delete: EntryId, acked_ranges: Vec<(EntryId, EntryId)> },
     /// A Kafka share group.
-    Shared(Vec<Done>),
+    Shared(Vec<SharePartitionState>),
     /// The subscription or group does not exist.
     Absent,
 }
@@ -26,7 +26,7 @@ pub enum Cursor {
 /// The records of a partition that a share group no longer delivers: acknowledged or archived.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Done {
+pub struct SharePartitionState {
     pub partition: i32,
     /// The start offset: all lower offsets are finished.
     pub below: i64,
@@ -34,7 +34,7 @@ pub struct Done {
     pub ranges: Vec<(i64, i64)>,
 }
 
-impl Done {
+impl SharePartitionState {
     fn is_finished(&self, offset: i64) -> bool {
         offset < self.below || self.ranges.iter().any(|(from, to)| *from <= offset && offset <= *to)
     }
@@ -42,7 +42,7 @@ impl Done {
 
 impl Cursor {
     /// Whether the broker has no state for this group or subscription.
-    pub fn is_blank(&self) -> bool {
+    pub fn has_no_state(&self) -> bool {
         match self {
             Self::Committed(offsets) => offsets.is_empty(),
             Self::Shared(states) => states.is_empty(),
@@ -54,15 +54,15 @@ impl Cursor {
     /// Whether the message at this position is acknowledged, so that it would not be redelivered.
     pub fn acknowledges(&self, position: &Position) -> bool {
         match (self, position.place) {
-            (Self::Committed(offsets), Place::Offset { partition, offset }) => {
+            (Self::Committed(offsets), LogCoordinates::Offset { partition, offset }) => {
                 offsets.iter().any(|(id, committed)| *id == partition && offset < *committed)
             }
-            (Self::Shared(states), Place::Offset { partition, offset }) => {
+            (Self::Shared(states), LogCoordinates::Offset { partition, offset }) => {
                 states.iter().any(|state| state.partition == partition && state.is_finished(offset))
             }
             (
                 Self::MarkDelete { mark_delete, acked_ranges },
-                Place::Entry { ledger, entry, .. },
+                LogCoordinates::Entry { ledger, entry, .. },
             ) => {
                 let id = (ledger, entry);
                 id <= *mark_delete || acked_ranges.iter().any(|(from, to)| *from < id && id <= *to)
@@ -71,6 +71,9 @@ impl Cursor {
         }
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::evidence::cursor::*;
 
 #[cfg(test)]
 mod tests {
@@ -100,7 +103,7 @@ mod tests {
 
     #[test]
     fn a_share_group_acknowledges_individual_records() {
-        let state = Done { partition: 1, below: 3, ranges: vec![(5, 6), (9, 9)] };
+        let state = SharePartitionState { partition: 1, below: 3, ranges: vec![(5, 6), (9, 9)] };
         let cursor = Cursor::Shared(vec![state]);
         let acknowledged = |offset: i64| cursor.acknowledges(&at(&format!("t/1@{offset}")));
         let pending: Vec<i64> = (0..11).filter(|offset| !acknowledged(*offset)).collect();

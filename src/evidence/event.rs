@@ -15,18 +15,18 @@ pub(crate) mod table;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::fault::{FaultStage, FaultStep, Probe, ProbeWhen};
+pub use self::fault::{FaultProbe, FaultStage, FaultStep, ProbeTiming};
 pub use self::process::{Exit, Process};
-pub use self::read::{AuditRow, LogEntry, ReadWhy, TopicCounts};
+pub use self::read::{AuditRow, LogEntry, ReadKind, TopicCounts};
 pub use self::table::Table;
 use super::cursor::Cursor;
 use crate::names::{
-    CallOutcome, Cause, Operation, Point, Position, Properties, Role, RowStatus, ServerKind,
+    CallOutcome, Cause, Failpoint, Operation, Position, Properties, Role, RowStatus, ServerKind,
     TopicRole,
 };
 
 /// The shortest scheduling delay of the runner that gets an [`Event::Gap`], in microseconds.
-pub const GAP_US: u64 = 50_000;
+pub const MIN_GAP_US: u64 = 50_000;
 
 /// The version of the history format. Readers reject any other.
 pub const HISTORY_VERSION: u32 = 1;
@@ -58,7 +58,7 @@ pub enum Event {
         began_ms: Option<i64>,
     },
     /// The version of a server, or of the client library that a worker loaded.
-    Attested(Attested),
+    Attested(AttestedVersion),
     /// An event of the workload, recorded before it is published.
     Planned(PlannedEvent),
     /// A planned second publish of an event, with the same id. The payload or key can differ.
@@ -102,7 +102,7 @@ pub enum Event {
     /// A consumer's partitions changed. `change` is `assigned`, `revoked` or `lost`.
     ClaimRebalance { process: Process, change: String, partitions: Vec<String> },
     /// A worker reached a failpoint.
-    ClaimAt(At),
+    ClaimAt(FailpointHit),
     /// A worker's call to the broker or the database returned.
     ClaimResult(CallResult),
     /// The progress of a redriver.
@@ -144,7 +144,7 @@ pub enum Event {
 
     // Faults.
     /// The state of one event in the database and the broker, just before or after a fault.
-    Probe(Probe),
+    Probe(FaultProbe),
     /// One step of a fault's injection or healing.
     Fault(FaultStep),
     /// PostgreSQL showed `waiter` waiting for a lock of `blocker`, while a handler of this event
@@ -200,7 +200,7 @@ pub enum Event {
     /// The number of SQL statements that a process sent through the proxy.
     Statements { process: Process, sent: u64 },
     /// A frame from around the time of a fault. It is recorded at the end, so it has its own time.
-    FrameSeen(FrameSeen),
+    FrameSeen(ObservedFrame),
     /// A row of the snapshots table: an entity's state in the consumer's read model.
     SnapshotRow { destination: String, entity: String, version: i64, amount: i64 },
     /// A row of the drift table: a reconciler changed an amount from `found` to `corrected`.
@@ -230,11 +230,11 @@ pub enum Event {
     /// A message that the runner read from a topic.
     LogEntry(LogEntry),
     /// Ends a complete read of a topic. Without it, the preceding `LogEntry` records are partial.
-    LogRead { topic: TopicRole, why: ReadWhy, entries: u64 },
+    LogRead { topic: TopicRole, why: ReadKind, entries: u64 },
     /// The broker's values for the topic settings that the scenario configures.
     Settings { values: Properties },
     /// A destination's committed offsets or cursor in a topic, as read from the broker.
-    Stands { topic: TopicRole, destination: String, why: ReadWhy, cursor: Cursor },
+    Stands { topic: TopicRole, destination: String, why: ReadKind, cursor: Cursor },
     /// A periodic read of the source topic during a chaos schedule. `published` and `received`
     /// count distinct events.
     Sampled { destination: String, cursor: Cursor, backlog: u64, published: u64, received: u64 },
@@ -279,14 +279,14 @@ pub enum Event {
 /// The version of a server or client library that was actually running.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Attested {
-    pub subject: AttestedSubject,
+pub struct AttestedVersion {
+    pub subject: AttestedComponent,
     /// The version that the plan requires.
     pub pin: String,
     /// The version that was reported.
     pub version: String,
     /// The evidence source of `version`.
-    pub grade: crate::names::Grade,
+    pub grade: crate::names::EvidenceSource,
     /// Identifies the binary: an image id, a jar's name and hash, or an artifact's hash.
     pub artifact: Option<String>,
     /// Supporting evidence, such as Kafka's API versions or a client's native library.
@@ -296,7 +296,7 @@ pub struct Attested {
 /// The component whose version is recorded.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub enum AttestedSubject {
+pub enum AttestedComponent {
     /// A broker or the database.
     Server(ServerKind),
     /// The client library in a worker process.
@@ -323,7 +323,7 @@ pub struct PlannedEvent {
 /// A frame of the broker's protocol that the proxy saw around the time of a fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct FrameSeen {
+pub struct ObservedFrame {
     /// When the proxy saw it, on the clock of [`Record::at_us`].
     pub seen_us: u64,
     pub process: Process,
@@ -338,9 +338,9 @@ pub struct FrameSeen {
 /// A worker's report that it reached a failpoint while processing an event.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct At {
+pub struct FailpointHit {
     pub process: Process,
-    pub point: Point,
+    pub point: Failpoint,
     pub event: String,
     /// How often this process has received the event, including this delivery.
     pub delivery: u32,
@@ -399,3 +399,6 @@ pub struct ContainerState {
     pub started_at: String,
     pub exit_code: Option<i64>,
 }
+
+#[cfg(not(test))]
+pub use crate::compat::evidence::event::*;

@@ -6,13 +6,13 @@ use std::path::Path;
 
 use super::cursor::Cursor;
 use super::event::{
-    At, AuditRow, CallResult, Event, FaultStage, HISTORY_VERSION, LogEntry, PlannedEvent, Process,
-    ReadWhy, Record, TopicCounts,
+    AuditRow, CallResult, Event, FailpointHit, FaultStage, HISTORY_VERSION, LogEntry, PlannedEvent,
+    Process, ReadKind, Record, TopicCounts,
 };
 use super::index::Index;
 use super::slices::SliceInfo;
-use super::store::{for_each_line, scan};
-use crate::names::{CallOutcome, EventSet, Operation, Point, Position, TopicRole};
+use super::store::{for_each_line, scan_records};
+use crate::names::{CallOutcome, EventSet, Failpoint, Operation, Position, TopicRole};
 
 /// The records of one unit, in order.
 #[derive(Debug, Clone, Default)]
@@ -94,7 +94,7 @@ impl History {
     /// They are few, however large the history is.
     pub(crate) fn read_global(path: &Path) -> Result<Self, HistoryError> {
         let mut records = Vec::new();
-        scan::<HistoryError>(path, |line| {
+        scan_records::<HistoryError>(path, |line| {
             if line.event.is_none() {
                 records.push(line.parse()?);
             }
@@ -126,7 +126,7 @@ impl History {
 
     /// A copy of the global records, without the contents of tables.
     pub(crate) fn outline(&self) -> Self {
-        let kept = self.global().filter(|record| !matches!(record.event, Event::Table(_)));
+        let kept = self.global_records().filter(|record| !matches!(record.event, Event::Table(_)));
         Self::from_records(kept.cloned().collect())
     }
 
@@ -140,7 +140,7 @@ impl History {
     }
 
     /// The events of the workload, in their planned order.
-    pub fn planned(&self) -> impl Iterator<Item = &PlannedEvent> {
+    pub fn planned_events(&self) -> impl Iterator<Item = &PlannedEvent> {
         self.events().filter_map(|event| match event {
             Event::Planned(planned) => Some(planned),
             _ => None,
@@ -148,14 +148,14 @@ impl History {
     }
 
     /// The ids of the events in a set. A slice returns only the events that it contains.
-    pub fn ids(&self, set: EventSet) -> BTreeSet<String> {
+    pub fn event_ids(&self, set: EventSet) -> BTreeSet<String> {
         let is_in_slice = |id: &String| {
             self.slice.as_ref().is_none_or(|slice| !slice.affected_elsewhere.contains(id))
         };
         let affected_ids =
-            || self.struck().into_keys().filter(is_in_slice).collect::<BTreeSet<_>>();
+            || self.affected_events().into_keys().filter(is_in_slice).collect::<BTreeSet<_>>();
         let ids_where = |keep: &dyn Fn(&PlannedEvent) -> bool| {
-            let selected = self.planned().filter(|planned| keep(planned));
+            let selected = self.planned_events().filter(|planned| keep(planned));
             selected.map(|planned| planned.event.clone()).collect()
         };
         match set {
@@ -173,7 +173,7 @@ impl History {
     }
 
     /// Maps each event that triggered a fault to the ids of those faults.
-    pub fn struck(&self) -> BTreeMap<String, Vec<String>> {
+    pub fn affected_events(&self) -> BTreeMap<String, Vec<String>> {
         let mut faults_by_event: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for event in self.global_events() {
             if let Event::Fault(step) = event
@@ -186,7 +186,7 @@ impl History {
     }
 
     /// The workers' reports of reaching this failpoint.
-    pub fn claims_at(&self, point: Point) -> impl Iterator<Item = &At> {
+    pub fn failpoint_hits(&self, point: Failpoint) -> impl Iterator<Item = &FailpointHit> {
         self.events().filter_map(move |event| match event {
             Event::ClaimAt(hit) if hit.point == point => Some(hit),
             _ => None,
@@ -194,7 +194,7 @@ impl History {
     }
 
     /// The workers' reports of the outcomes of this operation.
-    pub fn results(&self, operation: Operation) -> impl Iterator<Item = &CallResult> {
+    pub fn call_results(&self, operation: Operation) -> impl Iterator<Item = &CallResult> {
         self.events().filter_map(move |event| match event {
             Event::ClaimResult(result) if result.operation == operation => Some(result),
             _ => None,
@@ -202,7 +202,7 @@ impl History {
     }
 
     /// The reason and the error of each `bye` message from a process.
-    pub fn byes<'a>(
+    pub fn bye_messages<'a>(
         &'a self,
         sender: &'a Process,
     ) -> impl Iterator<Item = (&'a str, Option<&'a str>)> {
@@ -215,12 +215,12 @@ impl History {
     }
 
     /// The number of deliveries that workers reported, by event id.
-    pub fn deliveries(&self) -> BTreeMap<String, u64> {
-        count_by_id(self.claims_at(Point::Received).map(|hit| hit.event.clone()))
+    pub fn delivery_counts(&self) -> BTreeMap<String, u64> {
+        count_by_id(self.failpoint_hits(Failpoint::Received).map(|hit| hit.event.clone()))
     }
 
     /// The audit rows of one read, in commit order.
-    pub fn audit(&self, read: ReadWhy) -> impl Iterator<Item = &AuditRow> {
+    pub fn audit_rows(&self, read: ReadKind) -> impl Iterator<Item = &AuditRow> {
         self.events().filter_map(move |event| match event {
             Event::AuditRow(row) if row.why == read => Some(row),
             _ => None,
@@ -228,16 +228,16 @@ impl History {
     }
 
     /// The number of rows that a destination inserted, by event id, according to the final read.
-    pub fn effects(&self, destination: &str) -> BTreeMap<String, u64> {
+    pub fn effect_counts(&self, destination: &str) -> BTreeMap<String, u64> {
         let inserts = self
-            .audit(ReadWhy::Final)
+            .audit_rows(ReadKind::Final)
             .filter(|row| row.operation == "INSERT" && row.destination == destination);
         count_by_id(inserts.map(|row| row.event.clone()))
     }
 
     /// The messages of a topic, except those of aborted transactions. Returns `None` unless the
     /// read was completed.
-    pub fn log(&self, role: TopicRole, read: ReadWhy) -> Option<Vec<&LogEntry>> {
+    pub fn log_entries(&self, role: TopicRole, read: ReadKind) -> Option<Vec<&LogEntry>> {
         let is_complete = self.global_events().any(|event| {
             matches!(event, Event::LogRead { topic, why, .. } if *topic == role && *why == read)
         });
@@ -252,7 +252,7 @@ impl History {
     }
 
     /// The last committed offsets or cursor that a read recorded for the named destination.
-    pub fn cursor(&self, role: TopicRole, name: &str, read: ReadWhy) -> Option<&Cursor> {
+    pub fn cursor(&self, role: TopicRole, name: &str, read: ReadKind) -> Option<&Cursor> {
         self.global_events().rev().find_map(|event| match event {
             Event::Stands { topic, destination, why, cursor }
                 if *topic == role && destination == name && *why == read =>
@@ -264,7 +264,7 @@ impl History {
     }
 
     /// The last statistics that a read recorded for a topic.
-    pub fn counts(&self, role: TopicRole, read: ReadWhy) -> Option<&TopicCounts> {
+    pub fn topic_counts(&self, role: TopicRole, read: ReadKind) -> Option<&TopicCounts> {
         self.global_events().rev().find_map(|event| match event {
             Event::TopicCounts(counts) if counts.topic == role && counts.why == read => {
                 Some(counts)
@@ -274,9 +274,9 @@ impl History {
     }
 
     /// Maps each event with a producer acknowledgment to the positions that the broker returned.
-    pub fn confirmed(&self) -> BTreeMap<String, Vec<Position>> {
+    pub fn published_positions(&self) -> BTreeMap<String, Vec<Position>> {
         let mut positions_by_event: BTreeMap<String, Vec<Position>> = BTreeMap::new();
-        for result in self.results(Operation::Publish) {
+        for result in self.call_results(Operation::Publish) {
             if result.outcome == CallOutcome::Ok {
                 let positions = positions_by_event.entry(result.event.clone()).or_default();
                 positions.extend(result.position.clone());
@@ -290,7 +290,7 @@ impl History {
         &'a self,
         fault: &'a str,
     ) -> impl Iterator<Item = (u64, &'a FaultStage)> {
-        self.global().filter_map(move |record| match &record.event {
+        self.global_records().filter_map(move |record| match &record.event {
             Event::Fault(step) if step.fault == fault => Some((record.at_us, &step.stage)),
             _ => None,
         })

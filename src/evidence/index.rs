@@ -66,18 +66,18 @@ pub(super) fn is_per_event(kind: &str) -> bool {
 
 impl History {
     /// The records that do not belong to one event, in order.
-    pub(crate) fn global(&self) -> impl DoubleEndedIterator<Item = &Record> {
+    pub(crate) fn global_records(&self) -> impl DoubleEndedIterator<Item = &Record> {
         let records = self.records();
         let build = || (0..records.len()).filter(|i| event_of(&records[*i]).is_none()).collect();
         self.index.global_positions.get_or_init(build).iter().map(move |i| &records[*i])
     }
 
     pub(crate) fn global_events(&self) -> impl DoubleEndedIterator<Item = &Event> {
-        self.global().map(|record| &record.event)
+        self.global_records().map(|record| &record.event)
     }
 
     /// The destinations whose consumers track their own position.
-    pub(crate) fn self_managed(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn self_managed_destinations(&self) -> impl Iterator<Item = &str> {
         self.global_events().filter_map(|event| match event {
             Event::SelfManaged { destination } => Some(destination.as_str()),
             _ => None,
@@ -85,7 +85,10 @@ impl History {
     }
 
     /// The records of one event, with its probes and lock waits, in order.
-    pub(crate) fn about<'a>(&'a self, event: &str) -> impl Iterator<Item = &'a Record> + use<'a> {
+    pub(crate) fn records_for_event<'a>(
+        &'a self,
+        event: &str,
+    ) -> impl Iterator<Item = &'a Record> + use<'a> {
         let records = self.records();
         let positions_by_event = self.index.positions_by_event.get_or_init(|| {
             let mut positions: FxHashMap<String, Vec<usize>> = FxHashMap::default();

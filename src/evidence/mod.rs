@@ -3,20 +3,23 @@
 
 pub mod cursor;
 pub mod event;
+pub mod hashing;
 pub mod history;
 mod index;
 pub mod recorder;
-pub mod seal;
 pub mod secrets;
 mod slices;
 pub(crate) mod source;
 pub(crate) mod store;
 
+pub use hashing::{root_hash, sha256_of_file};
 pub use history::{History, HistoryError};
 pub use recorder::Recorder;
-pub use seal::{root_hash, sha256_of_file};
 
 /// The key of a topic's setting in a `settings` record. It is part of the history format.
 pub(crate) fn setting_key(name: &str, topic: crate::names::TopicRole) -> String {
     format!("{name} of the {topic} topic")
 }
+
+#[cfg(not(test))]
+pub use crate::compat::evidence::*;

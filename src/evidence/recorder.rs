@@ -29,12 +29,12 @@ struct State {
     next_seq: u64,
     error: Option<std::io::Error>,
     sealed: bool,
-    triggers: Vec<Triggered>,
+    triggers: Vec<RecordedTrigger>,
 }
 
 /// When a fault was triggered, and by which event.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Triggered {
+pub struct RecordedTrigger {
     pub at_us: u64,
     pub event: Option<String>,
 }
@@ -68,7 +68,7 @@ impl Recorder {
         if let Event::Fault(FaultStep { stage: FaultStage::Triggered { event, .. }, .. }) =
             &record.event
         {
-            state.triggers.push(Triggered { at_us: record.at_us, event: event.clone() });
+            state.triggers.push(RecordedTrigger { at_us: record.at_us, event: event.clone() });
         }
         state.next_seq += 1;
         if let Err(error) = write_record(&mut state.writer, &record) {
@@ -78,7 +78,7 @@ impl Recorder {
 
     /// The fault triggers recorded so far, in order. The proxy sees more frames than a history can
     /// store, so only those around a trigger are recorded.
-    pub fn triggered(&self) -> Vec<Triggered> {
+    pub fn triggers(&self) -> Vec<RecordedTrigger> {
         self.lock().triggers.clone()
     }
 
@@ -110,6 +110,9 @@ fn write_record(writer: &mut BufWriter<FileWriter>, record: &Record) -> std::io:
     // A killed runner leaves everything up to the last global record, such as a fault or the seal.
     if event_of(record).is_none() { writer.flush() } else { Ok(()) }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::evidence::recorder::*;
 
 #[cfg(test)]
 mod tests {

@@ -17,9 +17,11 @@ use regex::{NoExpand, Regex};
 use serde_json::Value;
 
 use self::known::Scope;
-pub(crate) use self::known::{keep_identifiers, register};
-pub(crate) use self::references::{externalize, inherit, register_process, resolve, unresolved};
-use super::seal::sha256_of;
+pub(crate) use self::known::{protect_identifiers, register};
+pub(crate) use self::references::{
+    externalize, inherit_variable, register_process, resolve_references, unresolved_references,
+};
+use super::hashing::sha256_of;
 
 const MASK: &str = "***";
 /// A pattern must not match this: event ids are not secret, and the checks depend on them.
@@ -29,7 +31,7 @@ static USER_PATTERNS: OnceLock<Vec<Regex>> = OnceLock::new();
 
 /// Parses one regular expression per line. A line that starts with `#` is a comment.
 /// Returns an error for each line that is invalid or would redact all evidence.
-pub fn patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
+pub fn parse_patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
     let mut patterns = Vec::new();
     let mut problems = Vec::new();
     for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
@@ -54,7 +56,7 @@ pub fn patterns(text: &str) -> Result<Vec<Regex>, Vec<String>> {
 }
 
 /// Also redacts matches of these patterns from now on. Only the first call has an effect.
-pub fn hide_also(patterns: Vec<Regex>) {
+pub fn set_user_patterns(patterns: Vec<Regex>) {
     let _ = USER_PATTERNS.set(patterns);
 }
 
@@ -63,7 +65,7 @@ fn user_patterns() -> &'static [Regex] {
 }
 
 /// Replaces each secret in a string with `***`.
-pub fn hide(text: &str) -> Cow<'_, str> {
+pub fn redact(text: &str) -> Cow<'_, str> {
     // A single word can be an identifier that a check depends on.
     let scope = if text.contains(char::is_whitespace) { Scope::All } else { Scope::Distinctive };
     redact_in_scope(text, scope)
@@ -77,7 +79,7 @@ fn redact_in_scope(text: &str, scope: Scope) -> Cow<'_, str> {
 }
 
 /// The value of a setting, for display.
-pub(crate) fn hide_setting(name: &str, value: &str) -> String {
+pub(crate) fn redact_setting(name: &str, value: &str) -> String {
     let is_harmless = detect::is_ordinary(value) || references::is_placeholder(value);
     if detect::is_secret_name(name) && !is_harmless {
         return MASK.to_owned();
@@ -87,7 +89,7 @@ pub(crate) fn hide_setting(name: &str, value: &str) -> String {
 
 /// Redacts the user's patterns and distinctive known values in a document, such as a plan.
 /// Returns `None` if there are no patterns and the document has no such value.
-pub fn without_own(document: &Value) -> Option<Value> {
+pub fn redact_document(document: &Value) -> Option<Value> {
     let mut redacted = document.clone();
     replace_strings(&mut redacted, "", &|_, text| {
         let masked = mask_ranges(text, known::find(text, Scope::Distinctive));
@@ -156,7 +158,7 @@ fn redact_field(name: &str, text: &str) -> String {
     if detect::is_secret_name(name) && !text.is_empty() {
         return MASK.to_owned();
     }
-    hide(text).into_owned()
+    redact(text).into_owned()
 }
 
 /// Adds a hash to a redacted value, so that different rows stay different.
@@ -186,6 +188,9 @@ fn replace_strings(value: &mut Value, name: &str, replace: &impl Fn(&str, &str) 
     }
 }
 
+#[cfg(not(test))]
+pub use crate::compat::evidence::secrets::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -203,14 +208,15 @@ mod tests {
             ("Invalid token: eyJhbGciOi9", "Invalid token: ***"),
             ("Authorization: Bearer eyJhbGciOi.J9.x end", "Authorization: Bearer *** end"),
         ] {
-            assert_eq!(hide(text), redacted);
-            assert_eq!(hide(redacted), redacted, "redaction is idempotent");
+            assert_eq!(redact(text), redacted);
+            assert_eq!(redact(redacted), redacted, "redaction is idempotent");
         }
     }
 
     #[test]
     fn matches_of_user_patterns_are_redacted() {
-        let parsed = patterns("# customers\n\nACME-[0-9]+\n(?i)blue whale\n").expect("patterns");
+        let parsed =
+            parse_patterns("# customers\n\nACME-[0-9]+\n(?i)blue whale\n").expect("patterns");
         let text = "ACME-17 asked for the Blue Whale, $1";
         assert_eq!(mask_matches(Cow::Borrowed(text), &parsed), "*** asked for the ***, $1");
         assert!(matches!(mask_matches(Cow::Borrowed("nothing"), &parsed), Cow::Borrowed(_)));
@@ -218,7 +224,7 @@ mod tests {
 
     #[test]
     fn invalid_or_too_broad_patterns_are_rejected() {
-        let problems = patterns("fine\n(\n.*\n[0-9]+\n").expect_err("three are wrong");
+        let problems = parse_patterns("fine\n(\n.*\n[0-9]+\n").expect_err("three are wrong");
         let starts: Vec<&str> = problems.iter().filter_map(|problem| problem.get(..14)).collect();
         assert_eq!(starts, ["line 2 is not ", "line 3 matches", "line 4 matches"], "{problems:?}");
     }
@@ -237,7 +243,7 @@ mod tests {
             "https://u@host/",
             "größe://",
         ] {
-            assert!(matches!(hide(text), Cow::Borrowed(_)), "{text}");
+            assert!(matches!(redact(text), Cow::Borrowed(_)), "{text}");
         }
         let line = r#"{"b":"http://x","a":{"token_count":"3"}}"#;
         assert_eq!(redact_record(line.to_owned()), line);

@@ -10,7 +10,9 @@ use rustc_hash::FxHashMap;
 use zstd::bulk::{Compressor, Decompressor};
 
 use super::event::{PlannedEvent, Record};
-use super::store::{BUFFER_BYTES, COMPRESSION_LEVEL, Line, lines, raw_field, read_error, scan};
+use super::store::{
+    BUFFER_BYTES, COMPRESSION_LEVEL, RawRecord, lines, raw_field, read_error, scan_records,
+};
 use super::{History, HistoryError};
 use crate::names::event_id::ordinal_of;
 
@@ -39,15 +41,15 @@ impl History {
     }
 
     /// The planned events with their ordinals in the workload, from 1.
-    pub(crate) fn numbered(&self) -> impl Iterator<Item = (u32, &PlannedEvent)> {
+    pub(crate) fn numbered_events(&self) -> impl Iterator<Item = (u32, &PlannedEvent)> {
         let slice = self.slice.as_ref();
         let ordinal_at = move |i: usize| slice.map_or(i as u32 + 1, |slice| slice.ordinals[i]);
-        self.planned().enumerate().map(move |(i, planned)| (ordinal_at(i), planned))
+        self.planned_events().enumerate().map(move |(i, planned)| (ordinal_at(i), planned))
     }
 
     /// The id of the planned event with this ordinal.
-    pub(crate) fn id_at(&self, ordinal: u32) -> Option<&str> {
-        let (_, planned) = self.numbered().find(|(candidate, _)| *candidate == ordinal)?;
+    pub(crate) fn event_id_at(&self, ordinal: u32) -> Option<&str> {
+        let (_, planned) = self.numbered_events().find(|(candidate, _)| *candidate == ordinal)?;
         Some(planned.event.as_str())
     }
 
@@ -55,7 +57,7 @@ impl History {
     pub(crate) fn planned_count(&self) -> usize {
         match &self.slice {
             Some(slice) => slice.total_planned as usize,
-            None => self.planned().count(),
+            None => self.planned_events().count(),
         }
     }
 
@@ -112,7 +114,7 @@ impl Slice {
         let mut ordinals = Vec::new();
         let mut all_ordinals = self.ordinals.iter().copied();
         self.each_line(|text| {
-            let Some(line) = Line::from_text(text) else { return Ok(()) };
+            let Some(line) = RawRecord::from_text(text) else { return Ok(()) };
             let ordinal = if line.kind == "planned" { all_ordinals.next() } else { None };
             if line.event.is_some_and(|event| events.contains(event)) {
                 records.push(parse_line(text)?);
@@ -149,7 +151,7 @@ impl SlicedHistory {
         let mut unplanned: BTreeSet<String> = BTreeSet::new();
         let mut global = Vec::new();
         let mut is_separable = true;
-        scan::<HistoryError>(path, |line| {
+        scan_records::<HistoryError>(path, |line| {
             let Some(event) = line.event else {
                 global.push(line.parse()?);
                 return Ok(());
@@ -203,7 +205,7 @@ impl SlicedHistory {
     }
 
     fn slice_info(&self, ordinals: Vec<u32>, is_in_slice: impl Fn(&str) -> bool) -> SliceInfo {
-        let affected = self.global.struck().into_keys();
+        let affected = self.global.affected_events().into_keys();
         let affected_elsewhere = affected.filter(|event| !is_in_slice(event)).collect();
         SliceInfo { ordinals, total_planned: self.routes.len() as u32, affected_elsewhere }
     }
@@ -263,7 +265,7 @@ impl SlicedHistory {
 
 fn parse_line(text: &str) -> Result<Record, String> {
     serde_json::from_str(text).map_err(|source| {
-        let line = Line::from_text(text).map_or(0, |line| line.seq as usize + 1);
+        let line = RawRecord::from_text(text).map_or(0, |line| line.seq as usize + 1);
         HistoryError::Malformed { line, source }.to_string()
     })
 }

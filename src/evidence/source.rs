@@ -9,18 +9,18 @@ use super::slices::SlicedHistory;
 use super::store::is_compressed;
 
 /// Maps a unit id to its history file, or to the reason why that file cannot be used.
-pub(crate) type Files = BTreeMap<String, Result<PathBuf, String>>;
+pub(crate) type HistoryFiles = BTreeMap<String, Result<PathBuf, String>>;
 
 /// The histories of a run.
 #[derive(Clone, Copy)]
-pub(crate) enum Source<'a> {
+pub(crate) enum HistorySource<'a> {
     Memory(&'a BTreeMap<String, Result<History, String>>),
-    Disk(&'a Files),
+    Disk(&'a HistoryFiles),
 }
 
-impl<'a> Source<'a> {
+impl<'a> HistorySource<'a> {
     /// Returns `None` for a unit that never ran.
-    pub(crate) fn whole(self, unit: &str) -> Option<Result<Cow<'a, History>, String>> {
+    pub(crate) fn load_whole(self, unit: &str) -> Option<Result<Cow<'a, History>, String>> {
         Some(match self {
             Self::Memory(histories) => {
                 histories.get(unit)?.as_ref().map(Cow::Borrowed).map_err(String::clone)
@@ -32,28 +32,33 @@ impl<'a> Source<'a> {
     }
 
     /// The unit's file, if it is large enough to be compressed.
-    pub(crate) fn large(self, unit: &str) -> Option<&'a PathBuf> {
+    pub(crate) fn compressed_file(self, unit: &str) -> Option<&'a PathBuf> {
         let Self::Disk(files) = self else { return None };
         files.get(unit)?.as_ref().ok().filter(|path| is_compressed(path))
     }
 
     /// Loads a history in slices if that is allowed and possible, and otherwise whole.
-    pub(crate) fn load(self, unit: &str, may_slice: bool) -> Option<Result<Loaded<'a>, String>> {
-        match self.large(unit).filter(|_| may_slice).map(|path| SlicedHistory::read(path)) {
-            Some(Ok(Some(history))) => Some(Ok(Loaded::Sliced(history))),
+    pub(crate) fn load(
+        self,
+        unit: &str,
+        may_slice: bool,
+    ) -> Option<Result<LoadedHistory<'a>, String>> {
+        match self.compressed_file(unit).filter(|_| may_slice).map(|path| SlicedHistory::read(path))
+        {
+            Some(Ok(Some(history))) => Some(Ok(LoadedHistory::Sliced(history))),
             Some(Err(error)) => Some(Err(error.to_string())),
-            Some(Ok(None)) | None => Some(self.whole(unit)?.map(Loaded::Whole)),
+            Some(Ok(None)) | None => Some(self.load_whole(unit)?.map(LoadedHistory::Whole)),
         }
     }
 }
 
 /// A loaded history. A whole one is treated as a single slice.
-pub(crate) enum Loaded<'a> {
+pub(crate) enum LoadedHistory<'a> {
     Whole(Cow<'a, History>),
     Sliced(SlicedHistory),
 }
 
-impl Loaded<'_> {
+impl LoadedHistory<'_> {
     /// A history with at least the global records.
     pub(crate) fn global(&self) -> &History {
         match self {
@@ -72,7 +77,7 @@ impl Loaded<'_> {
     }
 
     /// Applies `examine` to each slice.
-    pub(crate) fn map<T: Send>(
+    pub(crate) fn map_slices<T: Send>(
         &self,
         examine: impl Fn(&History) -> T + Sync,
     ) -> Result<Vec<T>, String> {

@@ -25,7 +25,7 @@ pub(crate) fn history_path(unit: &str, events: u32) -> String {
 }
 
 /// The unit that a file in `histories/` is named after.
-pub(crate) fn unit_of(file: &str) -> Option<&str> {
+pub(crate) fn unit_of_file(file: &str) -> Option<&str> {
     file.strip_suffix(".zst").unwrap_or(file).strip_suffix(".ndjson")
 }
 
@@ -84,7 +84,7 @@ impl std::fmt::Debug for FileWriter {
 }
 
 /// A record of which only the first fields have been parsed.
-pub(crate) struct Line<'a> {
+pub(crate) struct RawRecord<'a> {
     pub seq: u64,
     pub at_us: u64,
     /// The name of the record's kind, such as `claim_at`.
@@ -94,7 +94,7 @@ pub(crate) struct Line<'a> {
     pub(super) text: &'a str,
 }
 
-impl<'a> Line<'a> {
+impl<'a> RawRecord<'a> {
     /// Accepts only the layout that serialising a `Record` produces.
     pub(super) fn from_text(text: &'a str) -> Option<Self> {
         let (seq, rest) = split_at_byte(text.strip_prefix(r#"{"seq":"#)?, b',')?;
@@ -181,16 +181,16 @@ pub(super) fn lines(mut text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Visits each record of a history in constant memory. Checks the order and the seal.
-pub(crate) fn scan<E: From<HistoryError>>(
+pub(crate) fn scan_records<E: From<HistoryError>>(
     path: &Path,
-    mut visit: impl FnMut(&Line<'_>) -> Result<(), E>,
+    mut visit: impl FnMut(&RawRecord<'_>) -> Result<(), E>,
 ) -> Result<(), E> {
     let mut validator = OrderValidator::default();
     let mut is_sealed = false;
     for_each_line(path, |text| {
         let number = validator.line_number();
         let reserialised;
-        let line = match Line::from_text(text) {
+        let line = match RawRecord::from_text(text) {
             Some(line) => line,
             // Redaction can change the order of the fields.
             None => {
@@ -198,7 +198,7 @@ pub(crate) fn scan<E: From<HistoryError>>(
                 let record = parse_record(text, number)?;
                 reserialised = serde_json::to_string(&record).map_err(malformed)?;
                 let unknown = || malformed(serde::de::Error::custom("unknown record layout"));
-                Line::from_text(&reserialised).ok_or_else(unknown)?
+                RawRecord::from_text(&reserialised).ok_or_else(unknown)?
             }
         };
         validator.advance(line.seq, line.at_us)?;
@@ -220,12 +220,12 @@ mod tests {
             let entries = path.read_dir().unwrap();
             return entries.map(|entry| check_records(&entry.unwrap().path())).sum();
         }
-        if unit_of(path.to_str().unwrap()).is_none() {
+        if unit_of_file(path.to_str().unwrap()).is_none() {
             return 0;
         }
         let text = std::fs::read_to_string(path).unwrap();
         for text in text.lines() {
-            let line = Line::from_text(text).unwrap();
+            let line = RawRecord::from_text(text).unwrap();
             let record = line.parse().unwrap();
             let expected = (record.seq, record.at_us, event_of(&record));
             assert_eq!((line.seq, line.at_us, line.event), expected, "{text}");
@@ -252,7 +252,7 @@ mod tests {
         assert_eq!(history_path("a.zst", 9_999), "histories/a.zst.ndjson");
         assert_eq!(history_path("a", 10_000), "histories/a.ndjson.zst");
         assert_eq!(
-            ["a.ndjson", "a.ndjson.zst", "a.zst"].map(unit_of),
+            ["a.ndjson", "a.ndjson.zst", "a.zst"].map(unit_of_file),
             [Some("a"), Some("a"), None]
         );
     }

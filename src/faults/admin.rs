@@ -7,7 +7,7 @@ use super::injection::Injection;
 use super::target::Target;
 use crate::brokers::BrokerError;
 use crate::env::EnvError;
-use crate::names::{TopicRole, wire_name};
+use crate::names::{TopicRole, serialized_name};
 pub use crate::spec::admin::{AdminAction, AdminSpec};
 
 /// Runs the action, and records the broker's response as the receipt.
@@ -25,8 +25,8 @@ pub(crate) async fn inject(
 
 pub(crate) fn label(action: AdminAction, topic: TopicRole) -> String {
     match action {
-        AdminAction::RaiseFeatures => wire_name(&action),
-        _ => format!("{} of {topic}", wire_name(&action)),
+        AdminAction::RaiseFeatures => serialized_name(&action),
+        _ => format!("{} of {topic}", serialized_name(&action)),
     }
 }
 

@@ -9,13 +9,13 @@ use super::Injector;
 use super::injection::{Injection, micros};
 use super::target::Target;
 use crate::env::EnvError;
-use crate::evidence::event::{At, FaultStage, ProbeWhen, Process};
+use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
 pub use crate::spec::barrier::BarrierSpec;
-use crate::wait::Seen;
+use crate::wait::PollOutcome;
 
 #[async_trait]
 impl Injector for BarrierSpec {
-    async fn on_failpoint(&self, first: &At, unit: &dyn Target) -> Result<(), EnvError> {
+    async fn on_failpoint(&self, first: &FailpointHit, unit: &dyn Target) -> Result<(), EnvError> {
         let injection = Injection::new(&self.id, unit);
         injection.record_failpoint(&self.when, first).await?;
         let started = Instant::now();
@@ -23,15 +23,17 @@ impl Injector for BarrierSpec {
         let condition = format!("{expected} processes at {} with {}", self.when.point, first.event);
         let arrivals = injection.wait_for(&condition, || async {
             match self.arrivals(first, unit).await {
-                Ok(arrivals) if arrivals.count() >= expected as usize => Seen::Done(arrivals),
-                Ok(arrivals) => {
-                    Seen::NotYet(format!("{} of {expected} have arrived", arrivals.count()))
+                Ok(arrivals) if arrivals.count() >= expected as usize => {
+                    PollOutcome::Done(arrivals)
                 }
-                Err(error) => Seen::NotYet(error.to_string()),
+                Ok(arrivals) => {
+                    PollOutcome::NotYet(format!("{} of {expected} have arrived", arrivals.count()))
+                }
+                Err(error) => PollOutcome::NotYet(error.to_string()),
             }
         });
         let arrivals = arrivals.await;
-        let probe = injection.record_probe(ProbeWhen::After, first).await;
+        let probe = injection.record_probe(ProbeTiming::After, first).await;
         // The handlers are released even if the barrier is incomplete or the probe failed.
         let held_us = micros(started.elapsed());
         let paused = unit.close_barrier(&self.id);
@@ -64,7 +66,11 @@ impl Arrivals {
 }
 
 impl BarrierSpec {
-    async fn arrivals(&self, first: &At, unit: &dyn Target) -> Result<Arrivals, EnvError> {
+    async fn arrivals(
+        &self,
+        first: &FailpointHit,
+        unit: &dyn Target,
+    ) -> Result<Arrivals, EnvError> {
         let lock_waits = unit.record_lock_waits(first).await?;
         let paused: BTreeSet<Process> =
             unit.paused_at_barrier(&self.id).into_iter().map(|handler| handler.process).collect();
@@ -73,7 +79,7 @@ impl BarrierSpec {
             .filter(|pair| paused.contains(&pair.blocker) && !paused.contains(&pair.waiter))
             .map(|pair| pair.waiter)
             .filter(|waiter| unit.has_received(waiter, &first.event))
-            .filter(|waiter| self.wants(unit.worker_name(waiter)))
+            .filter(|waiter| self.includes(unit.worker_name(waiter)))
             .collect();
         Ok(Arrivals { paused, blocked })
     }

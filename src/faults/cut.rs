@@ -7,21 +7,21 @@ use async_trait::async_trait;
 use super::Injector;
 use super::injection::Injection;
 use super::target::Target;
-use crate::env::{EnvError, Traffic};
-use crate::evidence::event::{At, FaultStage, Process};
-use crate::names::wire_name;
-pub use crate::spec::cut::{Begin, CutSpec, HowCut, Server};
-use crate::wait::{self, Seen};
+use crate::env::{EnvError, TrafficCounters};
+use crate::evidence::event::{FailpointHit, FaultStage, Process};
+use crate::names::serialized_name;
+pub use crate::spec::cut::{CutSpec, CutTrigger, NetworkFault, ServerRole};
+use crate::wait::{self, PollOutcome};
 
 /// Disrupts the connections of one process, or of all, while `active` runs. Returns the traffic
 /// counters at the moment of healing.
 pub(crate) async fn inject(
     injection: Injection<'_>,
-    server: Server,
+    server: ServerRole,
     process: Option<&Process>,
-    how: HowCut,
+    how: NetworkFault,
     active: impl Future<Output = ()>,
-) -> Traffic {
+) -> TrafficCounters {
     let unit = injection.unit;
     let before = unit.traffic(server);
     unit.cut(server, process, how);
@@ -32,7 +32,7 @@ pub(crate) async fn inject(
     unit.heal(server, process);
     let connections = after.met - before.met;
     injection.record(match how {
-        HowCut::Slow(_) => {
+        NetworkFault::Slow(_) => {
             FaultStage::Slowed { connections, bytes: after.slowed - before.slowed, lasted_ms }
         }
         _ => FaultStage::Cut { connections, lasted_ms },
@@ -42,9 +42,9 @@ pub(crate) async fn inject(
 
 #[async_trait]
 impl Injector for CutSpec {
-    async fn on_failpoint(&self, paused: &At, unit: &dyn Target) -> Result<(), EnvError> {
+    async fn on_failpoint(&self, paused: &FailpointHit, unit: &dyn Target) -> Result<(), EnvError> {
         let injection = Injection::new(&self.id, unit);
-        if let Begin::At(trigger) = &self.begins {
+        if let CutTrigger::At(trigger) = &self.begins {
             injection.record_failpoint(trigger, paused).await?;
         }
         self.inject_and_heal(injection, Some(paused)).await
@@ -52,7 +52,7 @@ impl Injector for CutSpec {
 
     async fn during_phase(&self, phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
         let injection = Injection::new(&self.id, unit);
-        let is_its_phase = matches!(&self.begins, Begin::InPhase(name) if name == phase);
+        let is_its_phase = matches!(&self.begins, CutTrigger::InPhase(name) if name == phase);
         if !is_its_phase || !injection.reaches_midpoint().await {
             return Ok(());
         }
@@ -67,7 +67,7 @@ impl CutSpec {
     async fn inject_and_heal(
         &self,
         injection: Injection<'_>,
-        paused: Option<&At>,
+        paused: Option<&FailpointHit>,
     ) -> Result<(), EnvError> {
         let unit = injection.unit;
         let duration = injection.duration(self.lasts)?;
@@ -75,18 +75,18 @@ impl CutSpec {
             if let Some(paused) = paused {
                 unit.resume(paused);
             }
-            wait::late((Instant::now() + duration).min(unit.deadline().at())).await;
+            wait::sleep_until((Instant::now() + duration).min(unit.deadline().at())).await;
         };
         let process = paused.map(|paused| &paused.process);
         let at_healing = inject(injection, self.link, process, self.how, active).await;
         // Only traffic proves that the connections work again.
-        let condition = format!("traffic from the {} to resume", wire_name(&self.link));
+        let condition = format!("traffic from the {} to resume", serialized_name(&self.link));
         let resumed = injection.wait_for(&condition, || async {
             match unit.traffic(self.link).to_workers - at_healing.to_workers {
-                0 => Seen::NotYet(String::from("no bytes received")),
-                bytes => {
-                    Seen::Done(format!("traffic resumed: {bytes} bytes passed through the proxy"))
-                }
+                0 => PollOutcome::NotYet(String::from("no bytes received")),
+                bytes => PollOutcome::Done(format!(
+                    "traffic resumed: {bytes} bytes passed through the proxy"
+                )),
             }
         });
         injection.record_healing(resumed.await);
@@ -94,30 +94,33 @@ impl CutSpec {
     }
 }
 
+#[cfg(not(test))]
+pub use crate::compat::faults::cut::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::faults::fake::{FakeUnit, failpoint, paused};
-    use crate::names::Point;
-    use crate::spec::time::Time;
+    use crate::names::Failpoint;
+    use crate::spec::duration::DurationSpec;
 
-    fn spec(begins: Begin) -> CutSpec {
-        let (link, how, lasts) = (Server::Broker, HowCut::Refused, Time::Ms(1));
+    fn spec(begins: CutTrigger) -> CutSpec {
+        let (link, how, lasts) = (ServerRole::Broker, NetworkFault::Refused, DurationSpec::Ms(1));
         CutSpec { id: String::from("cut"), link, how, begins, lasts }
     }
 
     #[tokio::test]
     async fn the_handler_goes_on_while_its_links_are_cut() {
         let unit = FakeUnit::new(&[("e-1", &[(0, false)])], &[]);
-        let cut = spec(Begin::At(failpoint(Point::InTransaction)));
-        cut.on_failpoint(&paused(Point::InTransaction, "e-1"), &unit).await.expect("a receipt");
+        let cut = spec(CutTrigger::At(failpoint(Failpoint::InTransaction)));
+        cut.on_failpoint(&paused(Failpoint::InTransaction, "e-1"), &unit).await.expect("a receipt");
         assert_eq!(unit.calls(), ["probe e-1: 0, false", "cut", "resume", "heal"]);
     }
 
     #[tokio::test]
     async fn a_cut_in_a_phase_is_in_that_phase_alone() {
         let unit = FakeUnit::new(&[], &[]);
-        let cut = spec(Begin::InPhase(String::from("flow")));
+        let cut = spec(CutTrigger::InPhase(String::from("flow")));
         cut.during_phase("publish", &unit).await.expect("nothing");
         assert!(unit.calls().is_empty());
         cut.during_phase("flow", &unit).await.expect("a receipt");

@@ -10,14 +10,16 @@ use tempfile::TempDir;
 
 use super::target::{Outcome, Probes, Processes, Progress, Proxy, ServerControl, Servers, Target};
 use crate::brokers::{Attestation, Broker, UnitNames};
-use crate::env::{BlockedPair, EnvError, Traffic};
+use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
-use crate::evidence::event::{At, ContainerState, Exit, Probe, ProbeWhen, Process};
-use crate::names::{Grade, Point, ServerKind};
-use crate::spec::cut::{HowCut, Server};
-use crate::spec::restart::HowDown;
-use crate::spec::swap::{Ending, PathSpec};
-use crate::spec::{EventRef, PointTrigger};
+use crate::evidence::event::{
+    ContainerState, Exit, FailpointHit, FaultProbe, ProbeTiming, Process,
+};
+use crate::names::{EvidenceSource, Failpoint, ServerKind};
+use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::spec::restart::ShutdownMode;
+use crate::spec::swap::{ServerUpgradePath, UpgradeOutcome};
+use crate::spec::{EventRef, FailpointTrigger};
 use crate::suite::model::Topology;
 use crate::wait::Deadline;
 
@@ -30,11 +32,11 @@ pub(crate) struct FakeUnit {
     deadline: Deadline,
     /// By event; the last look of each stays.
     looks: Mutex<BTreeMap<String, VecDeque<ProbeResult>>>,
-    acknowledged: Vec<At>,
+    acknowledged: Vec<FailpointHit>,
     /// Events of which the worker's word comes late: after it was asked for once.
     late: Mutex<BTreeSet<String>>,
     calls: Mutex<Vec<String>>,
-    path: PathSpec,
+    path: ServerUpgradePath,
     _folder: TempDir,
 }
 
@@ -44,8 +46,8 @@ fn holder() -> Process {
 }
 
 /// The process held at a point with an event.
-pub(crate) fn paused(point: Point, event: &str) -> At {
-    At {
+pub(crate) fn paused(point: Failpoint, event: &str) -> FailpointHit {
+    FailpointHit {
         process: holder(),
         point,
         event: event.to_owned(),
@@ -58,8 +60,8 @@ pub(crate) fn paused(point: Point, event: &str) -> At {
 }
 
 /// The trigger that holds it.
-pub(crate) fn failpoint(point: Point) -> PointTrigger {
-    PointTrigger {
+pub(crate) fn failpoint(point: Failpoint) -> FailpointTrigger {
+    FailpointTrigger {
         worker: String::from("consumer"),
         point,
         event: EventRef::Ordinal(1),
@@ -74,7 +76,7 @@ impl FakeUnit {
         let recorder = Recorder::create(&folder.path().join("h.ndjson"), Instant::now());
         let looks =
             looks.iter().map(|(event, looks)| (String::from(*event), looks.to_vec().into()));
-        let acknowledged = acknowledged.iter().map(|event| paused(Point::AckReturned, event));
+        let acknowledged = acknowledged.iter().map(|event| paused(Failpoint::AckReturned, event));
         Self {
             recorder: recorder.expect("a history"),
             deadline: (Instant::now() + Duration::from_secs(5)).into(),
@@ -82,12 +84,12 @@ impl FakeUnit {
             acknowledged: acknowledged.collect(),
             late: Mutex::default(),
             calls: Mutex::default(),
-            path: PathSpec {
+            path: ServerUpgradePath {
                 server: ServerKind::Kafka,
                 from: String::from("1"),
                 to: String::from("2"),
-                forth: Ending::TakesOver,
-                back: Ending::TakesOver,
+                forth: UpgradeOutcome::TakesOver,
+                back: UpgradeOutcome::TakesOver,
             },
             _folder: folder,
         }
@@ -160,31 +162,31 @@ impl Processes for FakeUnit {
         Ok(Ok(String::new()))
     }
 
-    fn resume(&self, _held: &At) {
+    fn resume(&self, _held: &FailpointHit) {
         self.note("resume");
     }
 
-    fn paused_at_barrier(&self, _fault: &str) -> Vec<At> {
+    fn paused_at_barrier(&self, _fault: &str) -> Vec<FailpointHit> {
         Vec::new()
     }
 
-    fn close_barrier(&self, _fault: &str) -> Vec<At> {
+    fn close_barrier(&self, _fault: &str) -> Vec<FailpointHit> {
         Vec::new()
     }
 }
 
 impl Proxy for FakeUnit {
-    fn cut(&self, _link: Server, _process: Option<&Process>, _how: HowCut) {
+    fn cut(&self, _link: ServerRole, _process: Option<&Process>, _how: NetworkFault) {
         self.note("cut");
     }
 
-    fn heal(&self, _link: Server, _process: Option<&Process>) {
+    fn heal(&self, _link: ServerRole, _process: Option<&Process>) {
         self.note("heal");
     }
 
     /// Something is heard after each call.
-    fn traffic(&self, _link: Server) -> Traffic {
-        Traffic { met: 1, to_workers: self.calls().len() as u64, slowed: 0 }
+    fn traffic(&self, _link: ServerRole) -> TrafficCounters {
+        TrafficCounters { met: 1, to_workers: self.calls().len() as u64, slowed: 0 }
     }
 
     fn is_frame_held(&self, _fault: &str) -> bool {
@@ -209,7 +211,7 @@ impl Servers for FakeUnit {
         unreachable!("there is no broker here")
     }
 
-    fn container(&self, _server: Server) -> &dyn ServerControl {
+    fn container(&self, _server: ServerRole) -> &dyn ServerControl {
         self
     }
 
@@ -217,14 +219,19 @@ impl Servers for FakeUnit {
         vec![self]
     }
 
-    fn upgrade_path(&self) -> Option<&PathSpec> {
+    fn upgrade_path(&self) -> Option<&ServerUpgradePath> {
         Some(&self.path)
     }
 }
 
 #[async_trait]
 impl Probes for FakeUnit {
-    async fn probe(&self, fault: &str, when: ProbeWhen, held: &At) -> Result<Probe, EnvError> {
+    async fn probe(
+        &self,
+        fault: &str,
+        when: ProbeTiming,
+        held: &FailpointHit,
+    ) -> Result<FaultProbe, EnvError> {
         let mut looks = self.looks.lock().unwrap_or_else(PoisonError::into_inner);
         let looks = looks.get_mut(&held.event).expect("looks at this event");
         let (effects, acked) = *looks.front().expect("a look");
@@ -232,7 +239,7 @@ impl Probes for FakeUnit {
             looks.pop_front();
         }
         self.note(format!("probe {}: {effects}, {acked}", held.event));
-        Ok(Probe {
+        Ok(FaultProbe {
             fault: fault.to_owned(),
             when,
             event: held.event.clone(),
@@ -250,7 +257,7 @@ impl Probes for FakeUnit {
         Ok(self.calls().len() as u64)
     }
 
-    async fn record_lock_waits(&self, _held: &At) -> Result<Vec<BlockedPair>, EnvError> {
+    async fn record_lock_waits(&self, _held: &FailpointHit) -> Result<Vec<LockWait>, EnvError> {
         Ok(Vec::new())
     }
 
@@ -290,7 +297,7 @@ impl Progress for FakeUnit {
         true
     }
 
-    fn last_failpoint(&self, _process: &Process) -> Option<At> {
+    fn last_failpoint(&self, _process: &Process) -> Option<FailpointHit> {
         self.acknowledged.last().cloned()
     }
 
@@ -302,11 +309,11 @@ impl Progress for FakeUnit {
         !is_late
     }
 
-    fn is_redelivered(&self, _held: &At) -> bool {
+    fn is_redelivered(&self, _held: &FailpointHit) -> bool {
         true
     }
 
-    fn acknowledged_by(&self, process: &Process) -> Vec<At> {
+    fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
         self.acknowledged.iter().filter(|at| at.process == *process).cloned().collect()
     }
 }
@@ -331,12 +338,12 @@ impl ServerControl for FakeUnit {
         Ok(shown())
     }
 
-    async fn take_down(&self, how: HowDown) -> Result<ContainerState, EnvError> {
+    async fn take_down(&self, how: ShutdownMode) -> Result<ContainerState, EnvError> {
         self.note(format!("down {how:?}"));
         Ok(shown())
     }
 
-    async fn bring_back(&self, how: HowDown) -> Result<ContainerState, EnvError> {
+    async fn bring_back(&self, how: ShutdownMode) -> Result<ContainerState, EnvError> {
         self.note(format!("back {how:?}"));
         Ok(shown())
     }
@@ -357,7 +364,7 @@ impl ServerControl for FakeUnit {
 
     async fn attested(&self) -> Result<Attestation, EnvError> {
         self.note("attest");
-        let (version, grade) = (String::from("1"), Grade::Broker);
+        let (version, grade) = (String::from("1"), EvidenceSource::Broker);
         Ok(Attestation { version, grade, artifact: None, plausibility: None })
     }
 

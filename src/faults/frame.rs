@@ -8,11 +8,11 @@ use super::injection::{Injection, last_for};
 use super::target::Target;
 use super::{Injector, kill, terminate};
 use crate::env::EnvError;
-use crate::evidence::event::{ProbeWhen, Process};
+use crate::evidence::event::{ProbeTiming, Process};
 use crate::names::event_id::event_id;
-use crate::spec::cut::Server;
+use crate::spec::cut::ServerRole;
 pub use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec};
-use crate::wait::Seen;
+use crate::wait::PollOutcome;
 
 #[async_trait]
 impl Injector for FrameSpec {
@@ -30,7 +30,7 @@ impl Injector for FrameSpec {
                 let event = event_id(self.which.event().unwrap_or(1));
                 let outcome = unit.hand_over(process, &event).await?;
                 injection.record_hold(process, started.elapsed(), outcome);
-                unit.heal(Server::Broker, Some(process));
+                unit.heal(ServerRole::Broker, Some(process));
                 Ok(())
             }
             _ => {
@@ -54,7 +54,7 @@ impl Injector for FrameSpec {
         let injection = Injection::new(&self.id, unit);
         if self.action == FrameAction::Terminate {
             terminate::reap(injection, process).await?;
-        } else if !self.action.holds() {
+        } else if !self.action.holds_until_kill() {
             self.kill_between_probes(injection, process, events).await?;
         }
         match then {
@@ -73,7 +73,7 @@ impl FrameSpec {
         process: &Process,
         events: &[String],
     ) -> Result<(), EnvError> {
-        if !self.action.parts() {
+        if !self.action.disconnects() {
             wait_for_reports(injection, process, events).await;
         }
         let mut probed = injection.unit.acknowledged_by(process);
@@ -84,11 +84,11 @@ impl FrameSpec {
             probed.push(current);
         }
         for handling in &probed {
-            injection.record_probe(ProbeWhen::Before, handling).await?;
+            injection.record_probe(ProbeTiming::Before, handling).await?;
         }
         kill::inject(injection, process).await?;
         for handling in &probed {
-            injection.record_probe(ProbeWhen::After, handling).await?;
+            injection.record_probe(ProbeTiming::After, handling).await?;
         }
         Ok(())
     }
@@ -105,13 +105,16 @@ async fn wait_for_reports(injection: Injection<'_>, process: &Process, events: &
     let condition = format!("the worker to report its events for fault {}", injection.id);
     let reported = injection.wait_for(&condition, || async {
         match events.iter().find(|event| !unit.has_received(process, event)) {
-            Some(event) => Seen::NotYet(format!("{event} has not been reported")),
-            None => Seen::Done(()),
+            Some(event) => PollOutcome::NotYet(format!("{event} has not been reported")),
+            None => PollOutcome::Done(()),
         }
     });
     // After a timeout, the probes record what is known.
     let _ = reported.await;
 }
+
+#[cfg(not(test))]
+pub use crate::compat::faults::frame::*;
 
 #[cfg(test)]
 mod tests {
@@ -119,15 +122,15 @@ mod tests {
 
     use super::*;
     use crate::faults::fake::{FakeUnit, paused};
-    use crate::names::{Point, ServerKind};
-    use crate::spec::frame::Which;
+    use crate::names::{Failpoint, ServerKind};
+    use crate::spec::frame::FrameSelector;
 
     fn spec(action: FrameAction, then: Option<AfterFrame>) -> FrameSpec {
         FrameSpec {
             id: String::from("ack"),
             worker: String::from("consumer"),
             frame: BTreeMap::from([(ServerKind::Pulsar, String::from("Ack"))]),
-            which: Which::Event(1),
+            which: FrameSelector::Event(1),
             action,
             held_for: None,
             then,
@@ -138,7 +141,7 @@ mod tests {
     async fn a_held_frame_outlives_its_worker() {
         let unit = FakeUnit::new(&[("e-1", &[(1, false), (1, false)])], &["e-1"]);
         let spec = spec(FrameAction::Hold, Some(AfterFrame::Restart));
-        let process = paused(Point::AckReturned, "e-1").process;
+        let process = paused(Failpoint::AckReturned, "e-1").process;
         let look = "probe e-1: 1, false";
         spec.on_frame_held(&process, &[], &unit).await.expect("a receipt");
         assert_eq!(unit.calls(), [look, "kill", look]);
@@ -150,7 +153,7 @@ mod tests {
     async fn a_worker_is_looked_at_before_and_after_it_dies_over_its_ack() {
         let unit = FakeUnit::new(&[("e-1", &[(1, false)])], &["e-1"]);
         let spec = |then| spec(FrameAction::Drop, then);
-        let process = paused(Point::AckReturned, "e-1").process;
+        let process = paused(Failpoint::AckReturned, "e-1").process;
         spec(None).after_frame(&process, &[], &unit).await.expect("nothing");
         assert!(unit.calls().is_empty());
         let restart = spec(Some(AfterFrame::Restart));
@@ -167,7 +170,7 @@ mod tests {
         let open = [(1, false)];
         let events = [("e-1", &open[..]), ("e-2", &open), ("e-3", &open)];
         let unit = FakeUnit::new(&events, &["e-1", "e-2", "e-3"]);
-        let process = paused(Point::AckReturned, "e-3").process;
+        let process = paused(Failpoint::AckReturned, "e-3").process;
         let gathered = ["e-2", "e-3"].map(String::from);
         let dead = spec(FrameAction::Drop, Some(AfterFrame::StayDead));
         dead.after_frame(&process, &gathered, &unit).await.expect("a receipt");
@@ -180,7 +183,7 @@ mod tests {
         let open = [(1, false)];
         let unit = FakeUnit::new(&[("e-1", &open), ("e-2", &open)], &["e-1", "e-2"])
             .with_late_report("e-1");
-        let process = paused(Point::AckReturned, "e-2").process;
+        let process = paused(Failpoint::AckReturned, "e-2").process;
         let dead = spec(FrameAction::Drop, Some(AfterFrame::StayDead));
         dead.after_frame(&process, &[String::from("e-1")], &unit).await.expect("a receipt");
         let looks = ["probe e-1: 1, false", "probe e-2: 1, false"];

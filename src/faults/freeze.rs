@@ -8,7 +8,7 @@ use super::injection::Injection;
 use super::target::{Outcome, Target};
 use super::{Injector, stall};
 use crate::env::EnvError;
-use crate::evidence::event::{At, FaultStage, ProbeWhen, Process};
+use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
 pub use crate::spec::freeze::FreezeSpec;
 
 /// The states of the processes after SIGCONT, or why they are not running.
@@ -36,13 +36,13 @@ pub(crate) async fn inject(
 
 #[async_trait]
 impl Injector for FreezeSpec {
-    async fn on_failpoint(&self, paused: &At, unit: &dyn Target) -> Result<(), EnvError> {
+    async fn on_failpoint(&self, paused: &FailpointHit, unit: &dyn Target) -> Result<(), EnvError> {
         let injection = Injection::new(&self.id, unit);
         let before = injection.record_failpoint(&self.when, paused).await?;
         let frozen = stall::wait_for_end(injection, &self.until, paused, &before);
         let thawed = inject(injection, &paused.process, frozen).await?;
         injection.record_healing(thawed);
-        injection.record_probe(ProbeWhen::After, paused).await?;
+        injection.record_probe(ProbeTiming::After, paused).await?;
         unit.resume(paused);
         Ok(())
     }

@@ -4,10 +4,12 @@ use std::time::{Duration, Instant};
 
 use super::target::{Outcome, Target};
 use crate::env::EnvError;
-use crate::evidence::event::{At, Event, FaultStage, FaultStep, Probe, ProbeWhen, Process};
-use crate::spec::PointTrigger;
-use crate::spec::time::Time;
-use crate::wait::{self, Seen, WaitError};
+use crate::evidence::event::{
+    Event, FailpointHit, FaultProbe, FaultStage, FaultStep, ProbeTiming, Process,
+};
+use crate::spec::FailpointTrigger;
+use crate::spec::duration::DurationSpec;
+use crate::wait::{self, PollOutcome, WaitError};
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -35,20 +37,24 @@ impl<'a> Injection<'a> {
     /// Records a failpoint trigger, and returns the state of its event before the fault.
     pub async fn record_failpoint(
         self,
-        trigger: &PointTrigger,
-        paused: &At,
-    ) -> Result<Probe, EnvError> {
+        trigger: &FailpointTrigger,
+        paused: &FailpointHit,
+    ) -> Result<FaultProbe, EnvError> {
         self.record(FaultStage::Triggered {
             process: Some(paused.process.clone()),
             point: Some(trigger.point),
             event: Some(paused.event.clone()),
         });
         self.unit.record_sockets(self.id);
-        self.record_probe(ProbeWhen::Before, paused).await
+        self.record_probe(ProbeTiming::Before, paused).await
     }
 
     /// Reads and records an event's effects and ACK state.
-    pub async fn record_probe(self, when: ProbeWhen, handling: &At) -> Result<Probe, EnvError> {
+    pub async fn record_probe(
+        self,
+        when: ProbeTiming,
+        handling: &FailpointHit,
+    ) -> Result<FaultProbe, EnvError> {
         let probe = self.unit.probe(self.id, when, handling).await?;
         self.unit.recorder().record(Event::Probe(probe.clone()));
         Ok(probe)
@@ -86,8 +92,8 @@ impl<'a> Injection<'a> {
     }
 
     /// Resolves a time that may be relative to the ACK timeout.
-    pub fn duration(self, time: Time) -> Result<Duration, EnvError> {
-        time.ms(self.unit.ack_timeout_ms()).map(Duration::from_millis).ok_or_else(|| {
+    pub fn duration(self, time: DurationSpec) -> Result<Duration, EnvError> {
+        time.to_millis(self.unit.ack_timeout_ms()).map(Duration::from_millis).ok_or_else(|| {
             self.error(
                 "the duration is relative to the ACK timeout, which is not set: set \
                  `ack_timeout_ms` (Pulsar) or `max.poll.interval.ms` (Kafka)",
@@ -96,7 +102,7 @@ impl<'a> Injection<'a> {
     }
 
     /// Polls a condition until the unit's deadline.
-    pub async fn wait_for<T, F: Future<Output = Seen<T>>>(
+    pub async fn wait_for<T, F: Future<Output = PollOutcome<T>>>(
         self,
         condition: &str,
         poll: impl FnMut() -> F,
@@ -110,7 +116,7 @@ impl<'a> Injection<'a> {
         let condition = format!("the phase midpoint that triggers fault {}", self.id);
         let reached = self.wait_for(&condition, || async {
             let events = self.unit.events_reached();
-            Seen::when(events >= midpoint, || format!("{events} of {midpoint} events"))
+            PollOutcome::when(events >= midpoint, || format!("{events} of {midpoint} events"))
         });
         reached.await.is_ok()
     }
@@ -122,5 +128,5 @@ pub(super) fn micros(duration: Duration) -> u64 {
 
 /// Lets a duration pass that is part of the fault.
 pub(super) async fn last_for(duration: Duration) {
-    wait::late(Instant::now() + duration).await;
+    wait::sleep_until(Instant::now() + duration).await;
 }

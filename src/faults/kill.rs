@@ -8,10 +8,10 @@ use super::Injector;
 use super::injection::Injection;
 use super::target::Target;
 use crate::env::EnvError;
-use crate::evidence::event::{At, FaultStage, ProbeWhen, Process};
-use crate::names::Point;
+use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
+use crate::names::Failpoint;
 pub use crate::spec::kill::{AfterKill, EarlierAcks, KillSpec};
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 /// The signal number on every Linux architecture.
 pub(crate) const SIGKILL: i32 = 9;
@@ -26,19 +26,19 @@ pub(crate) async fn inject(injection: Injection<'_>, process: &Process) -> Resul
 
 #[async_trait]
 impl Injector for KillSpec {
-    async fn on_failpoint(&self, paused: &At, unit: &dyn Target) -> Result<(), EnvError> {
+    async fn on_failpoint(&self, paused: &FailpointHit, unit: &dyn Target) -> Result<(), EnvError> {
         let injection = Injection::new(&self.id, unit);
         if self.earlier_acks == Some(EarlierAcks::Visible) {
             for earlier in unit.acknowledged_by(&paused.process) {
                 wait_for_ack(injection, &earlier).await?;
             }
         }
-        if self.when.point == Point::AckVisible {
+        if self.when.point == Failpoint::AckVisible {
             wait_for_ack(injection, paused).await?;
         }
         injection.record_failpoint(&self.when, paused).await?;
         inject(injection, &paused.process).await?;
-        injection.record_probe(ProbeWhen::After, paused).await?;
+        injection.record_probe(ProbeTiming::After, paused).await?;
         match self.then {
             AfterKill::Restart => unit.restart(&paused.process).await,
             AfterKill::StayDead => Ok(()),
@@ -48,15 +48,18 @@ impl Injector for KillSpec {
 
 /// Waits until the broker shows an ACK. For the failpoint `ack_visible`, the worker stays paused at
 /// `ack_returned` meanwhile.
-pub(super) async fn wait_for_ack(injection: Injection<'_>, ack: &At) -> Result<(), EnvError> {
+pub(super) async fn wait_for_ack(
+    injection: Injection<'_>,
+    ack: &FailpointHit,
+) -> Result<(), EnvError> {
     let unit = injection.unit;
     let condition = format!("the broker to show the ACK of {}", ack.event);
     let visible = wait::until(&condition, unit.deadline(), ACK_POLL_INTERVAL, || async {
-        match unit.probe(injection.id, ProbeWhen::Before, ack).await.map(|probe| probe.acked) {
-            Ok(Some(true)) => Seen::Done(()),
-            Ok(Some(false)) => Seen::NotYet(String::from("not acknowledged")),
-            Ok(None) => Seen::NotYet(String::from("ACK state unknown")),
-            Err(error) => Seen::NotYet(error.to_string()),
+        match unit.probe(injection.id, ProbeTiming::Before, ack).await.map(|probe| probe.acked) {
+            Ok(Some(true)) => PollOutcome::Done(()),
+            Ok(Some(false)) => PollOutcome::NotYet(String::from("not acknowledged")),
+            Ok(None) => PollOutcome::NotYet(String::from("ACK state unknown")),
+            Err(error) => PollOutcome::NotYet(error.to_string()),
         }
     });
     visible.await.map_err(|error| injection.error(error))
@@ -76,9 +79,9 @@ mod tests {
             ],
             &["e-1", "e-2"],
         );
-        let (when, then) = (failpoint(Point::BeforeAck), AfterKill::StayDead);
+        let (when, then) = (failpoint(Failpoint::BeforeAck), AfterKill::StayDead);
         let spec = KillSpec { id: String::from("kill"), when, then, earlier_acks };
-        spec.on_failpoint(&paused(Point::BeforeAck, "e-3"), &unit).await.expect("a receipt");
+        spec.on_failpoint(&paused(Failpoint::BeforeAck, "e-3"), &unit).await.expect("a receipt");
         unit.calls()
     }
 

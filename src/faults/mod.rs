@@ -25,10 +25,10 @@ use async_trait::async_trait;
 
 use self::target::Target;
 use crate::env::EnvError;
-use crate::evidence::event::{At, Process};
+use crate::evidence::event::{FailpointHit, Process};
 pub use crate::spec::FaultSpec;
 use crate::spec::chaos::ChaosSpec;
-use crate::spec::unbuilt::SkewSpec;
+use crate::spec::skew::SkewSpec;
 
 /// The occasions on which a fault can act. A fault implements those that concern it.
 ///
@@ -56,7 +56,11 @@ pub(crate) trait Injector: Send + Sync {
     }
 
     /// A worker is paused at the fault's failpoint. The fault must resume it or end it.
-    async fn on_failpoint(&self, _paused: &At, _unit: &dyn Target) -> Result<(), EnvError> {
+    async fn on_failpoint(
+        &self,
+        _paused: &FailpointHit,
+        _unit: &dyn Target,
+    ) -> Result<(), EnvError> {
         Ok(())
     }
 
@@ -106,3 +110,6 @@ impl FaultSpec {
         }
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::faults::*;

@@ -7,8 +7,8 @@ use super::injection::Injection;
 use super::target::ServerControl;
 use crate::env::EnvError;
 use crate::evidence::event::{ContainerState, FaultStage};
-use crate::spec::restart::HowDown;
-use crate::wait::{self, Seen};
+use crate::spec::restart::ShutdownMode;
+use crate::wait::{self, PollOutcome};
 
 /// The time for a server to become ready again. It does not depend on the unit's deadline, because
 /// later units need the same server.
@@ -21,7 +21,7 @@ type ProbeResponse = Result<String, String>;
 pub(crate) struct Outage<'a> {
     injection: Injection<'a>,
     server: &'a dyn ServerControl,
-    how: HowDown,
+    how: ShutdownMode,
     pub since: Instant,
 }
 
@@ -30,7 +30,7 @@ impl<'a> Outage<'a> {
     pub async fn begin(
         injection: Injection<'a>,
         server: &'a dyn ServerControl,
-        how: HowDown,
+        how: ShutdownMode,
     ) -> Result<Self, EnvError> {
         let before = server.state().await?;
         let then = server.take_down(how).await?;
@@ -79,7 +79,7 @@ impl<'a> Outage<'a> {
 pub(super) async fn reaches_frame(injection: Injection<'_>) -> bool {
     let condition = format!("the frame that triggers fault {}", injection.id);
     let held = injection.wait_for(&condition, || async {
-        Seen::when(injection.unit.is_frame_held(injection.id), || "no matching frame")
+        PollOutcome::when(injection.unit.is_frame_held(injection.id), || "no matching frame")
     });
     held.await.is_ok()
 }
@@ -88,7 +88,7 @@ pub(super) async fn reaches_frame(injection: Injection<'_>) -> bool {
 pub(super) async fn hold_frame(injection: Injection<'_>) {
     let condition = format!("fault {} to take the server down", injection.id);
     let released = injection.wait_for(&condition, || async {
-        Seen::when(!injection.unit.is_frame_held(injection.id), || "the server is still up")
+        PollOutcome::when(!injection.unit.is_frame_held(injection.id), || "the server is still up")
     });
     // After a timeout, the history has no receipt of an outage.
     let _ = released.await;

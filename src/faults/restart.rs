@@ -10,8 +10,8 @@ use super::outage::{self, Outage, READY_TIMEOUT};
 use super::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
-pub use crate::spec::restart::{HowDown, RestartSpec};
-use crate::wait::{self, Seen};
+pub use crate::spec::restart::{RestartSpec, ShutdownMode};
+use crate::wait::{self, PollOutcome};
 
 /// Longer than `replica.fetch.wait.max.ms` (500 ms). After this time, a paused follower has no open
 /// fetch that could still replicate a message.
@@ -24,7 +24,7 @@ impl Injector for RestartSpec {
             return Ok(());
         }
         for follower in unit.followers() {
-            follower.take_down(HowDown::Paused).await?;
+            follower.take_down(ShutdownMode::Paused).await?;
         }
         last_for(LAST_REPLICA_FETCH).await;
         record_followers(Injection::new(&self.id, unit)).await
@@ -46,7 +46,7 @@ impl Injector for RestartSpec {
         if self.alone_for.is_some() {
             resume_followers(injection).await?;
         }
-        let response = outage.probe_during(wait::late(outage.since + downtime)).await;
+        let response = outage.probe_during(wait::sleep_until(outage.since + downtime)).await;
         outage.end(response).await?;
         // A running container does not prove that the server works.
         let started = Instant::now();
@@ -80,7 +80,9 @@ impl RestartSpec {
         // A leader that needs its followers acknowledges nothing, and goes down at the deadline.
         let _ = wait::until(&condition, deadline, POLL_INTERVAL, || async {
             let events = injection.unit.events_reached();
-            Seen::when(events >= injection.unit.workload_events(), || format!("{events} events"))
+            PollOutcome::when(events >= injection.unit.workload_events(), || {
+                format!("{events} events")
+            })
         })
         .await;
         Ok(true)
@@ -94,7 +96,7 @@ async fn resume_followers(injection: Injection<'_>) -> Result<(), EnvError> {
     }
     record_followers(injection).await?;
     for follower in injection.unit.followers() {
-        follower.bring_back(HowDown::Paused).await?;
+        follower.bring_back(ShutdownMode::Paused).await?;
     }
     Ok(())
 }
@@ -108,27 +110,30 @@ async fn record_followers(injection: Injection<'_>) -> Result<(), EnvError> {
     Ok(())
 }
 
+#[cfg(not(test))]
+pub use crate::compat::faults::restart::*;
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
     use crate::faults::fake::{FakeUnit, paused};
-    use crate::names::{Point, ServerKind};
-    use crate::spec::cut::Server;
-    use crate::spec::frame::{FrameTrigger, Which};
-    use crate::spec::time::Time;
+    use crate::names::{Failpoint, ServerKind};
+    use crate::spec::cut::ServerRole;
+    use crate::spec::duration::DurationSpec;
+    use crate::spec::frame::{FrameSelector, FrameTrigger};
 
-    fn restart(how: HowDown, alone_for: Option<Time>) -> RestartSpec {
+    fn restart(how: ShutdownMode, alone_for: Option<DurationSpec>) -> RestartSpec {
         let (id, in_phase) = (String::from("outage"), String::from("flow"));
-        let (target, down_for) = (Server::Broker, Time::Ms(1));
+        let (target, down_for) = (ServerRole::Broker, DurationSpec::Ms(1));
         RestartSpec { id, target, how, in_phase, at: None, down_for, alone_for }
     }
 
     #[tokio::test]
     async fn a_leader_goes_down_before_the_others_go_on() {
         let unit = FakeUnit::new(&[], &[]);
-        let restart = restart(HowDown::Killed, Some(Time::Ms(1)));
+        let restart = restart(ShutdownMode::Killed, Some(DurationSpec::Ms(1)));
         restart.before_phase("publish", &unit).await.expect("nothing");
         assert!(unit.calls().is_empty());
         restart.before_phase("flow", &unit).await.expect("frozen");
@@ -141,7 +146,7 @@ mod tests {
     #[tokio::test]
     async fn a_server_comes_back_as_it_went_and_is_probed() {
         let unit = FakeUnit::new(&[], &[]);
-        let restart = restart(HowDown::Paused, None);
+        let restart = restart(ShutdownMode::Paused, None);
         restart.during_phase("publish", &unit).await.expect("nothing");
         assert!(unit.calls().is_empty());
         restart.during_phase("flow", &unit).await.expect("a receipt");
@@ -154,10 +159,10 @@ mod tests {
         let at = FrameTrigger {
             worker: String::from("producer"),
             frame: BTreeMap::from([(ServerKind::Pulsar, String::from("SendReceipt"))]),
-            which: Which::Event(1),
+            which: FrameSelector::Event(1),
         };
-        let restart = RestartSpec { at: Some(at), ..restart(HowDown::Killed, None) };
-        let process = paused(Point::Received, "e-1").process;
+        let restart = RestartSpec { at: Some(at), ..restart(ShutdownMode::Killed, None) };
+        let process = paused(Failpoint::Received, "e-1").process;
         let waits = restart.on_frame_held(&process, &[], &unit);
         let (down, gone) = tokio::join!(restart.during_phase("flow", &unit), waits);
         down.and(gone).expect("a receipt");

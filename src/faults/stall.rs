@@ -8,19 +8,19 @@ use super::Injector;
 use super::injection::{Injection, last_for};
 use super::target::{Outcome, Target};
 use crate::env::EnvError;
-use crate::evidence::event::{At, Probe, ProbeWhen};
+use crate::evidence::event::{FailpointHit, FaultProbe, ProbeTiming};
 pub use crate::spec::stall::{StallEnd, StallSpec};
-use crate::wait::{Seen, WaitError};
+use crate::wait::{PollOutcome, WaitError};
 
 #[async_trait]
 impl Injector for StallSpec {
-    async fn on_failpoint(&self, paused: &At, unit: &dyn Target) -> Result<(), EnvError> {
+    async fn on_failpoint(&self, paused: &FailpointHit, unit: &dyn Target) -> Result<(), EnvError> {
         let injection = Injection::new(&self.id, unit);
         let before = injection.record_failpoint(&self.when, paused).await?;
         let started = Instant::now();
         let outcome = wait_for_end(injection, &self.until, paused, &before).await?;
         let duration = started.elapsed();
-        injection.record_probe(ProbeWhen::After, paused).await?;
+        injection.record_probe(ProbeTiming::After, paused).await?;
         injection.record_hold(&paused.process, duration, outcome);
         unit.resume(paused);
         Ok(())
@@ -31,8 +31,8 @@ impl Injector for StallSpec {
 pub(super) async fn wait_for_end(
     injection: Injection<'_>,
     end: &StallEnd,
-    paused: &At,
-    before: &Probe,
+    paused: &FailpointHit,
+    before: &FaultProbe,
 ) -> Result<Outcome, EnvError> {
     let outcome = match end {
         StallEnd::ReceivedElsewhere => redelivery(injection, paused, before).await,
@@ -59,13 +59,13 @@ pub(super) async fn wait_for_end(
 /// the process waits for the paused transaction, or has committed an effect of its own.
 async fn redelivery(
     injection: Injection<'_>,
-    paused: &At,
-    before: &Probe,
+    paused: &FailpointHit,
+    before: &FaultProbe,
 ) -> Result<String, WaitError> {
     let unit = injection.unit;
     let condition = format!("another worker to receive {}", paused.event);
     let received = injection.wait_for(&condition, || async {
-        Seen::when(unit.is_redelivered(paused), || "no other worker has received it")
+        PollOutcome::when(unit.is_redelivered(paused), || "no other worker has received it")
     });
     received.await?;
     if !paused.point.is_before_commit() {
@@ -75,7 +75,7 @@ async fn redelivery(
     }
     let condition = format!("another worker to process {} in the database", paused.event);
     let new_effects = || async {
-        let probe = unit.probe(injection.id, ProbeWhen::After, paused).await?;
+        let probe = unit.probe(injection.id, ProbeTiming::After, paused).await?;
         let has_effect = probe.effects > before.effects;
         Ok(has_effect.then(|| String::from("another worker committed an effect")))
     };
@@ -85,7 +85,7 @@ async fn redelivery(
 /// The paused process commits nothing, so any new effect is from another one.
 async fn concurrent_handler(
     injection: Injection<'_>,
-    paused: &At,
+    paused: &FailpointHit,
     effects_before: u64,
 ) -> Result<String, WaitError> {
     let unit = injection.unit;
@@ -100,9 +100,9 @@ async fn concurrent_handler(
 /// Checks whether another process waits for a lock of the paused one, or has new effects.
 async fn database_activity(
     unit: &dyn Target,
-    paused: &At,
+    paused: &FailpointHit,
     new_effects: impl Future<Output = Result<Option<String>, EnvError>>,
-) -> Seen<String> {
+) -> PollOutcome<String> {
     let activity = match unit.record_lock_waits(paused).await {
         Ok(waits) if waits.iter().any(|pair| pair.blocker == paused.process) => {
             Ok(Some(String::from("another worker was blocked by the paused worker")))
@@ -111,16 +111,19 @@ async fn database_activity(
         Err(error) => Err(error),
     };
     match activity {
-        Ok(Some(description)) => Seen::Done(description),
-        Ok(None) => Seen::NotYet(String::from("neither a blocked backend nor a new effect")),
-        Err(error) => Seen::NotYet(error.to_string()),
+        Ok(Some(description)) => PollOutcome::Done(description),
+        Ok(None) => PollOutcome::NotYet(String::from("neither a blocked backend nor a new effect")),
+        Err(error) => PollOutcome::NotYet(error.to_string()),
     }
 }
 
 async fn phase_start(injection: Injection<'_>, phase: &str) -> Result<String, WaitError> {
     let condition = format!("phase {phase} to begin");
     let begun = injection.wait_for(&condition, || async {
-        Seen::when(injection.unit.has_phase_begun(phase), || "an earlier phase is still running")
+        PollOutcome::when(
+            injection.unit.has_phase_begun(phase),
+            || "an earlier phase is still running",
+        )
     });
     begun.await.map(|()| format!("phase {phase} had begun"))
 }
@@ -134,11 +137,11 @@ async fn elapse(ms: u64, qualifier: &str) -> String {
 mod tests {
     use super::*;
     use crate::faults::fake::{FakeUnit, ProbeResult, failpoint, paused};
-    use crate::names::Point;
+    use crate::names::Failpoint;
     use crate::spec::freeze::FreezeSpec;
 
     /// What a fault did while it held a worker until another one has the event.
-    async fn calls(point: Point, looks: &[ProbeResult], fault: &dyn Injector) -> Vec<String> {
+    async fn calls(point: Failpoint, looks: &[ProbeResult], fault: &dyn Injector) -> Vec<String> {
         let unit = FakeUnit::new(&[("e-1", looks)], &[]);
         fault.on_failpoint(&paused(point, "e-1"), &unit).await.expect("a receipt");
         unit.calls()
@@ -147,13 +150,13 @@ mod tests {
     #[tokio::test]
     async fn an_effect_from_before_the_hold_does_not_end_it() {
         let (id, until) = (String::from("stall"), StallEnd::ReceivedElsewhere);
-        let when = failpoint(Point::InTransaction);
+        let when = failpoint(Failpoint::InTransaction);
         let stall = StallSpec { id: id.clone(), when: when.clone(), until: until.clone() };
         let freeze = FreezeSpec { id, when, until };
         let looks = [(1, false), (1, false), (1, false), (2, false)];
         let ended = ["probe e-1: 2, false", "probe e-1: 2, false", "resume"];
         for (fault, before) in [(&stall as &dyn Injector, 3), (&freeze, 4)] {
-            let calls = calls(Point::InTransaction, &looks, fault).await;
+            let calls = calls(Failpoint::InTransaction, &looks, fault).await;
             let calls: Vec<_> = calls.iter().filter(|call| *call != "thaw").collect();
             assert_eq!(calls[before..], ended, "{calls:?}");
         }
@@ -163,8 +166,8 @@ mod tests {
     #[tokio::test]
     async fn behind_the_commit_the_receipt_is_all_there_is() {
         let (id, until) = (String::from("stall"), StallEnd::ReceivedElsewhere);
-        let stall = StallSpec { id, when: failpoint(Point::BeforeAck), until };
-        let calls = calls(Point::BeforeAck, &[(1, false)], &stall).await;
+        let stall = StallSpec { id, when: failpoint(Failpoint::BeforeAck), until };
+        let calls = calls(Failpoint::BeforeAck, &[(1, false)], &stall).await;
         assert_eq!(calls, ["probe e-1: 1, false", "probe e-1: 1, false", "resume"]);
     }
 }

@@ -8,8 +8,8 @@ use super::outage::{self, Outage, READY_TIMEOUT};
 use super::target::{ServerControl, Target};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
-use crate::spec::cut::Server;
-pub use crate::spec::swap::{End, PathSpec, SwapSpec};
+use crate::spec::cut::ServerRole;
+pub use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeSide};
 use crate::wait;
 
 #[async_trait]
@@ -25,7 +25,7 @@ impl Injector for SwapSpec {
         injection.record_trigger(None);
         unit.record_sockets(&self.id);
         let mut servers = vec![unit.container(self.target)];
-        if self.target == Server::Broker {
+        if self.target == ServerRole::Broker {
             servers.extend(unit.followers());
         }
         for server in servers {
@@ -58,7 +58,7 @@ impl SwapSpec {
         &self,
         injection: Injection<'_>,
         server: &dyn ServerControl,
-        path: &PathSpec,
+        path: &ServerUpgradePath,
     ) -> Result<(), EnvError> {
         let downtime = injection.duration(self.down_for)?;
         record_version(injection, server).await?;
@@ -67,7 +67,7 @@ impl SwapSpec {
         if self.at.is_some() {
             injection.unit.release_frame(&self.id);
         }
-        let response = outage.probe_during(wait::late(outage.since + downtime)).await;
+        let response = outage.probe_during(wait::sleep_until(outage.since + downtime)).await;
         let pin = path.version(self.to);
         outage.end_as(pin, response).await?;
         let mut ready = server.ready(READY_TIMEOUT).await;
@@ -82,7 +82,8 @@ impl SwapSpec {
                     now: server.state().await?,
                     said: error.detail.clone(),
                 });
-                let previous = if self.to == End::New { End::Old } else { End::New };
+                let previous =
+                    if self.to == UpgradeSide::New { UpgradeSide::Old } else { UpgradeSide::New };
                 outage.end_as(path.version(previous), Err(String::new())).await?;
                 ready = server.ready(READY_TIMEOUT).await;
                 if ready.is_ok() && dump.is_some() {
@@ -113,22 +114,25 @@ async fn record_version(
     Ok(())
 }
 
+#[cfg(not(test))]
+pub use crate::compat::faults::swap::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::faults::fake::FakeUnit;
-    use crate::spec::restart::HowDown;
-    use crate::spec::time::Time;
+    use crate::spec::duration::DurationSpec;
+    use crate::spec::restart::ShutdownMode;
 
-    fn swap(to: End) -> SwapSpec {
+    fn swap(to: UpgradeSide) -> SwapSpec {
         SwapSpec {
             id: String::from("upgrade"),
-            target: Server::Database,
+            target: ServerRole::Database,
             to,
-            how: HowDown::Stopped,
+            how: ShutdownMode::Stopped,
             in_phase: String::from("flow"),
             at: None,
-            down_for: Time::Ms(1),
+            down_for: DurationSpec::Ms(1),
             expects: None,
         }
     }
@@ -136,9 +140,9 @@ mod tests {
     #[tokio::test]
     async fn a_server_says_who_it_is_before_it_goes_and_when_it_is_back() {
         let unit = FakeUnit::new(&[], &[]);
-        swap(End::New).during_phase("publish", &unit).await.expect("nothing");
+        swap(UpgradeSide::New).during_phase("publish", &unit).await.expect("nothing");
         assert!(unit.calls().is_empty());
-        swap(End::New).during_phase("flow", &unit).await.expect("a receipt");
+        swap(UpgradeSide::New).during_phase("flow", &unit).await.expect("a receipt");
         let then = ["attest", "state", "down Stopped", "ask", "back as 2", "probe", "attest"];
         assert_eq!(unit.calls(), then);
     }
@@ -146,7 +150,7 @@ mod tests {
     #[tokio::test]
     async fn of_a_cluster_one_broker_goes_after_the_other() {
         let unit = FakeUnit::new(&[], &[]);
-        let rolling = SwapSpec { target: Server::Broker, ..swap(End::Old) };
+        let rolling = SwapSpec { target: ServerRole::Broker, ..swap(UpgradeSide::Old) };
         rolling.during_phase("flow", &unit).await.expect("a receipt");
         let calls = unit.calls();
         let each = ["attest", "state", "down Stopped", "ask", "back as 1", "probe", "attest"];

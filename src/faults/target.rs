@@ -5,12 +5,14 @@ use std::time::Duration;
 use async_trait::async_trait;
 
 use crate::brokers::{Attestation, Broker, UnitNames};
-use crate::env::{BlockedPair, EnvError, Traffic};
+use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
-use crate::evidence::event::{At, ContainerState, Exit, Probe, ProbeWhen, Process};
-use crate::spec::cut::{HowCut, Server};
-use crate::spec::restart::HowDown;
-use crate::spec::swap::PathSpec;
+use crate::evidence::event::{
+    ContainerState, Exit, FailpointHit, FaultProbe, ProbeTiming, Process,
+};
+use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::spec::restart::ShutdownMode;
+use crate::spec::swap::ServerUpgradePath;
 use crate::suite::model::Topology;
 use crate::wait::Deadline;
 
@@ -40,11 +42,11 @@ pub(crate) trait Processes: Send + Sync {
     /// with the event, or why it did not take over.
     async fn hand_over(&self, slow: &Process, event: &str) -> Result<Outcome, EnvError>;
     /// Resumes a handler that is paused at a failpoint.
-    fn resume(&self, paused: &At);
+    fn resume(&self, paused: &FailpointHit);
     /// The handlers that are paused at a barrier, in order of arrival.
-    fn paused_at_barrier(&self, fault: &str) -> Vec<At>;
+    fn paused_at_barrier(&self, fault: &str) -> Vec<FailpointHit>;
     /// Returns those handlers, and lets later ones pass.
-    fn close_barrier(&self, fault: &str) -> Vec<At>;
+    fn close_barrier(&self, fault: &str) -> Vec<FailpointHit>;
 }
 
 /// What a wait observed, or why its condition was not met.
@@ -52,9 +54,9 @@ pub(crate) type Outcome = Result<String, String>;
 
 /// Controls the unit's proxied connections. `None` selects those of every process.
 pub(crate) trait Proxy: Send + Sync {
-    fn cut(&self, server: Server, process: Option<&Process>, how: HowCut);
-    fn heal(&self, server: Server, process: Option<&Process>);
-    fn traffic(&self, server: Server) -> Traffic;
+    fn cut(&self, server: ServerRole, process: Option<&Process>, how: NetworkFault);
+    fn heal(&self, server: ServerRole, process: Option<&Process>);
+    fn traffic(&self, server: ServerRole) -> TrafficCounters;
     /// Whether the frame that triggers this fault has arrived and is still held.
     fn is_frame_held(&self, fault: &str) -> bool;
     fn release_frame(&self, fault: &str);
@@ -68,21 +70,26 @@ pub(crate) trait Servers: Send + Sync {
     fn names(&self) -> &UnitNames;
     fn topology(&self) -> &Topology;
     /// A server's container. In a cluster, this is the broker that leads every topic.
-    fn container(&self, server: Server) -> &dyn ServerControl;
+    fn container(&self, server: ServerRole) -> &dyn ServerControl;
     /// The other brokers of a cluster.
     fn followers(&self) -> Vec<&dyn ServerControl>;
-    fn upgrade_path(&self) -> Option<&PathSpec>;
+    fn upgrade_path(&self) -> Option<&ServerUpgradePath>;
 }
 
 /// Reads the database, the broker and the kernel, independently of what workers report.
 #[async_trait]
 pub(crate) trait Probes: Send + Sync {
     /// Reads the effects and the ACK state of the event that a process is handling.
-    async fn probe(&self, fault: &str, when: ProbeWhen, handling: &At) -> Result<Probe, EnvError>;
+    async fn probe(
+        &self,
+        fault: &str,
+        when: ProbeTiming,
+        handling: &FailpointHit,
+    ) -> Result<FaultProbe, EnvError>;
     /// The committed effects of the whole unit.
     async fn count_effects(&self) -> Result<u64, EnvError>;
     /// Records and returns the processes that wait for another one's database lock.
-    async fn record_lock_waits(&self, paused: &At) -> Result<Vec<BlockedPair>, EnvError>;
+    async fn record_lock_waits(&self, paused: &FailpointHit) -> Result<Vec<LockWait>, EnvError>;
     /// Records where the sockets of every running process are connected to.
     fn record_sockets(&self, reason: &str);
 }
@@ -103,12 +110,12 @@ pub(crate) trait Progress: Send + Sync {
     fn process_count(&self, worker: &str) -> u32;
     /// False for an unmodified service, which is only observed from outside.
     fn reports_progress(&self, process: &Process) -> bool;
-    fn last_failpoint(&self, process: &Process) -> Option<At>;
+    fn last_failpoint(&self, process: &Process) -> Option<FailpointHit>;
     fn has_received(&self, process: &Process, event: &str) -> bool;
     /// Whether another process has received the event since this handler paused.
-    fn is_redelivered(&self, paused: &At) -> bool;
+    fn is_redelivered(&self, paused: &FailpointHit) -> bool;
     /// The successful ACK calls of a process, in order. For a service, every delivery to it.
-    fn acknowledged_by(&self, process: &Process) -> Vec<At>;
+    fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit>;
 }
 
 /// Controls one server's container, and probes it without going through the proxy.
@@ -117,9 +124,9 @@ pub trait ServerControl: Send + Sync {
     /// The container's state, as the engine reports it.
     async fn state(&self) -> Result<ContainerState, EnvError>;
     /// Stops, kills or pauses the container, and returns its new state.
-    async fn take_down(&self, how: HowDown) -> Result<ContainerState, EnvError>;
+    async fn take_down(&self, how: ShutdownMode) -> Result<ContainerState, EnvError>;
     /// Starts or unpauses the container on the same data and ports, and returns its new state.
-    async fn bring_back(&self, how: HowDown) -> Result<ContainerState, EnvError>;
+    async fn bring_back(&self, how: ShutdownMode) -> Result<ContainerState, EnvError>;
     /// Starts another version on the same data and ports. It may exit at once.
     async fn come_back_as(&self, pin: &str) -> Result<ContainerState, EnvError>;
     /// Locks workers out and dumps the data, for a version that cannot read the old files. Returns

@@ -6,8 +6,8 @@ use super::injection::Injection;
 use super::target::Target;
 use super::{Injector, kill};
 use crate::env::EnvError;
-use crate::evidence::event::{At, FaultStage, ProbeWhen, Process};
-use crate::names::Point;
+use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
+use crate::names::Failpoint;
 use crate::spec::kill::AfterKill;
 use crate::spec::terminate::{GRACE, SIGTERM, TerminateSpec};
 
@@ -29,16 +29,16 @@ pub(crate) async fn reap(injection: Injection<'_>, process: &Process) -> Result<
 
 #[async_trait]
 impl Injector for TerminateSpec {
-    async fn on_failpoint(&self, paused: &At, unit: &dyn Target) -> Result<(), EnvError> {
+    async fn on_failpoint(&self, paused: &FailpointHit, unit: &dyn Target) -> Result<(), EnvError> {
         let injection = Injection::new(&self.id, unit);
-        if self.when.point == Point::AckVisible {
+        if self.when.point == Failpoint::AckVisible {
             kill::wait_for_ack(injection, paused).await?;
         }
         injection.record_failpoint(&self.when, paused).await?;
         signal(injection, &paused.process)?;
         unit.resume(paused);
         reap(injection, &paused.process).await?;
-        injection.record_probe(ProbeWhen::After, paused).await?;
+        injection.record_probe(ProbeTiming::After, paused).await?;
         match self.then {
             AfterKill::Restart => unit.restart(&paused.process).await,
             AfterKill::StayDead => Ok(()),
@@ -54,9 +54,9 @@ mod tests {
     #[tokio::test]
     async fn a_worker_that_ignores_sigterm_is_killed_after_the_grace_period() {
         let unit = FakeUnit::new(&[("e-1", &[(1, false)])], &[]);
-        let (when, then) = (failpoint(Point::BeforeAck), AfterKill::Restart);
+        let (when, then) = (failpoint(Failpoint::BeforeAck), AfterKill::Restart);
         let spec = TerminateSpec { id: String::from("stop"), when, then };
-        spec.on_failpoint(&paused(Point::BeforeAck, "e-1"), &unit).await.expect("a receipt");
+        spec.on_failpoint(&paused(Failpoint::BeforeAck, "e-1"), &unit).await.expect("a receipt");
         let look = "probe e-1: 1, false";
         let expected = [look, "terminate", "resume", "wait 30 s", "kill", look, "restart"];
         assert_eq!(unit.calls(), expected);

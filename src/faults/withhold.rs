@@ -8,8 +8,8 @@ use super::target::Target;
 use crate::brokers::BrokerError;
 use crate::env::EnvError;
 use crate::evidence::event::FaultStage;
-use crate::names::wire_name;
-pub use crate::spec::withhold::{Piece, WithholdSpec};
+use crate::names::serialized_name;
+pub use crate::spec::withhold::{WithheldResource, WithholdSpec};
 
 #[async_trait]
 impl Injector for WithholdSpec {
@@ -36,7 +36,7 @@ impl Injector for WithholdSpec {
 
     async fn after_phase(&self, _phase: &str, unit: &dyn Target) -> Result<(), EnvError> {
         // Healing has its own check, and the first consumer creates a source subscription.
-        if self.heal_in.is_some() || self.piece == Piece::Subscription {
+        if self.heal_in.is_some() || self.piece == WithheldResource::Subscription {
             return Ok(());
         }
         self.record_absence(unit).await
@@ -47,7 +47,7 @@ impl WithholdSpec {
     async fn record_absence(&self, unit: &dyn Target) -> Result<(), EnvError> {
         let absence = unit.broker().absent(unit.names(), self.piece).await.map_err(failed)?;
         Injection::new(&self.id, unit).record(FaultStage::Withheld {
-            piece: wire_name(&self.piece),
+            piece: serialized_name(&self.piece),
             proof: absence.text,
             absent: absence.holds,
         });
@@ -58,3 +58,6 @@ impl WithholdSpec {
 fn failed(error: BrokerError) -> EnvError {
     EnvError::new("withhold", error)
 }
+
+#[cfg(not(test))]
+pub use crate::compat::faults::withhold::*;

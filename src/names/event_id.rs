@@ -31,7 +31,7 @@ pub fn event_uuid(ordinal: u32) -> String {
 }
 
 /// Converts an event's integer or UUID, in PostgreSQL's text or binary format, to its text id.
-pub fn event_meant(value: &[u8]) -> Option<String> {
+pub fn decode_event_id(value: &[u8]) -> Option<String> {
     let ordinal = match *value {
         [a, b, c, d] | [0, 0, 0, 0, a, b, c, d] => {
             integer_ordinal(u32::from_be_bytes([a, b, c, d]))
@@ -56,6 +56,9 @@ fn integer_ordinal(value: u32) -> Option<u32> {
     unscoped.or_else(|| super::id_scope::scoped_integer_ordinal(value))
 }
 
+#[cfg(not(test))]
+pub use crate::compat::names::event_id::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -66,15 +69,15 @@ mod tests {
             let integer = event_integer(ordinal);
             let uuid = event_uuid(ordinal);
             let id = Some(event_id(ordinal));
-            assert_eq!(event_meant(integer.as_bytes()), id);
-            assert_eq!(event_meant(uuid.as_bytes()), id);
+            assert_eq!(decode_event_id(integer.as_bytes()), id);
+            assert_eq!(decode_event_id(uuid.as_bytes()), id);
             let number: i32 = integer.parse().expect("it fits an integer");
-            assert_eq!(event_meant(&number.to_be_bytes()), id);
-            assert_eq!(event_meant(&i64::from(number).to_be_bytes()), id);
+            assert_eq!(decode_event_id(&number.to_be_bytes()), id);
+            assert_eq!(decode_event_id(&i64::from(number).to_be_bytes()), id);
             let digits = uuid.replace('-', "");
             let byte = |at: usize| u8::from_str_radix(&digits[at..at + 2], 16).expect("a byte");
             let bytes: Vec<u8> = (0..32).step_by(2).map(byte).collect();
-            assert_eq!(event_meant(&bytes), id);
+            assert_eq!(decode_event_id(&bytes), id);
         }
     }
 
@@ -92,9 +95,9 @@ mod tests {
     fn ordinary_values_are_not_ids() {
         let integers = ["7", "1770000000", "1780000000", "4294967295"];
         for value in integers.into_iter().chain(["", "e-0007", "16 bytes of text"]) {
-            assert_eq!(event_meant(value.as_bytes()), None, "{value}");
+            assert_eq!(decode_event_id(value.as_bytes()), None, "{value}");
         }
-        assert_eq!(event_meant(&7_i64.to_be_bytes()), None);
-        assert_eq!(event_meant(&[0xff; 16]), None);
+        assert_eq!(decode_event_id(&7_i64.to_be_bytes()), None);
+        assert_eq!(decode_event_id(&[0xff; 16]), None);
     }
 }

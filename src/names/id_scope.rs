@@ -66,7 +66,11 @@ pub(super) fn scoped_integer_ordinal(value: u32) -> Option<u32> {
 
 /// The event of a message: by its id header, or else by a scoped id in its value or key. A service
 /// need not copy the header to the messages that it publishes.
-pub(crate) fn event_of(header: Option<&String>, key: &[u8], value: &[u8]) -> Option<String> {
+pub(crate) fn message_event_id(
+    header: Option<&String>,
+    key: &[u8],
+    value: &[u8],
+) -> Option<String> {
     let find =
         |bytes| SCOPED.captures_iter(bytes).find_map(|id| matched_ordinal(&id)).map(event_id);
     match header {
@@ -87,10 +91,10 @@ mod tests {
         for (id, foreign_id) in scope.ids(7).into_iter().zip(next.ids(7)) {
             let (text, events) = scope.normalize(&format!("order:{id} {foreign_id}"));
             assert_eq!((text, events), (format!("order:e-0007 {foreign_id}"), vec![event_id(7)]));
-            assert_eq!(event_of(None, b"", id.as_bytes()), Some(event_id(7)));
-            assert_eq!(event_of(Some(&id), b"", b""), Some(event_id(7)));
+            assert_eq!(message_event_id(None, b"", id.as_bytes()), Some(event_id(7)));
+            assert_eq!(message_event_id(Some(&id), b"", b""), Some(event_id(7)));
         }
         assert!(IdScope(15_999).ids(999)[1].parse::<i32>().is_ok());
-        assert_eq!(event_of(None, b"", br#"{"event_id":"e-0007"}"#), None);
+        assert_eq!(message_event_id(None, b"", br#"{"event_id":"e-0007"}"#), None);
     }
 }

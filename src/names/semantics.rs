@@ -1,6 +1,6 @@
 //! The delivery semantics of each broker, for code outside the broker adapters.
 
-use super::{BrokerKind, Place};
+use super::{BrokerKind, LogCoordinates};
 
 /// The ways in which brokers differ that affect how a scenario is run or judged.
 #[derive(Debug, Clone, Copy)]
@@ -37,7 +37,7 @@ impl BrokerKind {
     }
 }
 
-impl Place {
+impl LogCoordinates {
     /// The broker that issued this position.
     pub(crate) const fn broker(self) -> BrokerKind {
         match self {

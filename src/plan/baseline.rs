@@ -9,17 +9,17 @@ use crate::checks::drained::DrainedSpec;
 use crate::checks::effects::EffectsSpec;
 use crate::checks::{Bound, CheckSpec};
 use crate::names::{EventSet, Role};
-use crate::spec::swap::End;
-use crate::suite::control::Story;
+use crate::spec::swap::UpgradeSide;
+use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::model::{
-    Destination, Limits, Phase, SubscriptionType, Topology, Until, WorkerSpec, Workload,
+    Destination, Limits, Phase, PhaseEndCondition, SubscriptionType, Topology, WorkerSpec, Workload,
 };
 
 const EVENTS: u32 = 10;
 const DESTINATION: &str = "baseline";
 
 /// Copies only the server settings from a scenario, so that scenarios can share their baseline.
-pub(super) fn scenario(scenario_topology: &Topology) -> Story {
+pub(super) fn scenario(scenario_topology: &Topology) -> EffectiveScenario {
     let destination =
         Destination { subscription: SubscriptionType::Shared, group: BTreeMap::new() };
     let topology = Topology {
@@ -38,7 +38,7 @@ pub(super) fn scenario(scenario_topology: &Topology) -> Story {
         ..worker(Role::Consumer)
     };
     let effects = EffectsSpec { of: EventSet::All, count: Bound::Exactly(1), after: None };
-    Story {
+    EffectiveScenario {
         topology,
         workers: BTreeMap::from([
             ("consumer".to_owned(), consumer),
@@ -58,7 +58,7 @@ fn worker(role: Role) -> WorkerSpec {
         role,
         pattern: None,
         program: None,
-        client: End::New,
+        client: UpgradeSide::New,
         destination: None,
         count: 1,
         options: BTreeMap::new(),
@@ -87,7 +87,7 @@ pub(super) fn fixed_parts() -> FixedParts {
         phases: vec![Phase {
             name: "flow".to_owned(),
             start: vec!["consumer".to_owned(), "producer".to_owned()],
-            until: Until::Drained,
+            until: PhaseEndCondition::Drained,
             stop: Vec::new(),
         }],
         limits: Limits { deadline_s: 60, deliveries: u64::from(EVENTS) * 4 },

@@ -3,35 +3,37 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::candidates::{self, Candidate, LoadedScenario, controls, uses_old_client};
 use super::deviation::{self, ResolvedTarget};
 use super::images::Images;
+use super::rejected_options::rejected_options;
 use super::request::{self, Request};
 use super::selection::Selection;
-use super::slot::{self, Candidate, LoadedScenario, controls, uses_old_client};
-use super::told::rejected_options;
 use super::unit::{FixedParts, UnitTarget, build_unit};
-use super::{ControlRef, PLAN_VERSION, Plan, Rate, UnitKind};
-use super::{baseline, chaos, optional, reference, server_features};
-use crate::evidence::seal::sha256_of;
+use super::{
+    ControlRef, PLAN_VERSION, Plan, RepeatedRuns, UnitKind, baseline, chaos, optional_capabilities,
+    reference, server_features,
+};
+use crate::evidence::hashing::sha256_of;
 use crate::names::{BrokerKind, Role};
-use crate::suite::change::ControlSpec;
-use crate::suite::control::Story;
-use crate::suite::manifest::Lack;
+use crate::suite::control_spec::ControlSpec;
+use crate::suite::effective_scenario::EffectiveScenario;
+use crate::suite::manifest::MissingCapability;
 use crate::suite::model::{Scenario, Topology};
-use crate::suite::problem::{Problem, refuse_errors};
+use crate::suite::problem::{Problem, fail_on_errors};
 use crate::suite::repeat::RepeatSpec;
 use crate::suite::rule::Rule;
-use crate::suite::source::Route;
-use crate::suite::vocabulary::{OPTIONAL, concerns};
-use crate::suite::{Loaded, machinery, validate};
+use crate::suite::source::YamlPath;
+use crate::suite::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
+use crate::suite::{LoadedFiles, unsupported, validate};
 
 /// The result still contains the client options that have no effect.
-pub(super) fn build_plan(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
-    refuse_errors(validate(loaded))?;
+pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
+    fail_on_errors(validate(loaded))?;
     let (images, request) = &Images::read(loaded, request)?;
     let selection = Selection::read(loaded, request)?;
-    let scenarios = slot::loaded_scenarios(loaded);
-    let candidates = slot::all_candidates(&scenarios, request, &selection);
+    let scenarios = candidates::loaded_scenarios(loaded);
+    let candidates = candidates::all_candidates(&scenarios, request, &selection);
     selection.check_candidates(&scenarios, &candidates, request)?;
     let (selected, left_out) = selection.select(candidates, request)?;
 
@@ -81,7 +83,11 @@ impl PlanBuilder {
     }
 
     /// The first feature that the scenario needs and the runner, worker, client or broker lacks.
-    fn unsupported_reason(&mut self, candidate: &Candidate<'_>, request: &Request) -> Option<Lack> {
+    fn unsupported_reason(
+        &mut self,
+        candidate: &Candidate<'_>,
+        request: &Request,
+    ) -> Option<MissingCapability> {
         let Candidate { scenario, client, resolved, .. } = candidate;
         let spec = scenario.spec;
         let target = &resolved.target;
@@ -89,21 +95,29 @@ impl PlanBuilder {
         let variant = |control| scenario_variant(spec, resolved, control);
         let all_variants = controls(spec, target.broker).map(Some).chain([None]).map(variant);
         let lacks_old_client = uses_old_client(spec) && client.old.is_none();
-        machinery::missing(spec, candidate.unsupported_role)
-            .or_else(|| current.manifest.lacks(all_patterns(spec)))
-            .or_else(|| optional::missing_capability(spec, target, current.client, request))
+        unsupported::first_unsupported_feature(spec, candidate.unsupported_role)
+            .or_else(|| current.manifest.missing_pattern(all_patterns(spec)))
+            .or_else(|| {
+                optional_capabilities::missing_capability(spec, target, current.client, request)
+            })
             .or_else(|| client.missing_option(&variant(None), target, request))
             .or_else(|| self.missing_client_capability(candidate))
             .or_else(|| server_features::missing_feature(target, all_variants))
-            .or_else(|| lacks_old_client.then(|| machinery::no_path(&current.client.library)))
+            .or_else(|| {
+                lacks_old_client
+                    .then(|| unsupported::no_client_upgrade_path(&current.client.library))
+            })
     }
 
     /// Reports a capability that a manifest lists neither as supported nor as missing.
-    fn missing_client_capability(&mut self, candidate: &Candidate<'_>) -> Option<Lack> {
+    fn missing_client_capability(
+        &mut self,
+        candidate: &Candidate<'_>,
+    ) -> Option<MissingCapability> {
         let scenario = candidate.scenario;
         let broker = candidate.cell.broker;
         for (path, name) in required_capabilities(scenario, broker) {
-            if !concerns(name, broker) || OPTIONAL.contains(&name) {
+            if !capability_applies_to(name, broker) || OPTIONAL_CAPABILITIES.contains(&name) {
                 continue;
             }
             for client in candidate.client.versions() {
@@ -141,7 +155,8 @@ impl PlanBuilder {
             cell.expectations.retain(|expectation| {
                 control.change.checks.iter().all(|check| check.name() != expectation.check)
             });
-            cell.baseline = self.add_baseline(target, &variant.with(&control.change).topology);
+            cell.baseline =
+                self.add_baseline(target, &variant.with_overrides(&control.change).topology);
             cell.subject = self.add_control(scenario, control, resolved, suffix);
             return;
         }
@@ -166,7 +181,7 @@ impl PlanBuilder {
         let broker = resolved.target.broker;
         let mut sources = vec![(scenario.yaml_path.clone(), None)];
         for (index, control) in scenario.spec.controls.iter().enumerate() {
-            if control.value.concerns(broker) {
+            if control.value.applies_to(broker) {
                 let yaml_path = scenario.yaml_path.key("controls").item(index).key("change");
                 sources.push((yaml_path, Some(&control.value)));
             }
@@ -180,7 +195,11 @@ impl PlanBuilder {
                 let options_path = yaml_path.key("workers").key(&option.worker).key("options");
                 let option_path = options_path.key(&broker.to_string()).key(&option.name);
                 if seen.insert(option) {
-                    self.report(scenario.source.said(Rule::OptionValue, &option_path, diagnostic));
+                    self.report(scenario.source.problem_with_details(
+                        Rule::OptionValue,
+                        &option_path,
+                        diagnostic,
+                    ));
                 }
             }
         }
@@ -192,8 +211,8 @@ impl PlanBuilder {
         scenario: &LoadedScenario<'_>,
         target: &UnitTarget,
         subject_id: &str,
-        variant: &Story,
-    ) -> Option<Rate> {
+        variant: &EffectiveScenario,
+    ) -> Option<RepeatedRuns> {
         let repeat = scenario.spec.repeat;
         let seed = repeat.and_then(|repeat| repeat.seed).unwrap_or(self.plan.seed);
         let fixed = &scenario.fixed_parts;
@@ -203,7 +222,7 @@ impl PlanBuilder {
         for id in &others {
             self.add_unit(id, UnitKind::Subject, target, seed, variant.clone(), fixed);
         }
-        Some(Rate { others, at_least })
+        Some(RepeatedRuns { others, at_least })
     }
 
     /// Returns the unit's id.
@@ -247,7 +266,7 @@ impl PlanBuilder {
         kind: UnitKind,
         target: &UnitTarget,
         seed: u64,
-        variant: Story,
+        variant: EffectiveScenario,
         fixed: &FixedParts,
     ) {
         if self.unit_ids.insert(id.to_owned()) {
@@ -261,14 +280,18 @@ fn scenario_variant(
     spec: &Scenario,
     resolved: &ResolvedTarget,
     control: Option<&ControlSpec>,
-) -> Story {
+) -> EffectiveScenario {
     let UnitTarget { broker, client, producer, .. } = &resolved.target;
     let publisher = producer.as_ref().map_or(client, |producer| &producer.client);
     let library = |role: Role| if role.publishes() { &publisher.library } else { &client.library };
-    let variant = Story::of(spec).of_clients(*broker, library).expecting(&resolved.checks);
+    let variant = EffectiveScenario::from_scenario(spec)
+        .with_client_options(*broker, library)
+        .with_checks(&resolved.checks);
     match control {
         None => variant,
-        Some(control) => variant.with(&control.change).of_clients(*broker, library),
+        Some(control) => {
+            variant.with_overrides(&control.change).with_client_options(*broker, library)
+        }
     }
 }
 
@@ -283,17 +306,17 @@ fn all_patterns(spec: &Scenario) -> impl Iterator<Item = &String> {
 fn required_capabilities<'a>(
     scenario: &LoadedScenario<'a>,
     broker: BrokerKind,
-) -> Vec<(Route, &'a str)> {
+) -> Vec<(YamlPath, &'a str)> {
     let spec = scenario.spec;
     let mut required = Vec::new();
     for (name, worker) in &spec.workers {
         let worker_path = scenario.yaml_path.key("workers").key(name);
-        let is_in_share_group = spec.topology.is_shared_out(&worker.value);
+        let is_in_share_group = spec.topology.uses_share_group(&worker.value);
         if is_in_share_group {
             required.push((worker_path.key("destination"), "share_groups"));
         }
         for (index, rule) in worker.value.handler.iter().enumerate() {
-            let Some(capability) = rule.does.needs(broker) else { continue };
+            let Some(capability) = rule.does.required_capability(broker) else { continue };
             // Every member of a share group can release a single record.
             if !(is_in_share_group && capability == "negative_ack") {
                 required.push((worker_path.key("handler").item(index).key("does"), capability));

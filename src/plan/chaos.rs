@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use super::{LeaseKind, Plan, Unit, UnitKind};
-use crate::evidence::seal::sha256_of;
+use crate::evidence::hashing::sha256_of;
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
-use crate::spec::chaos::{ChaosSpec, Setting};
-use crate::suite::control::Story;
-use crate::suite::vocabulary::WITHOUT_DATABASE;
+use crate::spec::chaos::{ChaosSpec, Environment};
+use crate::suite::effective_scenario::EffectiveScenario;
+use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
 
 const CONTROL_EVENTS: u32 = 20;
 /// Up to this size, a `state` control is cheaper than a small one with two references of its own.
@@ -20,17 +20,18 @@ type UnitsById<'a> = BTreeMap<&'a str, &'a Unit>;
 
 impl Unit {
     pub(crate) fn chaos(&self) -> Option<&ChaosSpec> {
-        ChaosSpec::of(&self.faults)
+        ChaosSpec::find(&self.faults)
     }
 }
 
 /// Fills in the steps, so that a saved plan does not depend on the generator.
-pub(super) fn generate_schedules(variant: &mut Story, broker: BrokerKind, events: u32) {
+pub(super) fn generate_schedules(variant: &mut EffectiveScenario, broker: BrokerKind, events: u32) {
     for fault in &mut variant.faults {
         if let FaultSpec::Chaos(spec) = fault
             && let Some(consumer) = variant.workers.get(&spec.worker)
         {
-            spec.steps = spec.schedule(Setting::of(broker, &variant.topology, consumer), events);
+            spec.steps = spec
+                .schedule(Environment::for_consumer(broker, &variant.topology, consumer), events);
         }
     }
 }
@@ -74,17 +75,17 @@ fn replace_control(
     let UnitKind::Control(control_id) = &full.kind else { return };
     let mut control = small_version(full);
     control.checks.retain(|check| caught_by.is_none_or(|name| name == check.name()));
-    if let Some(state) = control.state() {
+    if let Some(state) = control.state_check() {
         if full.chaos().is_none() && full.workload.events <= STATE_CONTROL_EVENTS {
             return;
         }
         let mut reference_ids = Vec::new();
         for full_reference in state.references.iter().filter_map(|id| units.get(id.as_str())) {
             let mut reference = Unit { seed: full_reference.seed, ..small_version(full_reference) };
-            reference.change_state(|spec| spec.references.clone_from(&reference_ids));
+            reference.update_state_check(|spec| spec.references.clone_from(&reference_ids));
             reference_ids.push(add_small_unit(small_units, reference, ""));
         }
-        control.change_state(|spec| spec.references.clone_from(&reference_ids));
+        control.update_state_check(|spec| spec.references.clone_from(&reference_ids));
     }
     *unit_id = add_small_unit(small_units, control, &format!("~{control_id}"));
 }
@@ -117,10 +118,10 @@ fn small_version(full: &Unit) -> Unit {
     unit.workload.marked.retain(|event| *event <= events);
     unit.workload.bytes.retain(|payload| payload.event <= events);
     unit.workload.again.retain(|duplicate| duplicate.event <= events);
-    unit.change_state(|spec| spec.withheld = spec.withheld.map(|event| event.min(events)));
+    unit.update_state_check(|spec| spec.withheld = spec.withheld.map(|event| event.min(events)));
 
     for worker in unit.workers.values_mut() {
-        let has_database = worker.pattern.as_deref() != Some(WITHOUT_DATABASE);
+        let has_database = worker.pattern.as_deref() != Some(PATTERN_WITHOUT_DATABASE);
         for options in worker.options.values_mut() {
             options.retain(|name, _| match name.as_str() {
                 "publish_every_ms" | "publish_rate" | "batch_size" | "batch_timeout_ms" => false,

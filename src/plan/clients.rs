@@ -7,18 +7,18 @@ use super::request::Request;
 use super::unit::UnitTarget;
 use super::{ClientPin, OtherClient};
 use crate::names::{BrokerKind, Role};
-use crate::suite::Loaded;
-use crate::suite::control::Story;
-use crate::suite::manifest::{ClientManifest, Lack, Manifest};
-use crate::suite::pins::ClientPath;
-use crate::suite::problem::{Problem, Words, suggest};
+use crate::suite::LoadedFiles;
+use crate::suite::effective_scenario::EffectiveScenario;
+use crate::suite::manifest::{ClientManifest, MissingCapability, WorkerManifest};
+use crate::suite::pins::ClientUpgradePath;
+use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
 
 /// A client library in one version, with the worker that provides it.
 #[derive(Clone, Copy)]
 pub(super) struct WorkerClient<'r> {
-    pub(super) manifest: &'r Manifest,
+    pub(super) manifest: &'r WorkerManifest,
     pub(super) client: &'r ClientManifest,
 }
 
@@ -51,10 +51,10 @@ impl CellClient<'_> {
     /// The first option that a worker is given and that its client version does not have.
     pub(super) fn missing_option(
         &self,
-        variant: &Story,
+        variant: &EffectiveScenario,
         target: &UnitTarget,
         request: &Request,
-    ) -> Option<Lack> {
+    ) -> Option<MissingCapability> {
         let producer = target.producer.as_ref().and_then(|producer| {
             let manifest =
                 request.all_manifests().find(|worker| worker.name == producer.manifest)?;
@@ -63,8 +63,8 @@ impl CellClient<'_> {
         variant.workers.values().find_map(|worker| {
             let publisher = producer.filter(|_| worker.role.publishes());
             worker.options.get(&target.broker)?.keys().find_map(|option| match publisher {
-                Some(client) => client.lacks_option(option),
-                None => self.versions().find_map(|client| client.lacks_option(option)),
+                Some(client) => client.missing_option(option),
+                None => self.versions().find_map(|client| client.missing_option(option)),
             })
         })
     }
@@ -76,7 +76,7 @@ pub(super) struct ClientSets(Vec<BTreeMap<String, String>>);
 impl ClientSets {
     /// Reads the requested sets, and applies the versions of `--pin` to each.
     pub(super) fn read(
-        loaded: &Loaded,
+        loaded: &LoadedFiles,
         request: &Request,
         overrides: &BTreeMap<String, String>,
         problems: &mut Vec<Problem>,
@@ -124,13 +124,13 @@ impl ClientSets {
         &self,
         request: &'r Request,
         broker: BrokerKind,
-        paths: &[ClientPath],
+        paths: &[ClientUpgradePath],
     ) -> Vec<CellClient<'r>> {
         let find_version = |library: &str, version: &str| {
             available_clients(request, broker)
                 .find(|worker| worker.client.library == library && worker.client.version == version)
         };
-        let resolve_path = |path: &ClientPath| {
+        let resolve_path = |path: &ClientUpgradePath| {
             let current = find_version(&path.library, &path.to)?;
             let old = find_version(&path.library, &path.from)?;
             Some(CellClient { current, old: Some(old) })
@@ -160,10 +160,11 @@ impl ClientSets {
         &self,
         request: &'r Request,
         broker: BrokerKind,
-        worker: &Manifest,
+        worker: &WorkerManifest,
         roles: &[Role],
     ) -> Option<WorkerClient<'r>> {
-        let has_all_roles = |manifest: &Manifest| roles.iter().all(|role| manifest.plays(*role));
+        let has_all_roles =
+            |manifest: &WorkerManifest| roles.iter().all(|role| manifest.supports_role(*role));
         let is_wanted = |candidate: &WorkerClient<'_>| match &request.producer {
             Some(library) => candidate.client.library == *library,
             None => !has_all_roles(worker) && has_all_roles(candidate.manifest),
@@ -176,15 +177,15 @@ impl ClientSets {
 
 fn read_set(
     name: &str,
-    loaded: &Loaded,
+    loaded: &LoadedFiles,
     request: &Request,
     problems: &mut Vec<Problem>,
 ) -> Option<BTreeMap<String, String>> {
     let Some(pins) = loaded.pins.iter().find(|pins| pins.file.clients.contains_key(name)) else {
         let known_names = loaded.pins.iter().flat_map(|pins| pins.file.clients.keys());
         let help = suggest(name, known_names.map(String::as_str));
-        let diagnostic = Words::new(format!("unknown client set `{name}`")).help(help);
-        problems.push(Problem::of_request(Rule::UnknownSet, diagnostic));
+        let diagnostic = ProblemDetails::new(format!("unknown client set `{name}`")).help(help);
+        problems.push(Problem::in_request(Rule::UnknownSet, diagnostic));
         return None;
     };
     let mut versions = BTreeMap::new();
@@ -195,14 +196,14 @@ fn read_set(
             continue;
         }
         if let Some(diagnostic) = unavailable_version(library, &version.value, request) {
-            let yaml_path = Route::default().key("clients").key(name).key(library);
-            problems.push(pins.source.said(Rule::BadPin, &yaml_path, diagnostic));
+            let yaml_path = YamlPath::default().key("clients").key(name).key(library);
+            problems.push(pins.source.problem_with_details(Rule::BadPin, &yaml_path, diagnostic));
         }
     }
     Some(versions)
 }
 
-fn client_for(manifest: &Manifest, broker: BrokerKind) -> Option<WorkerClient<'_>> {
+fn client_for(manifest: &WorkerManifest, broker: BrokerKind) -> Option<WorkerClient<'_>> {
     Some(WorkerClient { manifest, client: manifest.clients.get(&broker)? })
 }
 
@@ -214,7 +215,7 @@ fn available_clients(
 }
 
 pub(super) fn available_libraries(request: &Request) -> impl Iterator<Item = &str> {
-    request.manifests.iter().flat_map(Manifest::libraries)
+    request.manifests.iter().flat_map(WorkerManifest::libraries)
 }
 
 fn has_library(request: &Request, library: &str) -> bool {
@@ -227,9 +228,9 @@ pub(super) fn library_named<'r>(request: &'r Request, name: &str) -> Option<&'r 
     Some(client.library.as_str())
 }
 
-fn unknown_library(library: &str, request: &Request) -> Words {
+fn unknown_library(library: &str, request: &Request) -> ProblemDetails {
     let help = suggest(library, available_libraries(request));
-    Words::new(format!("no worker has the client library `{library}`")).help(help)
+    ProblemDetails::new(format!("no worker has the client library `{library}`")).help(help)
 }
 
 /// A diagnostic that lists the alternatives, if no worker can be built with this version.
@@ -237,7 +238,7 @@ pub(super) fn unavailable_version(
     library: &str,
     version: &str,
     request: &Request,
-) -> Option<Words> {
+) -> Option<ProblemDetails> {
     let all_clients = request.manifests.iter().flat_map(|manifest| manifest.clients.values());
     let clients: Vec<_> = all_clients.filter(|client| client.library == library).collect();
     let versions: Vec<&str> = clients.iter().map(|client| client.version.as_str()).collect();
@@ -254,5 +255,5 @@ pub(super) fn unavailable_version(
             versions.join(", ")
         ),
     };
-    Some(Words::new(format!("no worker can be built with {library} {version}")).help(help))
+    Some(ProblemDetails::new(format!("no worker can be built with {library} {version}")).help(help))
 }

@@ -1,22 +1,21 @@
 //! Finds the known issues and the version-specific checks (`expect_for`) that apply to a cell.
 //! Only pinned versions count here. The verdict compares the versions that were actually reported.
 
-use super::slot::LoadedScenario;
+use super::candidates::LoadedScenario;
 use super::unit::UnitTarget;
 use super::{Expectation, KnownIssue};
 use crate::checks::{CHECKS, CheckSpec, PinSubject};
 use crate::names::ServerKind;
-use crate::suite::Loaded;
-use crate::suite::deviations::{DeviationSpec, KnownSpec};
+use crate::suite::deviations::{DeviationSpec, ScenarioDeviationSpec};
 use crate::suite::model::Scenario;
 use crate::suite::pins::Globs;
-use crate::suite::problem::{Problem, Words};
+use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
-use crate::suite::server_pin;
-use crate::suite::versions::{Coverage, VersionRange};
+use crate::suite::version_range::{RangeCoverage, VersionRange};
+use crate::suite::{LoadedFiles, server_pin};
 
 /// The entries of all deviations files, each with the globs that select its scenarios.
-pub(super) fn file_deviations(loaded: &Loaded) -> Vec<(Globs, &DeviationSpec)> {
+pub(super) fn file_deviations(loaded: &LoadedFiles) -> Vec<(Globs, &DeviationSpec)> {
     let deviations = loaded.deviations.iter().flat_map(|read| &read.file.deviations);
     deviations.map(|deviation| (deviation.globs(), deviation)).collect()
 }
@@ -27,13 +26,13 @@ pub(super) fn declared_issues(
     scenario: &Scenario,
     scenario_id: &str,
 ) -> Vec<KnownIssue> {
-    let matching = file_deviations.iter().filter(|(globs, _)| globs.take(scenario_id));
-    let from_files = matching.map(|(_, deviation)| KnownSpec::from(*deviation));
+    let matching = file_deviations.iter().filter(|(globs, _)| globs.is_match(scenario_id));
+    let from_files = matching.map(|(_, deviation)| ScenarioDeviationSpec::from(*deviation));
     scenario.known.iter().cloned().chain(from_files).filter_map(parse_issue).collect()
 }
 
 /// Always succeeds for a validated entry.
-fn parse_issue(spec: KnownSpec) -> Option<KnownIssue> {
+fn parse_issue(spec: ScenarioDeviationSpec) -> Option<KnownIssue> {
     Some(KnownIssue {
         of: spec.versions_of.subject()?,
         versions: spec.versions_of.versions.parse().ok()?,
@@ -54,7 +53,8 @@ pub(super) fn applicable_issues(
     let is_run =
         |check: &str| checks.iter().any(|spec| spec.name() == check) || !CHECKS.contains(&check);
     let may_occur = |issue: &&KnownIssue| {
-        is_run(&issue.check) && coverage(target, &issue.of, &issue.versions) != Coverage::Nothing
+        is_run(&issue.check)
+            && coverage(target, &issue.of, &issue.versions) != RangeCoverage::Nothing
     };
     declared.iter().filter(may_occur).cloned().collect()
 }
@@ -80,18 +80,22 @@ pub(super) fn resolve_expectations(
         let Some(subject) = entry.subject() else { continue };
         let Ok(versions) = entry.versions.parse::<VersionRange>() else { continue };
         match coverage(&target, &subject, &versions) {
-            Coverage::Nothing => continue,
-            Coverage::Part => {
+            RangeCoverage::Nothing => continue,
+            RangeCoverage::Part => {
                 let diagnostic = unclear_range(&target, &subject, &versions);
                 let yaml_path = yaml_path.key("versions");
-                let problem = scenario.source.said(Rule::UnclearRange, &yaml_path, diagnostic);
+                let problem = scenario.source.problem_with_details(
+                    Rule::UnclearRange,
+                    &yaml_path,
+                    diagnostic,
+                );
                 // Several targets can have the same pin.
                 if !problems.contains(&problem) {
                     problems.push(problem);
                 }
                 continue;
             }
-            Coverage::All => {}
+            RangeCoverage::All => {}
         }
         let mut names: Vec<&str> = Vec::new();
         for (check_index, check) in entry.checks.iter().enumerate() {
@@ -99,7 +103,11 @@ pub(super) fn resolve_expectations(
             if let Some(earlier) = expectations.iter().find(|earlier| earlier.check == name) {
                 let diagnostic = duplicate_expectation(&target, earlier);
                 let yaml_path = yaml_path.key("checks").item(check_index).key(name);
-                problems.push(scenario.source.said(Rule::DuplicateItem, &yaml_path, diagnostic));
+                problems.push(scenario.source.problem_with_details(
+                    Rule::DuplicateItem,
+                    &yaml_path,
+                    diagnostic,
+                ));
             } else if !names.contains(&name) {
                 names.push(name);
             }
@@ -114,23 +122,29 @@ pub(super) fn resolve_expectations(
     ResolvedTarget { target, checks, expectations }
 }
 
-fn unclear_range(target: &UnitTarget, subject: &PinSubject, versions: &VersionRange) -> Words {
+fn unclear_range(
+    target: &UnitTarget,
+    subject: &PinSubject,
+    versions: &VersionRange,
+) -> ProblemDetails {
     let pin = pinned_version(target, subject).unwrap_or_default();
-    Words::new(format!("cannot determine whether the pin {pin} is in the range `{versions}`"))
-        .help("pin a full version, or use only major versions in the range".to_owned())
+    ProblemDetails::new(format!(
+        "cannot determine whether the pin {pin} is in the range `{versions}`"
+    ))
+    .help("pin a full version, or use only major versions in the range".to_owned())
 }
 
-fn duplicate_expectation(target: &UnitTarget, earlier: &Expectation) -> Words {
+fn duplicate_expectation(target: &UnitTarget, earlier: &Expectation) -> ProblemDetails {
     let Expectation { check, of, versions } = earlier;
-    Words::new(format!("duplicate expectation for `{check}` on {}", target.cell_id_part()))
+    ProblemDetails::new(format!("duplicate expectation for `{check}` on {}", target.cell_id_part()))
         .help(format!("it overlaps with the expectation for {of} {versions}"))
 }
 
-fn coverage(target: &UnitTarget, subject: &PinSubject, versions: &VersionRange) -> Coverage {
-    let Some(pin) = pinned_version(target, subject) else { return Coverage::Nothing };
+fn coverage(target: &UnitTarget, subject: &PinSubject, versions: &VersionRange) -> RangeCoverage {
+    let Some(pin) = pinned_version(target, subject) else { return RangeCoverage::Nothing };
     match subject {
         PinSubject::Server(server) => server_pin::coverage(versions, *server, pin),
-        _ => versions.covers(pin),
+        _ => versions.coverage_of(pin),
     }
 }
 

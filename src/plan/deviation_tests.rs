@@ -8,7 +8,7 @@ use std::path::Path;
 use super::*;
 use crate::suite::model::Scenario;
 use crate::suite::problem::Problem;
-use crate::suite::{Loaded, load, manifest};
+use crate::suite::{LoadedFiles, load, manifest};
 
 const VALID: &str = "fixtures/suites/valid";
 const SCENARIO: &str = "example/by-version";
@@ -23,7 +23,7 @@ fn request() -> Request {
     }
 }
 
-fn planned(loaded: &Loaded, request: &Request) -> Plan {
+fn planned(loaded: &LoadedFiles, request: &Request) -> Plan {
     match build(loaded, request) {
         Ok(plan) => plan,
         Err(problems) => panic!("{}", problems[0]),
@@ -55,7 +55,7 @@ fn expected(plan: &Plan, id: &str) -> Vec<String> {
 }
 
 /// The fixture scenario `example/by-version`.
-fn by_version(loaded: &mut Loaded) -> &mut Scenario {
+fn by_version(loaded: &mut LoadedFiles) -> &mut Scenario {
     let scenarios = loaded.suites.iter_mut().flat_map(|read| read.file.scenarios.iter_mut());
     let mut scenarios = scenarios.map(|scenario| &mut scenario.value);
     scenarios.find(|scenario| scenario.id.value == "by-version").unwrap()
@@ -76,7 +76,7 @@ fn cells_have_the_known_issues_of_their_pinned_versions() {
     assert_eq!(known(&plan, "example/one@kafka-4.3.1"), [""; 0]);
     let issue = &cell(&plan, "example/by-version@kafka-4.3.1").known[1];
     assert_eq!(issue.url, "https://issues.example.org/2");
-    assert_eq!(issue.occurs, Occurs::Always);
+    assert_eq!(issue.occurs, DeviationFrequency::Always);
     assert_eq!(issue.reason, "for this fixture");
     assert_eq!(issue.expires.to_string(), "2028-02-29");
 }
@@ -127,7 +127,7 @@ fn controls_are_shared_only_by_cells_with_the_same_checks() {
 
 #[test]
 fn control_cells_have_expectations_but_no_known_issues() {
-    let request = Request { subjects: Subjects::OnlyControls, ..request() };
+    let request = Request { subjects: SubjectMode::OnlyControls, ..request() };
     let mut loaded = load(&[VALID]);
     let plan = planned(&loaded, &request);
     assert!(plan.cells.iter().all(|cell| cell.known.is_empty()));
@@ -149,7 +149,7 @@ fn control_cells_have_expectations_but_no_known_issues() {
 }
 
 /// The name of a field, and a change to it.
-type Edit = (&'static str, fn(&mut Loaded));
+type Edit = (&'static str, fn(&mut LoadedFiles));
 
 #[test]
 fn every_field_of_a_deviation_changes_the_plan() {
@@ -170,11 +170,11 @@ fn every_field_of_a_deviation_changes_the_plan() {
         ("reason", |loaded| by_version(loaded).known[0].reason.push('!')),
         ("url", |loaded| by_version(loaded).known[0].url.push('9')),
         ("expires", |loaded| by_version(loaded).known[0].expires = String::from("2027-07-01")),
-        ("occurs", |loaded| by_version(loaded).known[0].occurs = Occurs::Always),
+        ("occurs", |loaded| by_version(loaded).known[0].occurs = DeviationFrequency::Always),
         ("deviations", |loaded| drop(loaded.deviations.pop())),
         ("scenarios", |loaded| drop(loaded.deviations[0].file.deviations[0].scenarios.pop())),
         ("occurs in a file", |loaded| {
-            loaded.deviations[0].file.deviations[0].occurs = Occurs::Sometimes
+            loaded.deviations[0].file.deviations[0].occurs = DeviationFrequency::Sometimes
         }),
         ("expect_for", |loaded| drop(by_version(loaded).expect_for.pop())),
         ("expect_for.server", |loaded| {

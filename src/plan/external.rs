@@ -7,16 +7,16 @@ use serde::{Deserialize, Serialize};
 use super::{LeaseKind, Plan, ServerKey, Unit};
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
-use crate::spec::cut::{HowCut, Server};
-use crate::spec::withhold::Piece;
-use crate::suite::manifest::Lack;
+use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::spec::withhold::WithheldResource;
+use crate::suite::manifest::MissingCapability;
 use crate::suite::model::SubscriptionType;
 
 /// The entry of `ServerKey::settings` that holds the path of the cluster file. It is not a valid
 /// setting name, so older releases reject the plan instead of starting a container.
 const CLUSTER_FILE_KEY: &str = "ackproof:cluster";
 /// `ServerRun::source` of an existing cluster.
-pub(crate) const SOURCE: &str = "external";
+pub(crate) const EXTERNAL_SOURCE: &str = "external";
 
 /// Declared values of the broker settings that scenarios rely on. Absent means Apache's default.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -33,12 +33,12 @@ pub(crate) struct BrokerSettings {
 }
 
 /// The cluster file of a server that the runner does not start.
-pub(crate) fn file_of(key: &ServerKey) -> Option<&str> {
+pub(crate) fn cluster_file_of(key: &ServerKey) -> Option<&str> {
     key.settings.get(CLUSTER_FILE_KEY).map(String::as_str)
 }
 
 /// Rejects a suite that sets the reserved entry, which would bypass [`restrict`].
-pub(crate) fn check_origin(plan: &Plan) -> Result<(), String> {
+pub(crate) fn reject_reserved_setting(plan: &Plan) -> Result<(), String> {
     let topologies = plan.units.iter().map(|unit| &unit.topology);
     let mut all_settings =
         topologies.flat_map(|topology| topology.server.values().chain([&topology.database]));
@@ -57,7 +57,7 @@ pub(crate) fn restrict(
 ) -> Plan {
     let mut unmet_by_unit = BTreeMap::new();
     for unit in &mut plan.units {
-        unit.server.settings.retain(|name, _| !super::images::is_entry(name));
+        unit.server.settings.retain(|name, _| !super::images::is_image_setting(name));
         if let Some(need) = unmet_need(unit, settings) {
             unmet_by_unit.insert(unit.id.clone(), need);
         }
@@ -66,9 +66,9 @@ pub(crate) fn restrict(
     plan.cells.retain(|cell| cell.broker == broker);
     for cell in &mut plan.cells {
         let controls = cell.controls.iter().map(|control| &control.unit);
-        let need = cell.subjects().chain(controls).find_map(|id| unmet_by_unit.get(id));
+        let need = cell.subject_ids().chain(controls).find_map(|id| unmet_by_unit.get(id));
         let Some(need) = need else { continue };
-        cell.unsupported = Some(Lack {
+        cell.unsupported = Some(MissingCapability {
             capability: String::from("broker control"),
             reason: format!("the scenario or one of its controls needs {need}"),
             url: String::from("docs/external-clusters.md"),
@@ -117,7 +117,7 @@ fn unmet_on_kafka(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
         return Some(required_setting(&format!("group.min.session.timeout.ms: {shortest}")));
     }
     let withholds_dlq = unit.faults.iter().any(
-        |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == Piece::DeadLetterTopic),
+        |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == WithheldResource::DeadLetterTopic),
     );
     (withholds_dlq && settings.creates_topics.unwrap_or(true))
         .then(|| required_setting("auto.create.topics.enable: false"))
@@ -127,7 +127,8 @@ fn unmet_on_kafka(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
 fn unmet_on_pulsar(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
     let goes_silent = unit.faults.iter().any(|fault| match fault {
         FaultSpec::Cut(cut) => {
-            cut.link == Server::Broker && !matches!(cut.how, HowCut::Refused | HowCut::Slow(_))
+            cut.link == ServerRole::Broker
+                && !matches!(cut.how, NetworkFault::Refused | NetworkFault::Slow(_))
         }
         FaultSpec::Freeze(_) => true,
         _ => false,
@@ -135,7 +136,7 @@ fn unmet_on_pulsar(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
     if goes_silent && settings.keep_alive_s != Some(5) {
         return Some(required_setting("keepAliveIntervalSeconds: 5"));
     }
-    (unit.puts_off().is_some() && settings.delay_tick_ms.unwrap_or(1000) > 100)
+    (unit.retry_topic_destination().is_some() && settings.delay_tick_ms.unwrap_or(1000) > 100)
         .then(|| required_setting("delayedDeliveryTickTimeMillis: 100"))
 }
 

@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use globset::GlobMatcher;
+use parse::parse;
 
 use super::{Cell, Plan};
-use crate::suite::problem::{Problem, Words, suggest};
+use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
-use parse::parse;
 
 /// Takes the place of a file name in problems.
 const FLAG: &str = "--filter";
@@ -56,7 +56,10 @@ impl PartialEq for Predicate {
 ///
 /// # Errors
 /// Returns the syntax errors, and the predicates that match no cell.
-pub fn taken(plan: &Plan, expressions: &[String]) -> Result<BTreeSet<String>, Vec<Problem>> {
+pub fn matching_cell_ids(
+    plan: &Plan,
+    expressions: &[String],
+) -> Result<BTreeSet<String>, Vec<Problem>> {
     let mut problems = Vec::new();
     let filter = Filter::parse(expressions, &mut problems);
     problems.extend(filter.unmatched_predicates(plan.cells.iter()));
@@ -147,7 +150,7 @@ impl Filter {
                 let known: BTreeSet<String> =
                     cells.clone().flat_map(|cell| field.suggestions(cell)).collect();
                 let help = suggest(pattern, known.iter().map(String::as_str));
-                let diagnostic = Words::new(message).help(help);
+                let diagnostic = ProblemDetails::new(message).help(help);
                 problems.push(Problem::at(Rule::BadFilter, FLAG, text, span.clone(), diagnostic));
             });
         }

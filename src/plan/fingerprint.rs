@@ -5,23 +5,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::official::Official;
+use super::official::OfficialSet;
 use super::{Plan, Unit, UnitKind};
-use crate::evidence::seal::sha256_of;
+use crate::evidence::hashing::sha256_of;
 
 /// A scenario, or one of its controls, with the client libraries that run it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Key {
+pub(crate) struct ScenarioKey {
     /// `property/scenario@broker`, followed by `~control` for a control.
     pub(crate) name: String,
     pub(super) client: String,
     pub(super) producer: String,
 }
 
-impl Key {
+impl ScenarioKey {
     /// The key of a cell's subject. Reports have the producer and the control only in the cell id:
     /// `scenario@server+client[+by-library-version][~control][#repetition]`.
-    pub(crate) fn of(cell_id: &str, broker: &str, client: &str) -> Self {
+    pub(crate) fn from_cell_id(cell_id: &str, broker: &str, client: &str) -> Self {
         let cell_id = cell_id.split_once('#').map_or(cell_id, |(id, _repetition)| id);
         let (scenario, rest) = cell_id.split_once('@').unwrap_or((cell_id, ""));
         let (target, control) = rest.split_at(rest.find('~').unwrap_or(rest.len()));
@@ -33,7 +33,7 @@ impl Key {
         }
     }
 
-    pub(crate) fn control(&self, id: &str) -> Self {
+    pub(crate) fn for_control(&self, id: &str) -> Self {
         Self { name: format!("{}~{id}", self.name), ..self.clone() }
     }
 }
@@ -49,23 +49,24 @@ fn library_of_pin(pin: &str) -> Option<&str> {
 #[derive(Debug, Clone)]
 pub(crate) enum Fingerprints {
     /// A key has several if `expect_for` gives its versions different checks.
-    Planned(BTreeMap<Key, BTreeSet<String>>),
+    Planned(BTreeMap<ScenarioKey, BTreeSet<String>>),
     /// The run used the shipped suites unchanged.
-    Official(Official),
+    Official(OfficialSet),
 }
 
 impl Fingerprints {
-    pub(crate) fn of(plan: &Plan) -> Self {
+    pub(crate) fn from_plan(plan: &Plan) -> Self {
         let units: BTreeMap<&String, &Unit> =
             plan.units.iter().map(|unit| (&unit.id, unit)).collect();
-        let mut by_key: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
+        let mut by_key: BTreeMap<ScenarioKey, BTreeSet<String>> = BTreeMap::new();
         for cell in &plan.cells {
-            let key = Key::of(&cell.id, &cell.broker.to_string(), &cell.client.library);
+            let key =
+                ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library);
             let repeat = cell.rate.as_ref().map(|rate| (rate.others.len() + 1, rate.at_least));
             let criteria = PassCriteria { hazard: cell.hazard, repeat };
-            let subjects = cell.subjects().map(|unit_id| (key.clone(), unit_id));
+            let subjects = cell.subject_ids().map(|unit_id| (key.clone(), unit_id));
             let controls =
-                cell.controls.iter().map(|control| (key.control(&control.id), &control.unit));
+                cell.controls.iter().map(|control| (key.for_control(&control.id), &control.unit));
             for (key, unit_id) in subjects.chain(controls) {
                 if let Some(unit) = units.get(unit_id) {
                     by_key.entry(key).or_default().insert(unit_hashes(unit, criteria).concat());
@@ -76,11 +77,11 @@ impl Fingerprints {
     }
 
     /// For a report without its plan. Only the shipped suites are known by their hash.
-    pub(crate) fn of_suites(suite_hash: &str) -> Option<Self> {
-        Official::with_hash(suite_hash).map(Self::Official)
+    pub(crate) fn from_suite_hash(suite_hash: &str) -> Option<Self> {
+        OfficialSet::with_hash(suite_hash).map(Self::Official)
     }
 
-    pub(crate) fn get(&self, key: &Key) -> Option<String> {
+    pub(crate) fn get(&self, key: &ScenarioKey) -> Option<String> {
         match self {
             Self::Planned(by_key) => Some(by_key.get(key)?.iter().map(String::as_str).collect()),
             Self::Official(official) => official.fingerprint(key),
@@ -88,7 +89,7 @@ impl Fingerprints {
     }
 
     /// Whether both know this scenario and it does the same in both.
-    pub(crate) fn agree(&self, other: &Self, key: &Key) -> bool {
+    pub(crate) fn agree(&self, other: &Self, key: &ScenarioKey) -> bool {
         self.get(key).is_some_and(|fingerprint| Some(fingerprint) == other.get(key))
     }
 }
@@ -145,14 +146,14 @@ fn normalize(value: &mut Value) {
 
 #[cfg(test)]
 mod tests {
-    use super::Key;
+    use super::ScenarioKey;
 
     #[test]
     fn a_key_has_the_control_and_the_producer_but_no_versions() {
         let cell = "a/b@kafka-4.3.1+kafkajs-2.2.4+by-franz-go-1.22.4~no-inbox#2";
-        let key = Key::of(cell, "kafka", "kafkajs");
+        let key = ScenarioKey::from_cell_id(cell, "kafka", "kafkajs");
         assert_eq!((key.name.as_str(), key.producer.as_str()), ("a/b@kafka~no-inbox", "franz-go"));
-        let key = Key::of("a/b@kafka-4.3.1+kafkajs-2.2.4", "kafka", "kafkajs");
+        let key = ScenarioKey::from_cell_id("a/b@kafka-4.3.1+kafkajs-2.2.4", "kafka", "kafkajs");
         assert_eq!((key.name.as_str(), key.producer.as_str()), ("a/b@kafka", "kafkajs"));
     }
 }

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 
 use super::Plan;
 use crate::suite::ignored_options::is_ignored;
-use crate::suite::manifest::Manifest;
+use crate::suite::manifest::WorkerManifest;
 
 /// Returns a warning for each option and library.
-pub(crate) fn remove(plan: &mut Plan, manifests: &[&Manifest]) -> BTreeSet<String> {
+pub(crate) fn remove(plan: &mut Plan, manifests: &[&WorkerManifest]) -> BTreeSet<String> {
     let mut warnings = BTreeSet::new();
     for unit in &mut plan.units {
         let broker = unit.broker;
         let manifest_names: Vec<String> =
-            unit.workers.values().map(|worker| unit.manifest_of(worker).clone()).collect();
+            unit.workers.values().map(|worker| unit.manifest_name_for(worker).clone()).collect();
         for (worker, manifest_name) in unit.workers.values_mut().zip(manifest_names) {
             let manifest = manifests.iter().find(|manifest| manifest.name == manifest_name);
             let Some(client) = manifest.and_then(|manifest| manifest.clients.get(&broker)) else {

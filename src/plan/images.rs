@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::{Plan, Request, ServerKey};
 use crate::names::ServerKind;
-use crate::suite::Loaded;
+use crate::suite::LoadedFiles;
 use crate::suite::pins::ServerImage;
-use crate::suite::problem::{Problem, Words};
+use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 use crate::suite::server_pin::{self, IMAGE_HELP};
 
@@ -14,7 +14,7 @@ use crate::suite::server_pin::{self, IMAGE_HELP};
 /// valid setting name, so older releases fail instead of testing the upstream image.
 const KEY_PREFIX: &str = "ackproof:image:";
 
-pub(crate) fn is_entry(setting: &str) -> bool {
+pub(crate) fn is_image_setting(setting: &str) -> bool {
     setting.starts_with(KEY_PREFIX)
 }
 
@@ -25,12 +25,12 @@ pub(crate) fn image_of(key: &ServerKey) -> serde_json::Result<Option<ServerImage
 }
 
 /// Visits the command and the environment variables of each image in a plan.
-pub(crate) fn each_process(
+pub(crate) fn visit_image_commands(
     plan: &mut Plan,
     mut visit: impl FnMut(&mut [String], &mut BTreeMap<String, String>),
 ) {
     let settings = servers(plan).flat_map(|key| &mut key.settings);
-    for (_, json) in settings.filter(|(name, _)| is_entry(name)) {
+    for (_, json) in settings.filter(|(name, _)| is_image_setting(name)) {
         let Ok(mut image) = serde_json::from_str::<ServerImage>(json) else { continue };
         visit(image.command.as_deref_mut().unwrap_or_default(), &mut image.env);
         *json = serde_json::json!(image).to_string();
@@ -56,7 +56,7 @@ pub(super) struct Images(BTreeMap<(ServerKind, String), ServerImage>);
 impl Images {
     /// Also returns the request with plain versions in place of images.
     pub(super) fn read(
-        loaded: &Loaded,
+        loaded: &LoadedFiles,
         request: &Request,
     ) -> Result<(Self, Request), Vec<Problem>> {
         let mut images = Self::default();
@@ -77,9 +77,11 @@ impl Images {
         for (text, rewritten) in request.overrides.iter().zip(&mut plain_request.overrides) {
             let Some((name, pin)) = text.split_once('=') else { continue };
             let Ok(server) = serde_json::from_value::<ServerKind>(name.into()) else { continue };
-            if server_pin::names_image(pin) && server_pin::with_image(pin).is_none() {
+            if server_pin::looks_like_image(pin)
+                && server_pin::split_version_and_image(pin).is_none()
+            {
                 let message = format!("`{pin}` is not a valid image with a version");
-                let diagnostic = Words::new(message).help(IMAGE_HELP.to_owned());
+                let diagnostic = ProblemDetails::new(message).help(IMAGE_HELP.to_owned());
                 let span = name.len() + 1..text.len();
                 return Err(vec![Problem::at(Rule::BadImage, "--pin", text, span, diagnostic)]);
             }
@@ -94,10 +96,10 @@ impl Images {
             if seen.insert((server, version), pin).is_some_and(|earlier| earlier != pin) {
                 return Err(conflicting_images(server, version));
             }
-            if let Some((_, name)) = server_pin::with_image(pin) {
+            if let Some((_, name)) = server_pin::split_version_and_image(pin) {
                 let entry = images.0.entry((server, version.to_owned()));
                 let entry = entry.and_modify(|described| name.clone_into(&mut described.image));
-                entry.or_insert_with(|| ServerImage::plain(server, version, name));
+                entry.or_insert_with(|| ServerImage::with_upstream_layout(server, version, name));
             }
         }
         Ok((images, plain_request))
@@ -119,7 +121,8 @@ impl Images {
 /// Cell ids contain only the version, so one of the two images would go untested.
 fn conflicting_images(server: ServerKind, version: &str) -> Vec<Problem> {
     let numbers = version.split('-').next().unwrap_or(version);
-    let diagnostic = Words::new(format!("{server} {version} is pinned to two different images"))
-        .help(format!("give each image its own label, such as `{numbers}-acme`"));
-    vec![Problem::of_request(Rule::BadPin, diagnostic)]
+    let diagnostic =
+        ProblemDetails::new(format!("{server} {version} is pinned to two different images"))
+            .help(format!("give each image its own label, such as `{numbers}-acme`"));
+    vec![Problem::in_request(Rule::BadPin, diagnostic)]
 }

@@ -4,6 +4,7 @@
 
 mod baseline;
 mod build;
+mod candidates;
 mod chaos;
 mod clients;
 mod deviation;
@@ -17,14 +18,13 @@ pub(crate) mod ignored_options;
 pub(crate) mod images;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod official;
-mod optional;
+mod optional_capabilities;
 mod reference;
+mod rejected_options;
 mod request;
 mod selection;
 mod server_features;
 mod shard;
-mod slot;
-mod told;
 mod unit;
 
 #[cfg(test)]
@@ -34,25 +34,24 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use filter::matching_cell_ids;
 use jiff::civil::Date;
+pub use request::{Request, SubjectMode, profile_scenario_ids, unused_pin_overrides};
 use serde::{Deserialize, Serialize};
 
-use crate::checks::{CheckSpec, Need, PinSubject, Scope};
+use crate::checks::{CheckSpec, ExtraEvidence, PinSubject, Scope};
 use crate::names::{BrokerKind, EventSet, Level, ServerKind};
 use crate::spec::FaultSpec;
-use crate::spec::swap::End;
-use crate::suite::change::Defect;
-use crate::suite::deviations::Occurs;
-use crate::suite::handler::{CRASH_CODE, FATAL_CODE};
-use crate::suite::manifest::Lack;
+use crate::spec::swap::UpgradeSide;
+use crate::suite::control_spec::Defect;
+use crate::suite::deviations::DeviationFrequency;
+use crate::suite::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
+use crate::suite::manifest::MissingCapability;
 use crate::suite::model::{Limits, Phase, Topology, WorkerSpec, Workload, is_one, one};
 use crate::suite::program::ProgramSpec;
-use crate::suite::versions::VersionRange;
-use crate::suite::{Loaded, Problem};
-
+use crate::suite::version_range::VersionRange;
 pub use crate::suite::waits::ComputedWait;
-pub use filter::taken;
-pub use request::{Request, Subjects, idle_pins, scenarios};
+use crate::suite::{LoadedFiles, Problem};
 
 /// Logical name of the redriver's subscription or group on the dead letter topic.
 pub const REDRIVER: &str = "redriver";
@@ -64,13 +63,13 @@ pub const PLAN_VERSION: u32 = 2;
 ///
 /// # Errors
 /// Returns all problems in the suite files or, if there are none, all problems in the request.
-pub fn build(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
+pub fn build(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
     build_with_warnings(loaded, request).map(|(plan, _)| plan)
 }
 
 /// Like [`build()`], with a warning for each option that is left out.
 pub(crate) fn build_with_warnings(
-    loaded: &Loaded,
+    loaded: &LoadedFiles,
     request: &Request,
 ) -> Result<(Plan, BTreeSet<String>), Vec<Problem>> {
     let mut plan = build::build_plan(loaded, request)?;
@@ -89,14 +88,14 @@ pub struct Plan {
     pub seed: u64,
     pub profile: String,
     /// The cells excluded by `--without`. If there are any, the profile is only partly covered.
-    pub left_out: Vec<LeftOut>,
+    pub left_out: Vec<ExcludedCells>,
     pub cells: Vec<Cell>,
     pub units: Vec<Unit>,
 }
 
 impl Plan {
     /// Keeps only the cells with these ids, and the units that they need.
-    pub fn only(mut self, cell_ids: &BTreeSet<String>) -> Self {
+    pub fn keep_cells(mut self, cell_ids: &BTreeSet<String>) -> Self {
         self.cells.retain(|cell| cell_ids.contains(&cell.id));
         self.without_unused_units()
     }
@@ -104,12 +103,14 @@ impl Plan {
     fn without_unused_units(mut self) -> Self {
         let mut needed = BTreeSet::new();
         for cell in &self.cells {
-            needed.extend(cell.subjects().cloned().chain(cell.baselines()));
+            needed.extend(cell.subject_ids().cloned().chain(cell.baseline_ids()));
             needed.extend(cell.controls.iter().map(|control| control.unit.clone()));
         }
         let cell_units = self.units.iter().filter(|unit| needed.contains(&unit.id));
-        let references: Vec<String> =
-            cell_units.filter_map(Unit::state).flat_map(|spec| spec.references.clone()).collect();
+        let references: Vec<String> = cell_units
+            .filter_map(Unit::state_check)
+            .flat_map(|spec| spec.references.clone())
+            .collect();
         needed.extend(references);
         self.units.retain(|unit| needed.contains(&unit.id));
         self
@@ -119,7 +120,7 @@ impl Plan {
 /// The cells that one `--without` value excluded from the plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct LeftOut {
+pub struct ExcludedCells {
     /// The value of `--without`.
     pub word: String,
     pub cells: Vec<String>,
@@ -159,12 +160,12 @@ pub struct Cell {
     pub subject: String,
     /// Set if the scenario runs several times and is judged by the number of runs that pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rate: Option<Rate>,
+    pub rate: Option<RepeatedRuns>,
     pub controls: Vec<ControlRef>,
     /// Id of the fault-free unit with the same server and client.
     pub baseline: String,
     /// The capability that the client or broker lacks. An unsupported cell has no units.
-    pub unsupported: Option<Lack>,
+    pub unsupported: Option<MissingCapability>,
     /// With `--only-controls`, the subject is a negative control and has no controls itself.
     pub only_control: bool,
     /// Known issues that may occur with the pinned versions.
@@ -188,7 +189,7 @@ pub struct CrashPoint {
     /// The 1-based position among the frames with that name.
     pub nth: u32,
     /// Whether the fault comes before or after the frame.
-    pub moment: Moment,
+    pub moment: FrameSide,
     /// Microseconds since the event's delivery, in the recorded run.
     pub at_us: u64,
 }
@@ -206,7 +207,7 @@ impl CrashPoint {
 /// Whether a fault is injected before or after a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Moment {
+pub enum FrameSide {
     /// The frame never arrives.
     Before,
     /// The frame takes effect, but the worker never gets the response.
@@ -215,7 +216,7 @@ pub enum Moment {
 
 impl Cell {
     /// Ids of the units that run the consumer under test, in the order of their runs.
-    pub fn subjects(&self) -> impl Iterator<Item = &String> + Clone {
+    pub fn subject_ids(&self) -> impl Iterator<Item = &String> + Clone {
         let others = self.rate.iter().flat_map(|rate| &rate.others);
         std::iter::once(&self.subject).chain(others)
     }
@@ -224,7 +225,7 @@ impl Cell {
 /// The further runs of a scenario with `repeat`, and how many runs must pass.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Rate {
+pub struct RepeatedRuns {
     /// Ids of the units that repeat the subject, each with a different seed.
     pub others: Vec<String>,
     /// The number of runs, including the subject, in which every check must pass.
@@ -244,7 +245,7 @@ pub struct KnownIssue {
     pub url: String,
     /// The last day, UTC, on which it is accepted.
     pub expires: Date,
-    pub occurs: Occurs,
+    pub occurs: DeviationFrequency,
 }
 
 /// A check from `expect_for`, which replaces the scenario's check for some versions.
@@ -338,9 +339,9 @@ impl Unit {
     }
 
     /// The subscription whose consumers send events to their client's retry topic.
-    pub fn puts_off(&self) -> Option<&str> {
+    pub fn retry_topic_destination(&self) -> Option<&str> {
         let uses_retry_topic = |worker: &&WorkerSpec| {
-            worker.puts_off()
+            worker.uses_retry_topic()
                 || worker.program.as_ref().is_some_and(|program| program.retry_topic.is_some())
         };
         self.workers.values().find(uses_retry_topic)?.destination.as_deref()
@@ -356,31 +357,31 @@ impl Unit {
     }
 
     /// Whether one of the unit's checks needs this evidence.
-    pub fn needs(&self, evidence: Need<'_>) -> bool {
-        self.checks.iter().any(|check| check.needs() == Some(evidence))
+    pub fn needs_evidence(&self, evidence: ExtraEvidence<'_>) -> bool {
+        self.checks.iter().any(|check| check.extra_evidence() == Some(evidence))
     }
 
     /// Whether a process of this worker may exit with this code: a handler rule makes it crash,
     /// or a check expects it to give up.
-    pub fn may_end(&self, worker: &str, code: i32) -> bool {
+    pub fn may_exit_with(&self, worker: &str, code: i32) -> bool {
         match code {
-            CRASH_CODE => self.workers.get(worker).is_some_and(WorkerSpec::may_crash),
-            FATAL_CODE => self.needs(Need::End(worker)),
+            CRASH_EXIT_CODE => self.workers.get(worker).is_some_and(WorkerSpec::may_crash),
+            FATAL_EXIT_CODE => self.needs_evidence(ExtraEvidence::End(worker)),
             _ => false,
         }
     }
 
     /// Names of the worker manifests that the unit uses.
-    pub fn manifests(&self) -> impl Iterator<Item = &String> {
+    pub fn manifest_names(&self) -> impl Iterator<Item = &String> {
         let others = self.producer.iter().chain(&self.earlier).map(|other| &other.manifest);
         std::iter::once(&self.worker_manifest).chain(others)
     }
 
     /// Name of the manifest that provides this worker.
-    pub fn manifest_of(&self, worker: &WorkerSpec) -> &String {
+    pub fn manifest_name_for(&self, worker: &WorkerSpec) -> &String {
         let other = match worker.client {
-            End::Old => self.earlier.as_ref(),
-            End::New => self.producer.as_ref().filter(|_| worker.role.publishes()),
+            UpgradeSide::Old => self.earlier.as_ref(),
+            UpgradeSide::New => self.producer.as_ref().filter(|_| worker.role.publishes()),
         };
         other.map_or(&self.worker_manifest, |other| &other.manifest)
     }
@@ -431,3 +432,6 @@ impl LeaseKind {
         *self == Self::Shared
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::plan::*;

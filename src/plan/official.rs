@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::fingerprint::Key;
+use super::fingerprint::ScenarioKey;
 use crate::names::{BrokerKind, Level};
 
 /// The set of each report revision, oldest first. Never edit a released set: saved reports
@@ -17,7 +17,7 @@ const ANY_LIBRARY: &str = "*";
 
 /// One set. Its file has a header, then lines of `name library level hash hash`.
 #[derive(Debug, Clone)]
-pub(crate) struct Official(BTreeMap<&'static str, Entry>);
+pub(crate) struct OfficialSet(BTreeMap<&'static str, Entry>);
 
 #[derive(Debug, Clone, Default)]
 struct Entry {
@@ -26,7 +26,7 @@ struct Entry {
     by_library: BTreeMap<&'static str, [&'static str; 2]>,
 }
 
-impl Official {
+impl OfficialSet {
     /// The set that was generated from suite files with this hash.
     pub(crate) fn with_hash(suite_hash: &str) -> Option<Self> {
         let header = format!("suites {suite_hash}");
@@ -34,7 +34,7 @@ impl Official {
     }
 
     /// The set that a run is measured against: the one it used, or else that of its revision.
-    pub(crate) fn of_run(suite_hash: &str, revision: u32) -> Self {
+    pub(crate) fn for_run(suite_hash: &str, revision: u32) -> Self {
         let index = (revision as usize).clamp(1, SETS.len()) - 1;
         Self::with_hash(suite_hash).unwrap_or_else(|| Self::parse(SETS[index]))
     }
@@ -52,7 +52,7 @@ impl Official {
         Self(entries)
     }
 
-    pub(crate) fn fingerprint(&self, key: &Key) -> Option<String> {
+    pub(crate) fn fingerprint(&self, key: &ScenarioKey) -> Option<String> {
         let by_library = &self.0.get(key.name.as_str())?.by_library;
         let hashes = |library: &str| by_library.get(library).or(by_library.get(ANY_LIBRARY));
         let [rest, _] = *hashes(&key.client)?;
@@ -69,10 +69,10 @@ impl Official {
     }
 
     /// The controls of a scenario.
-    pub(crate) fn controls(&self, scenario: &Key) -> Vec<Key> {
+    pub(crate) fn controls(&self, scenario: &ScenarioKey) -> Vec<ScenarioKey> {
         let prefix = format!("{}~", scenario.name);
         let ids = self.0.keys().filter_map(|name| name.strip_prefix(&prefix));
-        ids.map(|id| scenario.control(id)).collect()
+        ids.map(|id| scenario.for_control(id)).collect()
     }
 }
 
@@ -82,13 +82,13 @@ mod tests {
 
     use super::{ANY_LIBRARY, SETS};
     use crate::names::BrokerKind;
+    use crate::plan::candidates::{LoadedScenario, controls, loaded_scenarios};
     use crate::plan::fingerprint::{PassCriteria, unit_hashes};
-    use crate::plan::slot::{LoadedScenario, controls, loaded_scenarios};
     use crate::plan::unit::{UnitTarget, build_unit};
     use crate::plan::{ClientPin, UnitKind};
-    use crate::suite::change::ControlSpec;
-    use crate::suite::control::Story;
-    use crate::suite::library::Libraries;
+    use crate::suite::client_libraries::ClientLibraries;
+    use crate::suite::control_spec::ControlSpec;
+    use crate::suite::effective_scenario::EffectiveScenario;
     use crate::suite::vocabulary::CONTRACT_VERSION;
 
     fn unpinned_target(broker: BrokerKind, library: &str) -> UnitTarget {
@@ -113,10 +113,13 @@ mod tests {
     ) -> String {
         let spec = scenario.spec;
         let library = &target.client.library;
-        let mut variant = Story::of(spec).of_clients(target.broker, |_| library);
+        let mut variant =
+            EffectiveScenario::from_scenario(spec).with_client_options(target.broker, |_| library);
         let mut kind = UnitKind::Subject;
         if let Some(control) = control {
-            variant = variant.with(&control.change).of_clients(target.broker, |_| library);
+            variant = variant
+                .with_overrides(&control.change)
+                .with_client_options(target.broker, |_| library);
             kind = UnitKind::Control(control.id.clone());
         }
         let repeat = spec.repeat.map(|repeat| (repeat.runs as usize, repeat.at_least));
@@ -124,7 +127,11 @@ mod tests {
         unit_hashes(&unit, PassCriteria { hazard: spec.hazard, repeat }).join(" ")
     }
 
-    fn lines(scenario: &LoadedScenario<'_>, broker: BrokerKind, known: &Libraries) -> Vec<String> {
+    fn lines(
+        scenario: &LoadedScenario<'_>,
+        broker: BrokerKind,
+        known: &ClientLibraries,
+    ) -> Vec<String> {
         let spec = scenario.spec;
         let id = &scenario.id;
         assert!(spec.expect_for.is_empty(), "{id}: the list cannot express `expect_for`");
@@ -158,13 +165,15 @@ mod tests {
         let mut loaded = crate::suite::load(&["suites"]);
         for worker in ["go", "java", "node", "python", "rust"] {
             let path = format!("fixtures/workers/{worker}/worker.yaml");
-            loaded.libraries.learn(&crate::suite::manifest::load(path.as_ref()).expect("a worker"));
+            loaded
+                .libraries
+                .add_manifest(&crate::suite::manifest::load(path.as_ref()).expect("a worker"));
         }
         assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
         let mut all_lines = Vec::new();
         for scenario in &loaded_scenarios(&loaded) {
             // No client can be required to pass a scenario that ackproof cannot run.
-            if crate::suite::machinery::missing(scenario.spec, None).is_some() {
+            if crate::suite::unsupported::first_unsupported_feature(scenario.spec, None).is_some() {
                 continue;
             }
             for broker in &scenario.spec.brokers {

@@ -9,16 +9,16 @@ use super::{Cell, LeaseKind, Plan, REDRIVER, Unit, UnitKind};
 use crate::checks::drained::DrainedSpec;
 use crate::checks::state::StateSpec;
 use crate::checks::{CheckSpec, PinSubject};
-use crate::evidence::seal::sha256_of;
+use crate::evidence::hashing::sha256_of;
 use crate::names::Role;
-use crate::suite::model::{Phase, Presence, Until};
+use crate::suite::model::{Phase, PhaseEndCondition, ResourcePresence};
 
 const ID_PREFIX: &str = "fault-free-";
 const SECOND_RUN_SUFFIX: &str = "+again";
 
 impl Cell {
     /// The ids of its fault-free units.
-    pub(crate) fn baselines(&self) -> impl Iterator<Item = String> + Clone + use<> {
+    pub(crate) fn baseline_ids(&self) -> impl Iterator<Item = String> + Clone + use<> {
         let second =
             self.baseline.starts_with(ID_PREFIX).then(|| self.baseline.clone() + SECOND_RUN_SUFFIX);
         std::iter::once(self.baseline.clone()).chain(second)
@@ -26,14 +26,14 @@ impl Cell {
 }
 
 impl Unit {
-    pub(crate) fn state(&self) -> Option<&StateSpec> {
+    pub(crate) fn state_check(&self) -> Option<&StateSpec> {
         self.checks.iter().find_map(|check| match check {
             CheckSpec::State(spec) => Some(spec),
             _ => None,
         })
     }
 
-    pub(crate) fn change_state(&mut self, change: impl Fn(&mut StateSpec)) {
+    pub(crate) fn update_state_check(&mut self, change: impl Fn(&mut StateSpec)) {
         for check in &mut self.checks {
             if let CheckSpec::State(spec) = check {
                 change(spec);
@@ -44,7 +44,7 @@ impl Unit {
 
 /// Replaces the baseline of each cell that has a `state` check with two reference units.
 pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
-    if plan.units.iter().all(|unit| unit.state().is_none()) {
+    if plan.units.iter().all(|unit| unit.state_check().is_none()) {
         return plan;
     }
     let mut added = BTreeMap::new();
@@ -54,16 +54,16 @@ pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
             continue;
         };
         cell.baseline.clone_from(&first.id);
-        let reference_ids: Vec<String> = cell.baselines().collect();
+        let reference_ids: Vec<String> = cell.baseline_ids().collect();
         let mut second = Unit { id: reference_ids[1].clone(), seed: 2, ..first.clone() };
-        second.change_state(|spec| spec.references = vec![first.id.clone()]);
+        second.update_state_check(|spec| spec.references = vec![first.id.clone()]);
         for unit in &mut plan.units {
-            let is_subject = cell.subjects().any(|id| *id == unit.id);
+            let is_subject = cell.subject_ids().any(|id| *id == unit.id);
             let control = cell.controls.iter_mut().find(|control| control.unit == unit.id);
             if !is_subject && control.is_none() {
                 continue;
             }
-            unit.change_state(|spec| spec.references.clone_from(&reference_ids));
+            unit.update_state_check(|spec| spec.references.clone_from(&reference_ids));
             if let Some(replacement) = withholding_control(unit, &first) {
                 let unit_id = control.map_or(&mut cell.subject, |control| &mut control.unit);
                 unit_id.clone_from(&replacement.id);
@@ -73,17 +73,17 @@ pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
         added.extend([first, second].map(|unit| (unit.id.clone(), unit)));
     }
     plan.units.splice(..0, added.into_values());
-    plan.units.iter_mut().filter(|unit| unit.state().is_some()).for_each(adapt_service_unit);
+    plan.units.iter_mut().filter(|unit| unit.state_check().is_some()).for_each(adapt_service_unit);
     plan.without_unused_units()
 }
 
 /// For a control that withholds an event, a copy of the reference unit that withholds it.
 fn withholding_control(control: &Unit, reference: &Unit) -> Option<Unit> {
-    let state = control.state()?;
+    let state = control.state_check()?;
     let event = state.withheld?;
     let id = format!("{}~without-{event}", reference.id);
     let mut unit = Unit { id, kind: control.kind.clone(), records: None, ..reference.clone() };
-    unit.change_state(|spec| spec.clone_from(state));
+    unit.update_state_check(|spec| spec.clone_from(state));
     Some(unit)
 }
 
@@ -100,12 +100,13 @@ fn adapt_service_unit(unit: &mut Unit) {
 /// The subject without faults: one instance of each consumer and relay receives every event once.
 /// Returns `None` if the subject has no `state` check.
 fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
-    let state = StateSpec { references: Vec::new(), withheld: None, ..subject.state()?.clone() };
+    let state =
+        StateSpec { references: Vec::new(), withheld: None, ..subject.state_check()?.clone() };
     let mut unit = subject.clone();
     keep_essential_workers(&mut unit);
     if let Some(dlq) = &mut unit.topology.dead_letter {
-        dlq.topic = Presence::Created;
-        dlq.subscription = Presence::Created;
+        dlq.topic = ResourcePresence::Created;
+        dlq.subscription = ResourcePresence::Created;
         unit.scope.redriver = Some(REDRIVER.to_owned());
     }
     if unit.programs().all(|program| program.poison.is_none()) && unit.workload.bytes.is_empty() {
@@ -114,7 +115,8 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
     unit.workload.again.clear();
     unit.workload.marked.clear();
     let start = unit.workers.keys().cloned().collect();
-    unit.phases = vec![Phase { name: "flow".into(), start, until: Until::Drained, stop: vec![] }];
+    unit.phases =
+        vec![Phase { name: "flow".into(), start, until: PhaseEndCondition::Drained, stop: vec![] }];
     unit.checks = vec![CheckSpec::State(state), CheckSpec::Drained(DrainedSpec {})];
     unit.faults.clear();
     unit.waits.clear();

@@ -7,12 +7,12 @@ use std::num::NonZeroU32;
 use super::shard::Shard;
 use super::{Plan, clients};
 use crate::names::{BrokerKind, Level, ServerKind};
-use crate::suite::manifest::Manifest;
-use crate::suite::pins::{Globs, glob, is_pin};
-use crate::suite::problem::{Problem, Words, suggest};
+use crate::suite::manifest::WorkerManifest;
+use crate::suite::pins::{Globs, compile_glob, is_pin};
+use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::source::Route;
-use crate::suite::{Loaded, Read, scenario_id};
+use crate::suite::source::YamlPath;
+use crate::suite::{LoadedFiles, ParsedFile, scenario_id};
 
 const SERVERS: [ServerKind; 3] = [ServerKind::Kafka, ServerKind::Pulsar, ServerKind::Postgres];
 /// The built-in profile that includes every scenario.
@@ -34,7 +34,7 @@ pub struct Request {
     pub overrides: Vec<String>,
     /// Filter expressions. A cell is selected if one matches it, or if there are none.
     pub filters: Vec<String>,
-    pub subjects: Subjects,
+    pub subjects: SubjectMode,
     pub seed: u64,
     /// How often each cell is run, each time with its own seed.
     pub repeat: NonZeroU32,
@@ -42,14 +42,14 @@ pub struct Request {
     pub shard: Option<String>,
     /// Toolchains, languages, workers or brokers whose cells are excluded.
     pub without: Vec<String>,
-    pub manifests: Vec<Manifest>,
+    pub manifests: Vec<WorkerManifest>,
     /// A worker with the `producer` library, if none of `manifests` has it. It only publishes and
     /// gets no cells.
-    pub publisher: Option<Manifest>,
+    pub publisher: Option<WorkerManifest>,
 }
 
 impl Request {
-    pub(super) fn all_manifests(&self) -> impl Iterator<Item = &Manifest> {
+    pub(super) fn all_manifests(&self) -> impl Iterator<Item = &WorkerManifest> {
         self.manifests.iter().chain(&self.publisher)
     }
 }
@@ -64,7 +64,7 @@ impl Default for Request {
             producer: None,
             overrides: Vec::new(),
             filters: Vec::new(),
-            subjects: Subjects::Scenarios,
+            subjects: SubjectMode::Scenarios,
             seed: 1,
             repeat: NonZeroU32::MIN,
             shard: None,
@@ -77,7 +77,7 @@ impl Default for Request {
 
 /// Whether a plan's cells test the scenarios or their negative controls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Subjects {
+pub enum SubjectMode {
     /// Each scenario is a cell, together with its controls.
     Scenarios,
     /// Each control is a cell, which must fail.
@@ -102,21 +102,24 @@ impl PinSet {
 
 /// The requested pin sets, in the order of the request.
 pub(super) fn read_pin_sets(
-    loaded: &Loaded,
+    loaded: &LoadedFiles,
     request: &Request,
     overrides: &PinOverrides,
     problems: &mut Vec<Problem>,
 ) -> Vec<PinSet> {
     let known_sets = || loaded.pins.iter().flat_map(|pins| pins.file.sets.iter());
     if request.sets.is_empty() {
-        problems.push(Problem::of_request(Rule::UnknownSet, Words::new("no pin set selected")));
+        problems.push(Problem::in_request(
+            Rule::UnknownSet,
+            ProblemDetails::new("no pin set selected"),
+        ));
     }
     let mut sets = Vec::new();
     for name in &request.sets {
         let Some((_, pins)) = known_sets().find(|(set_name, _)| *set_name == name) else {
             let help = suggest(name, known_sets().map(|(set_name, _)| set_name.as_str()));
-            let diagnostic = Words::new(format!("unknown pin set `{name}`")).help(help);
-            problems.push(Problem::of_request(Rule::UnknownSet, diagnostic));
+            let diagnostic = ProblemDetails::new(format!("unknown pin set `{name}`")).help(help);
+            problems.push(Problem::in_request(Rule::UnknownSet, diagnostic));
             continue;
         };
         let mut pins: BTreeMap<ServerKind, String> =
@@ -131,17 +134,17 @@ pub(super) fn read_pin_sets(
 pub(super) fn unpinned_broker(broker: BrokerKind) -> Problem {
     let message = format!("a selected pin set has no version for {broker}");
     let help = format!("pass `--pin {broker}=VERSION` or `--without {broker}`");
-    Problem::of_request(Rule::NoPins, Words::new(message).help(help))
+    Problem::in_request(Rule::NoPins, ProblemDetails::new(message).help(help))
 }
 
 /// The `--pin` values that no unit of the plan uses.
-pub fn idle_pins<'r>(plan: &Plan, request: &'r Request) -> Vec<&'r str> {
+pub fn unused_pin_overrides<'r>(plan: &Plan, request: &'r Request) -> Vec<&'r str> {
     let pins = || plan.units.iter().flat_map(|unit| &unit.scope.pins);
     let is_unused = |text: &&String| {
         let text = super::images::without_image(text);
         text.split_once('=').is_some_and(|(name, version)| {
             let name = clients::library_named(request, name).unwrap_or(name);
-            !pins().any(|pin| pin.version == version && pin.subject.is_called(name))
+            !pins().any(|pin| pin.version == version && pin.subject.has_name(name))
         })
     };
     request.overrides.iter().filter(is_unused).map(String::as_str).collect()
@@ -166,20 +169,25 @@ impl PinOverrides {
                 report(
                     Rule::BadPin,
                     0..text.len(),
-                    Words::new("invalid pin: expected NAME=VERSION"),
+                    ProblemDetails::new("invalid pin: expected NAME=VERSION"),
                 );
                 continue;
             };
             let pin_span = name.len() + 1..text.len();
             if !is_pin(pin) {
-                report(Rule::BadVersion, pin_span, Words::new(format!("invalid version `{pin}`")));
+                report(
+                    Rule::BadVersion,
+                    pin_span,
+                    ProblemDetails::new(format!("invalid version `{pin}`")),
+                );
                 continue;
             }
             let mut earlier =
                 request.overrides[..index].iter().filter_map(|pin| pin.split_once('='));
             if earlier.any(|(earlier_name, _)| earlier_name == name) {
                 let help = "pin each name once; use `--set` to run several version sets".to_owned();
-                let diagnostic = Words::new(format!("`{name}` is pinned twice")).help(help);
+                let diagnostic =
+                    ProblemDetails::new(format!("`{name}` is pinned twice")).help(help);
                 report(Rule::DuplicateItem, 0..name.len(), diagnostic);
                 continue;
             }
@@ -198,14 +206,14 @@ impl PinOverrides {
     }
 }
 
-fn unknown_pin_name(name: &str, request: &Request) -> Words {
+fn unknown_pin_name(name: &str, request: &Request) -> ProblemDetails {
     let servers = SERVERS.map(|server| server.to_string());
     let libraries: BTreeSet<&str> = clients::available_libraries(request).collect();
     let help = suggest(name, servers.iter().map(String::as_str).chain(libraries)).map(|help| {
         let is_guess = help.ends_with('?');
         if is_guess { help } else { format!("{help}; select other libraries with --workers") }
     });
-    Words::new(format!("unknown server or client library `{name}`")).help(help)
+    ProblemDetails::new(format!("unknown server or client library `{name}`")).help(help)
 }
 
 /// Selects scenarios by id and level.
@@ -218,46 +226,54 @@ pub(super) struct Profile {
 
 impl Profile {
     /// Reports each glob of the profile that matches no scenario.
-    pub(super) fn read(loaded: &Loaded, name: Option<&str>, problems: &mut Vec<Problem>) -> Self {
+    pub(super) fn read(
+        loaded: &LoadedFiles,
+        name: Option<&str>,
+        problems: &mut Vec<Problem>,
+    ) -> Self {
         let profile_file =
             loaded.profiles.iter().find(|read| name == Some(read.file.name.value.as_str()));
         let name = name.unwrap_or(ALL_PROFILE);
         // A profile file can redefine `all`.
-        let Some(Read { source, file }) = profile_file else {
+        let Some(ParsedFile { source, file }) = profile_file else {
             if name != ALL_PROFILE {
                 let known_names = loaded.profiles.iter().map(|read| read.file.name.value.as_str());
                 let help = suggest(name, known_names);
-                let diagnostic = Words::new(format!("unknown profile `{name}`")).help(help);
-                problems.push(Problem::of_request(Rule::UnknownProfile, diagnostic));
+                let diagnostic =
+                    ProblemDetails::new(format!("unknown profile `{name}`")).help(help);
+                problems.push(Problem::in_request(Rule::UnknownProfile, diagnostic));
             }
-            return Self { name: name.to_owned(), globs: Globs::of(["*"]), levels: Vec::new() };
+            return Self { name: name.to_owned(), globs: Globs::new(["*"]), levels: Vec::new() };
         };
         let scenario_ids: Vec<String> =
             loaded.scenarios().map(|(suite, _, spec)| scenario_id(&suite.file, spec)).collect();
         for (index, pattern) in file.scenarios.iter().enumerate() {
-            let Ok(glob) = glob(&pattern.value) else { continue };
+            let Ok(glob) = compile_glob(&pattern.value) else { continue };
             if !scenario_ids.iter().any(|id| glob.is_match(id)) {
                 let message = format!("no scenario matches `{}`", pattern.value);
                 let help = suggest(&pattern.value, scenario_ids.iter().map(String::as_str));
-                let path = Route::default().key("scenarios").item(index);
+                let path = YamlPath::default().key("scenarios").item(index);
                 problems.push(source.problem_with_help(Rule::UnmatchedGlob, &path, message, help));
             }
         }
         Self {
             name: name.to_owned(),
-            globs: Globs::of(file.scenarios.iter().map(|pattern| pattern.value.as_str())),
+            globs: Globs::new(file.scenarios.iter().map(|pattern| pattern.value.as_str())),
             levels: file.levels.iter().flatten().map(|level| level.value).collect(),
         }
     }
 
     pub(super) fn includes(&self, scenario_id: &str, level: Level) -> bool {
         let has_level = self.levels.is_empty() || self.levels.contains(&level);
-        has_level && self.globs.take(scenario_id)
+        has_level && self.globs.is_match(scenario_id)
     }
 }
 
 /// Ids of the scenarios in the profile with this name, or of all scenarios without a name.
-pub fn scenarios(loaded: &Loaded, name: Option<&str>) -> Result<BTreeSet<String>, Vec<Problem>> {
+pub fn profile_scenario_ids(
+    loaded: &LoadedFiles,
+    name: Option<&str>,
+) -> Result<BTreeSet<String>, Vec<Problem>> {
     let mut problems = Vec::new();
     let profile = Profile::read(loaded, name, &mut problems);
     let mut ids = BTreeSet::new();
@@ -281,7 +297,8 @@ impl Exclusions {
         for name in &request.without {
             if !known.contains(name.as_str()) {
                 let message = "no toolchain, language, worker or broker in this plan has this name";
-                let diagnostic = Words::new(message).help(suggest(name, known.iter().copied()));
+                let diagnostic =
+                    ProblemDetails::new(message).help(suggest(name, known.iter().copied()));
                 let span = 0..name.len();
                 problems.push(Problem::at(Rule::BadOption, "--without", name, span, diagnostic));
             }
@@ -290,7 +307,7 @@ impl Exclusions {
     }
 
     /// The first value that excludes this worker's cells on this broker.
-    pub(super) fn matching(&self, manifest: &Manifest, broker: BrokerKind) -> Option<&str> {
+    pub(super) fn matching(&self, manifest: &WorkerManifest, broker: BrokerKind) -> Option<&str> {
         self.0.iter().map(String::as_str).find(|excluded| {
             worker_names(manifest).any(|name| name == *excluded) || broker.to_string() == *excluded
         })
@@ -298,7 +315,7 @@ impl Exclusions {
 }
 
 /// A worker's name, language and toolchain.
-fn worker_names(manifest: &Manifest) -> impl Iterator<Item = &str> {
+fn worker_names(manifest: &WorkerManifest) -> impl Iterator<Item = &str> {
     let toolchain = manifest.toolchain.iter().map(|toolchain| toolchain.name.as_str());
     [manifest.name.as_str(), &manifest.language].into_iter().chain(toolchain)
 }
@@ -309,7 +326,7 @@ pub(super) fn read_repetitions(request: &Request, problems: &mut Vec<Problem>) -
         let text = requested.to_string();
         let message = format!("--repeat exceeds the limit of {MAX_REPETITIONS} repetitions");
         let help = "start several runs, each with a different --seed".to_owned();
-        let diagnostic = Words::new(message).help(help);
+        let diagnostic = ProblemDetails::new(message).help(help);
         problems.push(Problem::at(Rule::BadOption, "--repeat", &text, 0..text.len(), diagnostic));
     }
     requested.min(MAX_REPETITIONS)

@@ -3,24 +3,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::LeftOut;
+use super::ExcludedCells;
+use super::candidates::{Candidate, LoadedScenario, upgraded_server};
 use super::clients::ClientSets;
 use super::filter::Filter;
 use super::request::{self, Exclusions, PinOverrides, PinSet, Profile, Request};
 use super::shard::{self, Shard};
-use super::slot::{Candidate, LoadedScenario, upgraded_server};
-use crate::spec::swap::PathSpec;
-use crate::suite::Loaded;
+use crate::spec::swap::ServerUpgradePath;
+use crate::suite::LoadedFiles;
 use crate::suite::manifest::ClientManifest;
-use crate::suite::pins::ClientPath;
-use crate::suite::problem::{Problem, Words};
+use crate::suite::pins::ClientUpgradePath;
+use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 
 /// The parsed and validated options of a request.
 pub(super) struct Selection {
     pub(super) pin_sets: Vec<PinSet>,
-    pub(super) server_paths: Vec<PathSpec>,
-    pub(super) client_paths: Vec<ClientPath>,
+    pub(super) server_paths: Vec<ServerUpgradePath>,
+    pub(super) client_paths: Vec<ClientUpgradePath>,
     pub(super) client_sets: ClientSets,
     pub(super) profile: Profile,
     filter: Filter,
@@ -30,7 +30,7 @@ pub(super) struct Selection {
 }
 
 impl Selection {
-    pub(super) fn read(loaded: &Loaded, request: &Request) -> Result<Self, Vec<Problem>> {
+    pub(super) fn read(loaded: &LoadedFiles, request: &Request) -> Result<Self, Vec<Problem>> {
         let mut problems = Vec::new();
         let overrides = PinOverrides::read(request, &mut problems);
         let server_paths = loaded.pins.iter().flat_map(|pins| &pins.file.paths);
@@ -81,10 +81,15 @@ impl Selection {
         for broker in &scenario.spec.brokers {
             let Some(server) = upgraded_server(scenario.spec, *broker) else { continue };
             if !self.server_paths.iter().any(|path| path.server == server) {
-                let diagnostic = Words::new(format!("no upgrade path is defined for {server}"))
-                    .help("add a `kind: pins` file that defines `paths`".to_owned());
+                let diagnostic =
+                    ProblemDetails::new(format!("no upgrade path is defined for {server}"))
+                        .help("add a `kind: pins` file that defines `paths`".to_owned());
                 let yaml_path = scenario.yaml_path.key("brokers");
-                problems.push(scenario.source.said(Rule::NoPins, &yaml_path, diagnostic));
+                problems.push(scenario.source.problem_with_details(
+                    Rule::NoPins,
+                    &yaml_path,
+                    diagnostic,
+                ));
             }
         }
     }
@@ -95,7 +100,7 @@ impl Selection {
         &self,
         candidates: Vec<Candidate<'a>>,
         request: &Request,
-    ) -> Result<(Vec<Candidate<'a>>, Vec<LeftOut>), Vec<Problem>> {
+    ) -> Result<(Vec<Candidate<'a>>, Vec<ExcludedCells>), Vec<Problem>> {
         let mut selected = self.apply_profile_and_filter(candidates)?;
         if let Some((shard, text)) = self.shard.zip(request.shard.as_deref()) {
             let total = selected.len();
@@ -103,7 +108,7 @@ impl Selection {
             if selected.is_empty() {
                 let message = format!("this shard contains none of the {total} selected cells");
                 let help = "use fewer shards: an empty run tests nothing".to_owned();
-                let diagnostic = Words::new(message).help(help);
+                let diagnostic = ProblemDetails::new(message).help(help);
                 let span = 0..text.len();
                 return Err(vec![Problem::at(Rule::NoCell, shard::FLAG, text, span, diagnostic)]);
             }
@@ -121,7 +126,7 @@ impl Selection {
             let message = format!("no cells remain after excluding {}", names.join(" and "));
             return Err(no_cells(message, "remove a --without value".to_owned()));
         }
-        let left_out = excluded.into_iter().map(|(word, cells)| LeftOut { word, cells });
+        let left_out = excluded.into_iter().map(|(word, cells)| ExcludedCells { word, cells });
         Ok((selected, left_out.collect()))
     }
 
@@ -147,7 +152,7 @@ impl Selection {
 }
 
 fn no_cells(message: String, help: String) -> Vec<Problem> {
-    vec![Problem::of_request(Rule::NoCell, Words::new(message).help(help))]
+    vec![Problem::in_request(Rule::NoCell, ProblemDetails::new(message).help(help))]
 }
 
 /// Cell ids name the client and not the worker, so two workers with one client would collide.
@@ -159,7 +164,7 @@ fn check_unique_clients(request: &Request, problems: &mut Vec<Problem>) {
             let message = format!(
                 "two workers use {library} {version} for {broker}: select one with --workers"
             );
-            problems.push(Problem::of_request(Rule::SameLibrary, Words::new(message)));
+            problems.push(Problem::in_request(Rule::SameLibrary, ProblemDetails::new(message)));
         }
     }
 }

@@ -2,18 +2,18 @@
 
 use super::unit::UnitTarget;
 use crate::names::{BrokerKind, ServerKind};
-use crate::suite::control::Story;
-use crate::suite::manifest::Lack;
+use crate::suite::effective_scenario::EffectiveScenario;
+use crate::suite::manifest::MissingCapability;
 use crate::suite::model::SubscriptionType;
 use crate::suite::server_pin;
-use crate::suite::versions::{Coverage, VersionRange};
+use crate::suite::version_range::{RangeCoverage, VersionRange};
 
 struct Feature {
     name: &'static str,
     broker: BrokerKind,
     /// The first release line that enables it by default.
     since: &'static str,
-    is_used: fn(&Story) -> bool,
+    is_used: fn(&EffectiveScenario) -> bool,
 }
 
 /// Newest first, so that the reason names a version that is sufficient.
@@ -54,19 +54,19 @@ const SHARE_LIMITS: [&str; 3] = [
 /// end of an upgrade.
 pub(super) fn missing_feature(
     target: &UnitTarget,
-    variants: impl Iterator<Item = Story>,
-) -> Option<Lack> {
+    variants: impl Iterator<Item = EffectiveScenario>,
+) -> Option<MissingCapability> {
     let broker = target.broker;
     let server = ServerKind::from(broker);
     let upgraded_pin = target.upgrade_version(server);
-    let variants = std::cell::LazyCell::new(|| variants.collect::<Vec<Story>>());
+    let variants = std::cell::LazyCell::new(|| variants.collect::<Vec<EffectiveScenario>>());
     FEATURES.iter().filter(|feature| feature.broker == broker).find_map(|feature| {
         let Feature { name, since, .. } = feature;
         let range: VersionRange = format!(">={since}").parse().ok()?;
         let mut pins = std::iter::once(&target.server_pin).chain(upgraded_pin);
         let pin =
-            pins.find(|pin| server_pin::coverage(&range, server, pin) == Coverage::Nothing)?;
-        variants.iter().any(feature.is_used).then(|| Lack {
+            pins.find(|pin| server_pin::coverage(&range, server, pin) == RangeCoverage::Nothing)?;
+        variants.iter().any(feature.is_used).then(|| MissingCapability {
             capability: (*name).to_owned(),
             reason: format!("available from {broker} {since}, but the broker is {pin}"),
             url: String::from("docs/images.md"),
@@ -74,24 +74,24 @@ pub(super) fn missing_feature(
     })
 }
 
-fn group_configs(variant: &Story) -> impl Iterator<Item = &str> {
+fn group_configs(variant: &EffectiveScenario) -> impl Iterator<Item = &str> {
     let destinations = variant.topology.destinations.values();
     destinations.flat_map(|destination| destination.group.keys()).map(String::as_str)
 }
 
-fn uses_share_group(variant: &Story) -> bool {
+fn uses_share_group(variant: &EffectiveScenario) -> bool {
     let mut groups = variant.topology.destinations.values();
     groups.any(|group| group.subscription == SubscriptionType::ShareGroup)
 }
 
-fn uses_consumer_protocol(variant: &Story) -> bool {
+fn uses_consumer_protocol(variant: &EffectiveScenario) -> bool {
     let options = variant.workers.values().filter_map(|spec| spec.options.get(&BrokerKind::Kafka));
     let mut protocols = options.filter_map(|options| options.get("group.protocol"));
     protocols.any(|protocol| protocol.eq_ignore_ascii_case("consumer"))
 }
 
 /// Whether the scenario enables the preview of a group protocol itself.
-fn enables_preview(variant: &Story) -> bool {
+fn enables_preview(variant: &EffectiveScenario) -> bool {
     variant.topology.server.get(&BrokerKind::Kafka).is_some_and(|settings| {
         settings.contains_key("group.coordinator.rebalance.protocols")
             || settings.contains_key("group.share.enable")

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use sha2::{Digest, Sha256};
 
-use crate::suite::problem::{Problem, Words};
+use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 
 /// Takes the place of a file name in problems.
@@ -21,7 +21,7 @@ impl Shard {
     pub(super) fn parse(text: &str) -> Result<Self, Problem> {
         let problem = |span: Range<usize>, message: &str| {
             let help = "use `1/5` for the first of five shards, `2/5` for the second".to_owned();
-            Problem::at(Rule::BadOption, FLAG, text, span, Words::new(message).help(help))
+            Problem::at(Rule::BadOption, FLAG, text, span, ProblemDetails::new(message).help(help))
         };
         let parse_number = |span: Range<usize>| match text[span.clone()].parse::<u32>() {
             Ok(0) => Err(problem(span, "the shard index and count must be at least 1")),

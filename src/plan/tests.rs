@@ -9,11 +9,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::*;
-use crate::names::Point;
+use crate::names::Failpoint;
 use crate::spec::FaultSpec;
-use crate::suite::manifest::Manifest;
-use crate::suite::model::{OnDeadLetterFailure, Presence};
-use crate::suite::{Loaded, load};
+use crate::suite::manifest::WorkerManifest;
+use crate::suite::model::{OnDeadLetterFailure, ResourcePresence};
+use crate::suite::{LoadedFiles, load};
 
 const VALID: &str = "fixtures/suites/valid";
 const WORKER: &str = "fixtures/suites/valid/worker.yaml";
@@ -34,21 +34,21 @@ fn fixture_request() -> Request {
 }
 
 /// The fixture worker without its short list of options, so that it accepts those of every suite.
-fn worker() -> Manifest {
+fn worker() -> WorkerManifest {
     let mut worker = crate::suite::manifest::load(Path::new(WORKER)).unwrap();
     worker.clients.values_mut().for_each(|client| client.options = None);
     worker
 }
 
-fn suites() -> Loaded {
+fn suites() -> LoadedFiles {
     load(&["suites"])
 }
 
-fn fixture_suite(name: &str) -> Loaded {
+fn fixture_suite(name: &str) -> LoadedFiles {
     load(&[format!("{VALID}/{name}.yaml"), format!("{VALID}/pins.yaml")])
 }
 
-fn build_or_panic(loaded: &Loaded, request: &Request) -> Plan {
+fn build_or_panic(loaded: &LoadedFiles, request: &Request) -> Plan {
     build(loaded, request).unwrap_or_else(|problems| panic!("{}", problems[0]))
 }
 
@@ -196,7 +196,7 @@ fn a_scenario_with_an_old_client_needs_an_upgrade_path() {
     assert!(lack.reason.contains("client_paths"), "{lack:?}");
     assert!(pulsar.unsupported.is_none() && pulsar.client.version == "6.9.1");
     let subject = plan.units.iter().find(|unit| unit.id == pulsar.subject).unwrap();
-    let manifest = |worker: &str| subject.manifest_of(&subject.workers[worker]);
+    let manifest = |worker: &str| subject.manifest_name_for(&subject.workers[worker]);
     assert_ne!(manifest("before"), manifest("consumer"));
     assert_eq!(manifest("consumer"), manifest("producer"));
     assert!(plan.units.iter().all(|unit| unit.broker == BrokerKind::Pulsar));
@@ -268,7 +268,7 @@ fn a_producer_with_another_library_has_its_own_pin() {
     let mixed_id = "example/one@kafka-4.3.1+rdkafka-0.39.0+by-kafka-clients-4.3.1";
     assert_eq!(ids, [mixed_id, "example/one@kafka-4.3.1+kafka-clients-4.3.1"]);
     let unit = mixed.units.iter().find(|unit| unit.id == mixed.cells[0].subject).unwrap();
-    let names: Vec<&str> = unit.manifests().map(String::as_str).collect();
+    let names: Vec<&str> = unit.manifest_names().map(String::as_str).collect();
     assert_eq!(names, ["example", "other"]);
     let producer = PinSubject::Producer("kafka-clients".to_owned());
     assert!(unit.scope.pins.iter().any(|pin| pin.subject == producer && pin.version == "4.3.1"));
@@ -316,7 +316,7 @@ fn cells_refer_to_exactly_the_planned_units() {
     let mut used = BTreeSet::new();
     for cell in &plan.cells {
         assert!(!cell.controls.is_empty(), "{}", cell.id);
-        used.extend(cell.subjects().chain([&cell.baseline]).map(String::as_str));
+        used.extend(cell.subject_ids().chain([&cell.baseline]).map(String::as_str));
         used.extend(cell.controls.iter().map(|control| control.unit.as_str()));
     }
     assert_eq!(ids, used);
@@ -350,10 +350,10 @@ fn a_control_is_its_scenario_with_one_defect() {
     assert_eq!(no_inbox.faults, subject.faults);
     assert_eq!(no_inbox.checks, subject.checks);
     let early = unit(&plan, "~ack-then-effect");
-    assert_eq!(early.faults[0].trigger().unwrap().point, Point::AckVisible);
+    assert_eq!(early.faults[0].failpoint().unwrap().point, Failpoint::AckVisible);
     let created = unit(&plan, "~subscription-created");
     let dlq = created.topology.dead_letter.as_ref().unwrap();
-    assert_eq!(dlq.subscription, Presence::Created);
+    assert_eq!(dlq.subscription, ResourcePresence::Created);
     assert!(matches!(created.faults[..], [FaultSpec::Admin(_)]), "nothing is withheld any more");
     assert_eq!(created.scope.faults, created.faults);
     let drops = &unit(&plan, "~log-and-ack").workers["consumer"];
@@ -421,7 +421,7 @@ fn seeds_differ_by_unit_and_do_not_depend_on_the_rest_of_the_plan() {
 
 #[test]
 fn only_controls_makes_each_control_a_cell_that_has_to_fail() {
-    let only = plan(&Request { subjects: Subjects::OnlyControls, ..request() });
+    let only = plan(&Request { subjects: SubjectMode::OnlyControls, ..request() });
     let normal = plan(&request());
     let controls: BTreeSet<&str> = normal
         .cells

@@ -7,9 +7,9 @@ use super::{ClientPin, LeaseKind, OtherClient, REDRIVER, ServerKey, Unit, UnitKi
 use crate::checks::{Pin, PinSubject, Scope};
 use crate::names::{BrokerKind, Role, ServerKind};
 use crate::spec::FaultSpec;
-use crate::spec::swap::PathSpec;
-use crate::suite::control::Story;
-use crate::suite::model::{Limits, Phase, Presence, Until, Workload};
+use crate::spec::swap::ServerUpgradePath;
+use crate::suite::effective_scenario::EffectiveScenario;
+use crate::suite::model::{Limits, Phase, PhaseEndCondition, ResourcePresence, Workload};
 use crate::suite::waits;
 
 /// The parts of a scenario that no control changes.
@@ -36,7 +36,7 @@ pub(super) struct UnitTarget {
     /// The older client version, which workers with `client: old` use.
     pub(super) old_client: Option<OtherClient>,
     /// Set if a fault upgrades a server.
-    pub(super) upgrade_path: Option<PathSpec>,
+    pub(super) upgrade_path: Option<ServerUpgradePath>,
 }
 
 impl UnitTarget {
@@ -69,7 +69,7 @@ impl UnitTarget {
     fn server_id_part(&self) -> String {
         let upgrade = match &self.upgrade_path {
             None => String::new(),
-            Some(PathSpec { server: ServerKind::Postgres, from, to, .. }) => {
+            Some(ServerUpgradePath { server: ServerKind::Postgres, from, to, .. }) => {
                 format!("+postgres-{from}-to-{to}")
             }
             Some(path) => format!("-to-{}", path.to),
@@ -93,17 +93,18 @@ pub(super) fn build_unit(
     kind: UnitKind,
     target: &UnitTarget,
     plan_seed: u64,
-    mut variant: Story,
+    mut variant: EffectiveScenario,
     fixed: &FixedParts,
 ) -> Unit {
     let broker = target.broker;
     for worker in variant.workers.values_mut() {
-        let ack_timeout_ms = waits::limit(&variant.topology, worker, broker).map(|(_, ms)| ms);
+        let ack_timeout_ms =
+            waits::redelivery_timeout_of(&variant.topology, worker, broker).map(|(_, ms)| ms);
         for rule in &mut worker.handler {
-            rule.does = rule.does.resolved(ack_timeout_ms);
+            rule.does = rule.does.with_absolute_duration(ack_timeout_ms);
         }
     }
-    variant.faults = variant.faults.into_iter().flat_map(FaultSpec::strikes).collect();
+    variant.faults = variant.faults.into_iter().flat_map(FaultSpec::into_injections).collect();
     super::chaos::generate_schedules(&mut variant, broker, fixed.workload.events);
 
     let server_key = |kind, pin: &str, settings, nodes| {
@@ -127,7 +128,7 @@ pub(super) fn build_unit(
         worker_manifest: target.manifest.clone(),
         producer: target.producer.clone(),
         earlier: target.old_client.clone(),
-        waits: waits::compute(&variant, broker, &fixed.phases, &fixed.workload),
+        waits: waits::compute_waits(&variant, broker, &fixed.phases, &fixed.workload),
         scope: check_scope(&variant, fixed, target),
         topology: variant.topology,
         workload: fixed.workload.clone(),
@@ -142,7 +143,7 @@ pub(super) fn build_unit(
 
 /// Most faults affect only the unit's workers and topics, so most units can share their servers.
 fn lease_kind(server: &ServerKey, faults: &[FaultSpec]) -> LeaseKind {
-    if faults.iter().any(|fault| fault.changes_for_good(server.kind)) {
+    if faults.iter().any(|fault| fault.changes_permanently(server.kind)) {
         LeaseKind::Own
     } else if server.nodes > 1 || faults.iter().any(|fault| fault.takes_down(server.kind)) {
         LeaseKind::Exclusive
@@ -151,21 +152,26 @@ fn lease_kind(server: &ServerKey, faults: &[FaultSpec]) -> LeaseKind {
     }
 }
 
-fn check_scope(variant: &Story, fixed: &FixedParts, target: &UnitTarget) -> Scope {
+fn check_scope(variant: &EffectiveScenario, fixed: &FixedParts, target: &UnitTarget) -> Scope {
     let consumers = variant.workers.values().filter(|worker| worker.role == Role::Consumer);
     let has_redriver = variant.workers.values().any(|worker| worker.role == Role::Redriver);
     let dlq = variant.topology.dead_letter.as_ref();
-    let has_dlq_subscription = dlq.is_some_and(|dlq| dlq.subscription == Presence::Created);
+    let has_dlq_subscription = dlq.is_some_and(|dlq| dlq.subscription == ResourcePresence::Created);
     let last_phase_end = fixed.phases.last().map(|phase| &phase.until);
     Scope {
         destinations: variant.topology.destinations.keys().cloned().collect(),
         redriver: (has_redriver || has_dlq_subscription).then(|| REDRIVER.to_owned()),
         // A handler that stays within the shortest timeout stays within all of them.
         ack_timeout_ms: consumers
-            .filter_map(|consumer| waits::limit(&variant.topology, consumer, target.broker))
+            .filter_map(|consumer| {
+                waits::redelivery_timeout_of(&variant.topology, consumer, target.broker)
+            })
             .map(|(_, ms)| ms)
             .min(),
-        drained: matches!(last_phase_end, Some(Until::Drained | Until::Redriven)),
+        drained: matches!(
+            last_phase_end,
+            Some(PhaseEndCondition::Drained | PhaseEndCondition::Redriven)
+        ),
         faults: variant.faults.clone(),
         pins: version_pins(variant, target),
         path: target.upgrade_path.clone(),
@@ -173,7 +179,7 @@ fn check_scope(variant: &Story, fixed: &FixedParts, target: &UnitTarget) -> Scop
     }
 }
 
-fn version_pins(variant: &Story, target: &UnitTarget) -> Vec<Pin> {
+fn version_pins(variant: &EffectiveScenario, target: &UnitTarget) -> Vec<Pin> {
     let pin = |subject, version: &str| Pin { subject, version: version.to_owned() };
     let mut pins = vec![
         pin(PinSubject::Server(target.broker.into()), &target.server_pin),

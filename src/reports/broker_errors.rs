@@ -7,8 +7,8 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 
 use super::logs;
-use crate::checks::counted;
-use crate::evidence::secrets::hide;
+use crate::checks::format_count;
+use crate::evidence::secrets::redact;
 use crate::verdict::RunReport;
 
 const MAX_LISTED_GROUPS: usize = 20;
@@ -60,7 +60,7 @@ impl BrokerErrors {
         let mut line_number = 1_u64;
         while log.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).is_ok_and(|n| n > 0) {
             if let Some(message) = error_message(&String::from_utf8_lossy(&line)) {
-                self.add(&hide(message), format!("{path}:{line_number}"));
+                self.add(&redact(message), format!("{path}:{line_number}"));
             }
             line_number += u64::from(line.ends_with(b"\n"));
             line.clear();
@@ -92,7 +92,7 @@ impl BrokerErrors {
             0 => String::new(),
             count => format!(" ({count} not listed)"),
         };
-        let errors = counted(self.total, "error");
+        let errors = format_count(self.total, "error");
         (self.total > 0).then(|| {
             format!(
                 "The brokers logged {errors}{omitted}. Injected faults can cause such errors, and \

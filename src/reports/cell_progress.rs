@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::progress::{ProgressEvent, UnitEnding};
-use super::story::seconds;
 use super::text::escape_line;
-use crate::evidence::secrets::hide;
+use super::wording::format_seconds;
+use crate::evidence::secrets::redact;
 
 /// A cell's id and the ids of all units that it needs.
 type CellUnits = (String, Vec<String>);
@@ -68,8 +68,8 @@ impl CellProgress {
             let Some(endings) = endings else { return true };
             let all_recorded = endings.iter().all(|(ending, _)| *ending == UnitEnding::Recorded);
             let state = if all_recorded { "finished" } else { "incomplete" };
-            let longest = seconds(endings.iter().map(|(_, ms)| *ms).max().unwrap_or(0));
-            let id = escape_line(&hide(id));
+            let longest = format_seconds(endings.iter().map(|(_, ms)| *ms).max().unwrap_or(0));
+            let id = escape_line(&redact(id));
             finished += 1;
             lines.push(format!("[{finished}/{total}] {id}: {state} ({longest})"));
             false

@@ -12,14 +12,14 @@ use serde::{Deserialize, Serialize};
 
 use self::coverage::Coverage;
 use super::{markdown, text};
-use crate::names::{Level, Outcome, wire_name};
+use crate::names::{Level, Outcome, serialized_name};
 use crate::plan::external;
 use crate::plan::fingerprint::Fingerprints;
 use crate::suite::vocabulary::CONTRACT_VERSION;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, KnownReport, REVISION, RateReport, RunReport};
 
-pub const CONFORMANCE: &str = "conformance.yaml";
+pub const CONFORMANCE_FILE: &str = "conformance.yaml";
 pub const CONFORMANCE_VERSION: u32 = 1;
 /// Options that make a run skip scenarios.
 const SUBSET_OPTIONS: [&str; 4] = ["--filter", "--shard", "--without", "--only-controls"];
@@ -32,14 +32,14 @@ const FULL_PROFILES: [&str; 3] = ["core", "extended", "all"];
 pub struct Conformance {
     pub version: u32,
     pub implementation: Implementation,
-    pub run: Tested,
+    pub run: TestedRun,
     /// Reported versions, keyed as `server kafka` or `client rdkafka`, and the images used.
     pub versions: BTreeMap<String, BTreeSet<String>>,
     /// Version of the delivery contract.
     pub contract: u32,
     /// Clauses of the delivery contract that an official cell passed and no cell violated.
     pub clauses: BTreeSet<String>,
-    pub levels: BTreeMap<Level, Shown>,
+    pub levels: BTreeMap<Level, LevelReport>,
     /// Expected losses that were observed, by cell.
     pub hazards: BTreeMap<String, String>,
     pub known: Vec<KnownReport>,
@@ -64,7 +64,7 @@ pub struct Implementation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Tested")]
-pub struct Tested {
+pub struct TestedRun {
     pub ackproof: String,
     pub started: String,
     pub profile: String,
@@ -81,7 +81,7 @@ pub struct Tested {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Shown")]
-pub struct Shown {
+pub struct LevelReport {
     pub result: LevelResult,
     pub counts: LevelCounts,
     pub passed: BTreeSet<String>,
@@ -122,7 +122,7 @@ pub struct Evidence {
 
 impl Implementation {
     /// Checks that the description lets others find the tested release.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         let Self { organization, project, url, version, contact } = self;
         if [organization, project, contact].iter().any(|field| field.trim().is_empty()) {
             return Err("organization, project and contact must not be empty".to_owned());
@@ -139,14 +139,18 @@ impl Implementation {
 
 impl Conformance {
     /// Without the plan itself, only a run of the unchanged shipped suites can be a success.
-    pub fn of(report: &RunReport, plan_sha256: &str, implementation: Implementation) -> Self {
-        let fingerprints = Fingerprints::of_suites(&report.run.suite_hash);
+    pub fn from_report(
+        report: &RunReport,
+        plan_sha256: &str,
+        implementation: Implementation,
+    ) -> Self {
+        let fingerprints = Fingerprints::from_suite_hash(&report.run.suite_hash);
         let coverage = Coverage::measure(report, fingerprints.as_ref(), REVISION);
-        coverage.apply(report, Self::unmeasured(report, plan_sha256, implementation))
+        coverage.apply(report, Self::without_coverage(report, plan_sha256, implementation))
     }
 
     /// The results of the cells that ran, regardless of the official scenario set.
-    pub(crate) fn unmeasured(
+    pub(crate) fn without_coverage(
         report: &RunReport,
         plan_sha256: &str,
         implementation: Implementation,
@@ -163,7 +167,7 @@ impl Conformance {
         Self {
             version: CONFORMANCE_VERSION,
             implementation,
-            run: Tested {
+            run: TestedRun {
                 ackproof: run.ackproof.clone(),
                 started: run.started.clone(),
                 profile: run.profile.clone(),
@@ -178,7 +182,7 @@ impl Conformance {
             clauses: passed.flat_map(|cell| cell.clauses.iter().cloned()).collect(),
             levels: cells_by_level
                 .into_iter()
-                .map(|(level, cells)| (level, Shown::new(level, &cells, &partial)))
+                .map(|(level, cells)| (level, LevelReport::new(level, &cells, &partial)))
                 .collect(),
             hazards: cells()
                 .filter_map(|cell| Some((cell.id.clone(), cell.hazard_shown.clone()?)))
@@ -225,18 +229,18 @@ fn tested_versions(report: &RunReport) -> BTreeMap<String, BTreeSet<String>> {
     }
     for server in &report.run.servers {
         let image = format!("{} ({}, {})", server.image, server.source, server.digest);
-        let origin = if server.source == external::SOURCE { "cluster" } else { "image" };
+        let origin = if server.source == external::EXTERNAL_SOURCE { "cluster" } else { "image" };
         let name = format!("{origin} {} {}", server.kind, server.pin);
         versions.entry(name).or_default().insert(image);
     }
     versions
 }
 
-impl Shown {
+impl LevelReport {
     fn new(level: Level, cells: &[&CellReport], partial_reasons: &[String]) -> Self {
         let reasons_by_cell = |outcomes: &[Outcome]| -> BTreeMap<String, String> {
             let cells = cells.iter().filter(|cell| outcomes.contains(&cell.outcome));
-            cells.map(|cell| (cell.id.clone(), text::line(&cell.reason, 300))).collect()
+            cells.map(|cell| (cell.id.clone(), text::escape_line_max(&cell.reason, 300))).collect()
         };
         let passed: BTreeSet<String> = reasons_by_cell(&[Outcome::Pass]).into_keys().collect();
         let failed = reasons_by_cell(&[Outcome::Fail]);
@@ -280,7 +284,7 @@ impl Shown {
 }
 
 /// A Markdown table with one column per report, in the given order. It does not rank them.
-pub fn side_by_side(reports: &[Conformance]) -> String {
+pub fn comparison_table(reports: &[Conformance]) -> String {
     let row = |name: &str, values: Vec<String>| format!("| {name} | {} |\n", values.join(" | "));
     let per_report =
         |value: &dyn Fn(&Conformance) -> String| reports.iter().map(value).collect::<Vec<_>>();
@@ -301,13 +305,13 @@ pub fn side_by_side(reports: &[Conformance]) -> String {
     let levels: BTreeSet<&Level> = reports.iter().flat_map(|report| report.levels.keys()).collect();
     for level in levels {
         let results = per_report(&|report| match report.levels.get(level) {
-            Some(level_report) => format!("**{}**", wire_name(&level_report.result)),
+            Some(level_report) => format!("**{}**", serialized_name(&level_report.result)),
             None => "–".to_owned(),
         });
         page.push_str(&row(&format!("**{level}**"), results));
         let columns: Vec<_> = reports
             .iter()
-            .map(|report| report.levels.get(level).map(Shown::outcomes_by_scenario))
+            .map(|report| report.levels.get(level).map(LevelReport::outcomes_by_scenario))
             .map(Option::unwrap_or_default)
             .collect();
         let scenarios: BTreeSet<&str> = columns.iter().flat_map(BTreeMap::keys).copied().collect();
@@ -321,3 +325,6 @@ pub fn side_by_side(reports: &[Conformance]) -> String {
     }
     page
 }
+
+#[cfg(not(test))]
+pub use crate::compat::reports::conformance::*;

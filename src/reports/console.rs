@@ -6,7 +6,7 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use super::text::{self, escape_line, escape_short};
-use super::{JSON, JUNIT, PAGE, SUMMARY, control_kinds, crash_map, story};
+use super::{HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE, control_kinds, crash_map, wording};
 use crate::names::Outcome;
 use crate::verdict::crash_map::CrashMap;
 use crate::verdict::{CellReport, RunReport};
@@ -24,7 +24,7 @@ pub enum Style {
 impl Style {
     /// Uses colours only for a terminal, and only if `NO_COLOR` is unset or empty (see
     /// no-color.org) and `TERM` is not `dumb`.
-    pub fn of(stream: &impl IsTerminal) -> Self {
+    pub fn for_stream(stream: &impl IsTerminal) -> Self {
         let non_empty_var = |name| std::env::var_os(name).filter(|value| !value.is_empty());
         let is_dumb = non_empty_var("TERM").is_some_and(|term| term == "dumb");
         let use_colour = stream.is_terminal() && non_empty_var("NO_COLOR").is_none() && !is_dumb;
@@ -47,27 +47,27 @@ impl Style {
 }
 
 pub fn render(report: &RunReport, output_dir: &Path, style: Style) -> String {
-    let groups = story::alike(report);
+    let groups = wording::group_by_reason(report);
     let mut lines = outcome_table(&report.cells, &groups, style);
     for group in &groups {
         let first = group[0];
         let id = escape_line(&first.id);
         let warning = unchecked_events_warning(group);
         let needs_explanation =
-            first.outcome == Outcome::Inconclusive || report.counts_as_broken(first.outcome);
+            first.outcome == Outcome::Inconclusive || report.counts_as_failure(first.outcome);
         let (title, details) = match group.len() {
-            1 if needs_explanation => (id, story::explanation(first)),
+            1 if needs_explanation => (id, wording::explanation(first)),
             // The reason names the skipped events, and the table may truncate it.
             1 if warning.is_some() => (id, escape_line(&first.reason)),
             1 => continue,
-            count => (format!("{count} cells"), story::common_explanation(first, group)),
+            count => (format!("{count} cells"), wording::group_explanation(first, group)),
         };
         lines.push(String::new());
         lines.push(style.paint(first.outcome, &title));
         lines.extend(warning);
         lines.extend(details.lines().map(|line| format!("  {line}")));
     }
-    if !report.counts_as_broken(Outcome::Known) {
+    if !report.counts_as_failure(Outcome::Known) {
         lines.extend(known_deviations(&report.cells, style));
     }
     lines.extend(expectation_only_note(&report.cells));
@@ -88,7 +88,7 @@ fn known_deviations(cells: &[CellReport], style: Style) -> Vec<String> {
     for cell in cells.iter().filter(|cell| cell.outcome == Outcome::Known) {
         lines.push(String::new());
         lines.push(style.paint(cell.outcome, &escape_line(&cell.id)));
-        let deviations = cell.known.iter().map(story::known);
+        let deviations = cell.known.iter().map(wording::known_deviation);
         lines.extend(deviations.map(|deviation| format!("  known: {deviation}")));
     }
     lines
@@ -108,7 +108,7 @@ fn unchecked_events_warning(cells: &[&CellReport]) -> Option<String> {
 fn expectation_only_note(cells: &[CellReport]) -> Vec<String> {
     let ids: Vec<String> = cells
         .iter()
-        .filter(|cell| story::is_decided(cell) && control_kinds::expectation_only(cell))
+        .filter(|cell| wording::is_conclusive(cell) && control_kinds::expectation_only(cell))
         .map(|cell| format!("  {}", escape_line(&cell.id)))
         .collect();
     if ids.is_empty() {
@@ -127,14 +127,16 @@ fn outcome_table(cells: &[CellReport], groups: &[Vec<&CellReport>], style: Style
     for (cell, id) in cells.iter().zip(ids) {
         let label = cell.outcome.to_string().to_uppercase();
         let outcome = style.paint(cell.outcome, &format!("{label:<12}"));
-        let effects = story::bare(cell.counts.effects);
-        let deliveries = story::bare(cell.counts.deliveries);
+        let effects = wording::count_or_dash(cell.counts.effects);
+        let deliveries = wording::count_or_dash(cell.counts.deliveries);
         let counts = format!("{effects}/{deliveries}");
         let mut shared_reasons = groups.iter().filter(|group| group.len() > 1);
         let group = shared_reasons.find(|group| group.iter().any(|member| member.id == cell.id));
         let reason = match group {
-            Some(group) => format!("{}, {} cells: see below", story::outcome(cell), group.len()),
-            None => text::line(story::reason(cell), MAX_REASON_CHARS),
+            Some(group) => {
+                format!("{}, {} cells: see below", wording::outcome_label(cell), group.len())
+            }
+            None => text::escape_line_max(wording::reason(cell), MAX_REASON_CHARS),
         };
         lines.push(format!("{outcome}  {id:<width$}  {counts:>20}  {reason}"));
     }
@@ -142,7 +144,7 @@ fn outcome_table(cells: &[CellReport], groups: &[Vec<&CellReport>], style: Style
 }
 
 fn crash_point_table(map: &CrashMap) -> Vec<String> {
-    let mut rows = vec![crash_map::HEADS.map(str::to_owned)];
+    let mut rows = vec![crash_map::HEADINGS.map(str::to_owned)];
     rows.extend(crash_map::rows(map));
     let width =
         |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
@@ -159,21 +161,21 @@ fn crash_point_table(map: &CrashMap) -> Vec<String> {
 
 fn footer(report: &RunReport, output_dir: &Path) -> Vec<String> {
     let mut lines = vec![summary_line(report)];
-    if let Some(skipped) = story::left_out(report) {
+    if let Some(skipped) = wording::skipped_cells(report) {
         lines.push(format!("profile {} is partial: {skipped}", escape_short(&report.run.profile)));
     }
-    let caught = story::controls_of_run(report);
+    let caught = wording::controls_caught_in_run(report);
     lines.push(format!("negative controls caught: {caught}{}", control_kinds::breakdown(report)));
     lines.push(format!("root hash: {}", escape_short(&report.run.root_hash)));
     let dir = escape_line(&output_dir.display().to_string());
-    lines.push(format!("reports: {dir}/{{{PAGE},{SUMMARY},{JSON},{JUNIT}}}"));
+    lines.push(format!("reports: {dir}/{{{HTML_FILE},{SUMMARY_FILE},{JSON_FILE},{JUNIT_FILE}}}"));
     lines
 }
 
 /// `no failures; cells: 4, 3 pass, 1 unsupported`. Outcomes that did not occur are omitted.
 fn summary_line(report: &RunReport) -> String {
     let summary = &report.summary;
-    let mut line = format!("{}; cells: {}", story::headline(report), summary.cells);
+    let mut line = format!("{}; cells: {}", wording::headline(report), summary.cells);
     for (count, outcome) in [
         (summary.pass, "pass"),
         (summary.fail, "fail"),
@@ -185,7 +187,7 @@ fn summary_line(report: &RunReport) -> String {
             let _ = write!(line, ", {count} {outcome}");
         }
     }
-    if let Some(reason) = story::early_end(report) {
+    if let Some(reason) = wording::early_end_reason(report) {
         let _ = write!(line, " ({reason})");
     }
     line

@@ -3,10 +3,10 @@
 
 use super::text::{self, escape_short};
 use crate::names::Outcome;
-use crate::plan::{CrashPoint, Moment};
-use crate::verdict::crash_map::{CrashMap, CrashRow, Harm, Window};
+use crate::plan::{CrashPoint, FrameSide};
+use crate::verdict::crash_map::{CrashMap, CrashRow, CrashWindow, Harm};
 
-pub const HEADS: [&str; 8] = [
+pub const HEADINGS: [&str; 8] = [
     "crash point",
     "lost",
     "duplicate effect",
@@ -40,10 +40,10 @@ fn has_verdict(row: &CrashRow) -> bool {
 
 fn describe_point(point: &CrashPoint) -> String {
     let side = match point.moment {
-        Moment::Before => "before",
-        Moment::After => "after",
+        FrameSide::Before => "before",
+        FrameSide::After => "after",
     };
-    format!("{side} {} ({})", text::line(&point.name(), 80), point.server)
+    format!("{side} {} ({})", text::escape_line_max(&point.name(), 80), point.server)
 }
 
 fn format_milliseconds(us: u64) -> String {
@@ -68,7 +68,7 @@ pub fn sentences(map: &CrashMap) -> Vec<String> {
     sentences
 }
 
-fn describe_window(window: &Window) -> String {
+fn describe_window(window: &CrashWindow) -> String {
     let harm = match window.harm {
         Harm::Lost => "An event is lost",
         Harm::DuplicateEffect => "An event is processed twice",
@@ -78,8 +78,8 @@ fn describe_window(window: &Window) -> String {
     };
     format!(
         "{harm} at each tested crash point between {} and {}, a window of {} to {} ms.",
-        escape_short(&window.opens()),
-        escape_short(&window.closes()),
+        escape_short(&window.describe_start()),
+        escape_short(&window.describe_end()),
         format_milliseconds(window.least_us),
         format_milliseconds(window.most_us)
     )
@@ -96,7 +96,7 @@ mod tests {
             server: ServerKind::Postgres,
             frame: String::from("Commit"),
             nth: 1,
-            moment: Moment::Before,
+            moment: FrameSide::Before,
             at_us: 0,
         };
         let rows = outcomes.iter().map(|&outcome| CrashRow {

@@ -9,14 +9,15 @@ use serde::{Deserialize, Serialize};
 
 use super::text::needs_escape;
 use crate::checks::{Finding, FindingResult};
-use crate::names::{BrokerKind, Cause, Grade, Level, Outcome, ServerKind};
-use crate::plan::LeftOut;
-use crate::suite::change::Defect;
-use crate::suite::manifest::Lack;
+use crate::names::{BrokerKind, Cause, EvidenceSource, Level, Outcome, ServerKind};
+use crate::plan::ExcludedCells;
+use crate::suite::control_spec::Defect;
+use crate::suite::manifest::MissingCapability;
 use crate::verdict::crash_map::CrashMap;
 use crate::verdict::{
-    Ages, CellReport, ControlReport, Counts, ExpectationReport, FaultReport, HistoryRef, Host,
-    KnownReport, Marks, REPORT_VERSION, RateReport, RunReport, ServerRun, Summary, WorkerRun,
+    CellReport, ControlReport, Counts, Durations, EventAnomalies, ExpectationReport, FaultReport,
+    HistoryRef, Host, KnownReport, REPORT_VERSION, RateReport, RunReport, ServerRun, Summary,
+    WorkerRun,
 };
 
 /// The content of `report.json`.
@@ -85,13 +86,13 @@ pub struct CellPart {
     pub reason: String,
     /// The expected loss, if it was observed.
     pub hazard_shown: Option<String>,
-    pub unsupported: Option<Lack>,
+    pub unsupported: Option<MissingCapability>,
     /// The lost, duplicated and reordered events.
-    pub marks: Marks,
+    pub marks: EventAnomalies,
     pub duration_ms: u64,
     pub counts: Counts,
     /// The longest durations.
-    pub ages: Ages,
+    pub ages: Durations,
     pub faults: Vec<FaultReport>,
     pub findings: Vec<FindingPart>,
     pub controls: Vec<ControlPart>,
@@ -149,7 +150,7 @@ pub struct FindingPart {
     pub observed: String,
     pub events: BTreeSet<String>,
     /// The evidence source.
-    pub grade: Grade,
+    pub grade: EvidenceSource,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -174,11 +175,11 @@ pub struct WaitPart {
 
 /// The same report always gives the same bytes. No value in a report can cause an error.
 pub fn render(report: &RunReport) -> io::Result<String> {
-    text(&document(report))
+    to_pretty_string(&document(report))
 }
 
 /// Indented JSON with a final line feed. Characters that are unsafe in a terminal are escaped.
-pub fn text(value: &impl Serialize) -> io::Result<String> {
+pub fn to_pretty_string(value: &impl Serialize) -> io::Result<String> {
     let json = serde_json::to_string_pretty(value)?;
     let mut escaped = String::with_capacity(json.len());
     for c in json.chars() {
@@ -221,7 +222,7 @@ pub fn document(report: &RunReport) -> Document {
     }
 }
 
-fn left_out_part(entry: &LeftOut) -> LeftOutPart {
+fn left_out_part(entry: &ExcludedCells) -> LeftOutPart {
     LeftOutPart { word: entry.word.clone(), cells: entry.cells.clone() }
 }
 
@@ -308,3 +309,6 @@ fn control_part(control: &ControlReport) -> ControlPart {
 fn wait_part((reason, ms): &(String, u64)) -> WaitPart {
     WaitPart { what: reason.clone(), ms: *ms }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::reports::json::*;

@@ -8,24 +8,24 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::text::{self, escape_line};
-use super::{control_kinds, long_runs, story};
+use super::{control_kinds, long_runs, wording};
 use crate::names::{Cause, Outcome};
 use crate::verdict::{CellReport, RunReport};
 
 mod names;
 
-pub(crate) use names::Names;
+pub(crate) use names::TestNaming;
 
 /// The most receipts of one cell that become properties.
 const MAX_RECEIPTS: usize = 64;
 
 /// No string in a report can cause an error.
 pub fn render(report: &RunReport) -> io::Result<String> {
-    render_named(report, Names::Versioned)
+    render_with(report, TestNaming::Versioned)
 }
 
 /// Like [`render`], with a choice of test names.
-pub(super) fn render_named(report: &RunReport, naming: Names) -> io::Result<String> {
+pub(super) fn render_with(report: &RunReport, naming: TestNaming) -> io::Result<String> {
     let mut document = Report::new("ackproof");
     document.set_time(Duration::from_millis(report.run.duration_ms));
     let mut cells_by_property: BTreeMap<&str, Vec<&CellReport>> = BTreeMap::new();
@@ -36,7 +36,7 @@ pub(super) fn render_named(report: &RunReport, naming: Names) -> io::Result<Stri
         document.add_test_suite(test_suite(property, &cells, report, naming));
     }
     // CI systems only count failures and errors, so these runs would otherwise look green.
-    if story::nothing_decided(report) {
+    if wording::has_no_supported_cell(report) {
         let reason = "no conclusive results: the run is empty or every cell is unsupported";
         document.add_test_suite(run_error("something was decided", Cause::NothingExamined, reason));
     } else if report.exit_code() == 0
@@ -47,7 +47,12 @@ pub(super) fn render_named(report: &RunReport, naming: Names) -> io::Result<Stri
     document.to_string().map_err(io::Error::other)
 }
 
-fn test_suite(name: &str, cells: &[&CellReport], report: &RunReport, naming: Names) -> TestSuite {
+fn test_suite(
+    name: &str,
+    cells: &[&CellReport],
+    report: &RunReport,
+    naming: TestNaming,
+) -> TestSuite {
     let mut suite = TestSuite::new(escape_line(name));
     let total_ms = cells.iter().map(|cell| cell.duration_ms).fold(0, u64::saturating_add);
     suite.set_time(Duration::from_millis(total_ms));
@@ -60,14 +65,14 @@ fn test_suite(name: &str, cells: &[&CellReport], report: &RunReport, naming: Nam
         ("seed", &run.seed.to_string()),
         ("suite_hash", &run.suite_hash),
         ("root_hash", &run.root_hash),
-        ("controls_caught", &story::controls_of_run(report)),
+        ("controls_caught", &wording::controls_caught_in_run(report)),
     ] {
         suite.add_property(escaped_property(name, value));
     }
     let strict = run.strict.then(|| String::from("known deviations are failures"));
     for (name, value) in [
-        ("partial", story::left_out(report)),
-        ("ended_early", story::early_end(report)),
+        ("partial", wording::skipped_cells(report)),
+        ("ended_early", wording::early_end_reason(report)),
         ("strict", strict),
     ] {
         if let Some(value) = value {
@@ -88,7 +93,7 @@ fn incomplete_reason(report: &RunReport) -> Option<String> {
     // Only the entry of a missing shard has no cells.
     let missing_shard = report.run.left_out.iter().find(|entry| entry.cells.is_empty());
     let missing = missing_shard.map(|entry| format!("incomplete run, missing: {}", entry.word));
-    story::early_end(report).or(missing)
+    wording::early_end_reason(report).or(missing)
 }
 
 /// An error of the whole run, as a test suite with one case.
@@ -107,7 +112,7 @@ fn test_case(name: &str, cell: &CellReport, report: &RunReport) -> TestCase {
     case.set_time(Duration::from_millis(cell.duration_ms));
     if cell.outcome == Outcome::Known {
         // For CI systems that show neither properties nor the reason for a skip.
-        case.set_system_out(text::block(&story::explanation(cell), text::BLOCK));
+        case.set_system_out(text::escape_block(&wording::explanation(cell), text::MAX_BLOCK_CHARS));
     }
     if name != cell.id {
         case.add_property(escaped_property("id", &cell.id));
@@ -123,7 +128,7 @@ fn cell_status(cell: &CellReport, report: &RunReport) -> TestCaseStatus {
     let mut status = match cell.outcome {
         Outcome::Pass => return TestCaseStatus::success(),
         // Like an expected failure in pytest: not a pass, and the build stays green.
-        Outcome::Known if !report.counts_as_broken(Outcome::Known) => TestCaseStatus::skipped(),
+        Outcome::Known if !report.counts_as_failure(Outcome::Known) => TestCaseStatus::skipped(),
         Outcome::Fail | Outcome::Known => TestCaseStatus::non_success(NonSuccessKind::Failure),
         Outcome::Inconclusive => TestCaseStatus::non_success(NonSuccessKind::Error),
         Outcome::Unsupported => TestCaseStatus::skipped(),
@@ -132,27 +137,27 @@ fn cell_status(cell: &CellReport, report: &RunReport) -> TestCaseStatus {
         (Outcome::Inconclusive, Some(cause)) => cause.to_string(),
         (outcome, _) => outcome.to_string(),
     };
-    status.set_message(escape_line(story::reason(cell))).set_type(kind);
+    status.set_message(escape_line(wording::reason(cell))).set_type(kind);
     // Each line is already truncated, but there can be many lines.
-    status.set_description(text::block(&story::explanation(cell), text::BLOCK));
+    status.set_description(text::escape_block(&wording::explanation(cell), text::MAX_BLOCK_CHARS));
     status
 }
 
 fn cell_properties(cell: &CellReport) -> Vec<Property> {
     let mut properties = Vec::new();
     let mut add = |name: &str, value: &str| properties.push(escaped_property(name, value));
-    add("outcome", &story::outcome(cell));
+    add("outcome", &wording::outcome_label(cell));
     add("reason", &cell.reason);
     add("level", &cell.level.to_string());
     add("clauses", &cell.clauses.join(" "));
-    add("broker", &story::broker(cell));
-    add("client", &story::client(cell));
-    add("database", &story::database(cell));
+    add("broker", &wording::broker_version(cell));
+    add("client", &wording::client_version(cell));
+    add("database", &wording::database_version(cell));
     add("worker", &format!("{} ({})", cell.worker, cell.pattern));
-    add("controls_caught", &story::controls(cell));
-    add("lost", &story::mark(cell, &cell.marks.lost));
-    add("doubled", &story::mark(cell, &cell.marks.doubled));
-    add("reordered", &story::mark(cell, &cell.marks.reordered));
+    add("controls_caught", &wording::controls_caught(cell));
+    add("lost", &wording::affected_events(cell, &cell.marks.lost));
+    add("doubled", &wording::affected_events(cell, &cell.marks.doubled));
+    add("reordered", &wording::affected_events(cell, &cell.marks.reordered));
     for control in &cell.controls {
         let caught = if control.caught { "caught" } else { "not caught" };
         let kind = control_kinds::label(control);
@@ -165,10 +170,10 @@ fn cell_properties(cell: &CellReport) -> Vec<Property> {
         add("known", &cell.reason);
     }
     for issue in &cell.known {
-        add(&format!("known.{}", issue.check), &story::known(issue));
+        add(&format!("known.{}", issue.check), &wording::known_deviation(issue));
     }
     for expected in &cell.expectations {
-        add(&format!("expectation.{}", expected.check), &story::expectation(expected));
+        add(&format!("expectation.{}", expected.check), &wording::expectation(expected));
     }
     if let Some(rate) = &cell.rate {
         add("rate", &format!("{}/{}", rate.held, rate.runs));
@@ -182,12 +187,12 @@ fn cell_properties(cell: &CellReport) -> Vec<Property> {
     for (name, value) in &cell.values {
         add(&format!("value.{name}"), value);
     }
-    for (name, count) in story::counts(&cell.counts) {
+    for (name, count) in wording::named_counts(&cell.counts) {
         if count.is_some() {
-            add(&format!("count.{name}"), &story::graded(count));
+            add(&format!("count.{name}"), &wording::count_with_source(count));
         }
     }
-    for (name, duration_ms) in story::ages(&cell.ages) {
+    for (name, duration_ms) in wording::named_durations(&cell.ages) {
         if let Some(ms) = duration_ms {
             add(&format!("age.{name}"), &ms.to_string());
         }
@@ -196,7 +201,7 @@ fn cell_properties(cell: &CellReport) -> Vec<Property> {
         add("faults", &totals);
     }
     for fault in long_runs::select_faults(&cell.faults, MAX_RECEIPTS) {
-        add(&format!("receipt.{}", fault.id), &story::receipt(fault));
+        add(&format!("receipt.{}", fault.id), &wording::receipt(fault));
     }
     for history in &cell.histories {
         add(&format!("sha256.{}", history.path), &history.sha256);
@@ -210,9 +215,9 @@ fn escaped_property(name: &str, value: &str) -> Property {
 }
 
 /// A test case of a report other than a run's, such as the output of `diff`.
-pub(super) struct Case {
+pub(super) struct SimpleCase {
     pub name: String,
-    pub ending: CaseResult,
+    pub result: CaseResult,
 }
 
 /// The strings are descriptions. The first line of each is also the message.
@@ -224,11 +229,14 @@ pub(super) enum CaseResult {
 }
 
 /// Renders test cases that are grouped by suite name.
-pub(super) fn render_cases(title: &str, suites: BTreeMap<String, Vec<Case>>) -> io::Result<String> {
+pub(super) fn render_cases(
+    title: &str,
+    suites: BTreeMap<String, Vec<SimpleCase>>,
+) -> io::Result<String> {
     let mut document = Report::new(title);
     for (suite_name, cases) in suites {
         let mut suite = TestSuite::new(escape_line(&suite_name));
-        for Case { name, ending } in cases {
+        for SimpleCase { name, result: ending } in cases {
             let mut case = TestCase::new(escape_line(&name), case_status(&ending));
             case.set_classname(escape_line(&suite_name));
             suite.add_test_case(case);
@@ -246,6 +254,6 @@ fn case_status(result: &CaseResult) -> TestCaseStatus {
         CaseResult::Failure(text) => (TestCaseStatus::non_success(NonSuccessKind::Failure), text),
     };
     status.set_message(escape_line(description.lines().next().unwrap_or_default()));
-    status.set_description(text::block(description, text::BLOCK));
+    status.set_description(text::escape_block(description, text::MAX_BLOCK_CHARS));
     status
 }

@@ -7,8 +7,8 @@ use std::io::{Read, Seek, SeekFrom};
 use std::iter;
 use std::path::{Path, PathBuf};
 
-use super::story;
-use crate::evidence::secrets::hide;
+use super::wording;
+use crate::evidence::secrets::redact;
 use crate::names::Cause;
 use crate::verdict::{CellReport, RunReport};
 
@@ -27,7 +27,8 @@ pub struct LogTail {
 
 /// The tails of the non-empty logs in the output directory `dir`, by cell id.
 pub fn tails(dir: &Path, report: &RunReport) -> BTreeMap<String, Vec<LogTail>> {
-    let needs_logs = |cell: &&CellReport| story::is_problem(cell) && !story::cut_off(cell);
+    let needs_logs =
+        |cell: &&CellReport| wording::is_problem(cell) && !wording::was_interrupted(cell);
     let mut cells: Vec<&CellReport> = report.cells.iter().filter(needs_logs).collect();
     // Worst first, as in the HTML report.
     cells.sort_by_key(|cell| cell.outcome);
@@ -97,5 +98,6 @@ fn read_tail(dir: &Path, path: String) -> Option<LogTail> {
         Some((_, rest)) if length > TAIL_BYTES => rest,
         _ => &*text,
     };
-    (!lines.trim().is_empty()).then(|| LogTail { path, text: hide(lines.trim_end()).into_owned() })
+    (!lines.trim().is_empty())
+        .then(|| LogTail { path, text: redact(lines.trim_end()).into_owned() })
 }

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::logs;
-use super::story::seconds;
 use super::text::escape_line;
+use super::wording::format_seconds;
 use crate::names::Cause;
-use crate::verdict::series::{self, Series};
+use crate::verdict::series::{self, TimeSeries};
 use crate::verdict::{CellReport, FaultReport, RunReport};
 
 const MAX_PLOTTED_CELLS: usize = 24;
@@ -19,14 +19,14 @@ pub(super) const MAX_TEXT_RECEIPTS: usize = 16;
 pub(super) const EVENT_LIST_CAP: usize = 1000;
 
 /// Reads the time series of the long cells with the worst outcomes, by cell id.
-pub(super) fn read_series(dir: &Path, report: &RunReport) -> BTreeMap<String, Series> {
+pub(super) fn read_series(dir: &Path, report: &RunReport) -> BTreeMap<String, TimeSeries> {
     let mut cells: Vec<&CellReport> = report.cells.iter().collect();
     cells.sort_by_key(|cell| cell.outcome);
     let read = |cell: &CellReport| Some((cell.id.clone(), read_cell_series(dir, cell)?));
     cells.into_iter().filter_map(read).take(MAX_PLOTTED_CELLS).collect()
 }
 
-fn read_cell_series(dir: &Path, cell: &CellReport) -> Option<Series> {
+fn read_cell_series(dir: &Path, cell: &CellReport) -> Option<TimeSeries> {
     let events = cell.counts.published?.value;
     // Only the steps of a chaos schedule have a slash in their id.
     let has_schedule = cell.faults.iter().any(|fault| fault.id.contains('/'));
@@ -42,7 +42,7 @@ fn read_cell_series(dir: &Path, cell: &CellReport) -> Option<Series> {
 }
 
 /// The median and the longest recovery time.
-pub(super) fn recovery_summary(series: &Series) -> Option<String> {
+pub(super) fn recovery_summary(series: &TimeSeries) -> Option<String> {
     let mut times: Vec<_> = series
         .recoveries
         .iter()
@@ -53,8 +53,8 @@ pub(super) fn recovery_summary(series: &Series) -> Option<String> {
     Some(format!(
         "median {}, longest {} (after {fault}); {} measured, {} cut short by another fault or the \
          end of the phase",
-        seconds(times[times.len() / 2].0),
-        seconds(*longest_ms),
+        format_seconds(times[times.len() / 2].0),
+        format_seconds(*longest_ms),
         times.len(),
         series.recoveries.len() - times.len()
     ))

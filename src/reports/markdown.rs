@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::story::{self, seconds};
+use super::wording::{self, format_seconds};
 use super::{Diagnostics, control_kinds, crash_map, long_runs, text};
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
@@ -43,22 +43,22 @@ fn section(title: &str, lines: Vec<String>) -> Option<String> {
 fn header(report: &RunReport) -> String {
     let summary = &report.summary;
     let cells = if summary.cells == 1 { "cell" } else { "cells" };
-    let early_end = story::early_end(report);
+    let early_end = wording::early_end_reason(report);
     let early_end = early_end.map(|reason| format!(" Ended early: {}.", escape(&reason)));
-    let partial = story::left_out(report).map(|skipped| {
+    let partial = wording::skipped_cells(report).map(|skipped| {
         format!(" The profile {} is partial: {}.", code_span(&report.run.profile), escape(&skipped))
     });
     format!(
         "# ackproof: {}\n\n{} {cells}: {} pass, {} fail, {} inconclusive, {} known, {} \
          unsupported. Negative controls caught: **{}**{}.{}{}",
-        story::headline(report),
+        wording::headline(report),
         summary.cells,
         summary.pass,
         summary.fail,
         summary.inconclusive,
         summary.known,
         summary.unsupported,
-        story::controls_of_run(report),
+        wording::controls_caught_in_run(report),
         control_kinds::breakdown(report),
         early_end.unwrap_or_default(),
         partial.unwrap_or_default(),
@@ -74,13 +74,13 @@ fn outcome_table(report: &RunReport) -> String {
             "| {} | {} | {} / {} | {} | {} | {} | {} | {} |",
             cell.outcome,
             id_in_table(cell),
-            story::bare(cell.counts.effects),
-            story::bare(cell.counts.deliveries),
+            wording::count_or_dash(cell.counts.effects),
+            wording::count_or_dash(cell.counts.deliveries),
             event_count(cell, &cell.marks.lost),
             event_count(cell, &cell.marks.doubled),
             event_count(cell, &cell.marks.reordered),
-            story::controls(cell),
-            escape(story::reason(cell)),
+            wording::controls_caught(cell),
+            escape(wording::reason(cell)),
         ));
     }
     lines.join("\n")
@@ -89,8 +89,8 @@ fn outcome_table(report: &RunReport) -> String {
 /// The number of lost, duplicated or reordered events: `no` for none, and `-` if it is unknown.
 fn event_count(cell: &CellReport, events: &BTreeSet<String>) -> String {
     match events.len() {
-        _ if story::cut_off(cell) => String::from("-"),
-        0 if !story::is_decided(cell) => String::from("-"),
+        _ if wording::was_interrupted(cell) => String::from("-"),
+        0 if !wording::is_conclusive(cell) => String::from("-"),
         0 => String::from("no"),
         count => format!("**{}**", long_runs::format_event_count(count)),
     }
@@ -101,8 +101,8 @@ fn crash_points(report: &RunReport) -> Vec<String> {
     let sentences = crash_map::sentences(map);
     let mut lines: Vec<_> = sentences.iter().map(|text| format!("- {}", escape(text))).collect();
     lines.push(String::new());
-    lines.push(table_row(&crash_map::HEADS.map(escape)));
-    lines.push(table_rule(crash_map::HEADS.len()));
+    lines.push(table_row(&crash_map::HEADINGS.map(escape)));
+    lines.push(table_rule(crash_map::HEADINGS.len()));
     for row in crash_map::rows(map) {
         lines.push(table_row(&row.map(|value| escape(&value))));
     }
@@ -122,8 +122,8 @@ fn metrics_table(report: &RunReport) -> Vec<String> {
         let counts =
             [counts.deliveries, counts.effects, counts.dead_letters_unresolved, counts.unresolved];
         let mut values = vec![id_in_table(cell)];
-        values.extend(counts.map(story::bare));
-        for (_, ms) in story::ages(&cell.ages).into_iter().take(duration_columns) {
+        values.extend(counts.map(wording::count_or_dash));
+        for (_, ms) in wording::named_durations(&cell.ages).into_iter().take(duration_columns) {
             values.push(ms.map_or_else(|| String::from("-"), |ms| ms.to_string()));
         }
         rows.push(table_row(&values));
@@ -144,13 +144,15 @@ fn metrics_table(report: &RunReport) -> Vec<String> {
 /// The full explanation of each cell with this outcome, as a code block.
 fn explanations(report: &RunReport, outcome: Outcome) -> Vec<String> {
     let mut blocks = Vec::new();
-    let groups = story::alike(report);
+    let groups = wording::group_by_reason(report);
     for group in groups.iter().filter(|group| group[0].outcome == outcome) {
         let (title, explanation) = match group.as_slice() {
-            [cell] => (code_span(&cell.id), story::explanation(cell)),
-            cells => (format!("{} cells", cells.len()), story::common_explanation(cells[0], cells)),
+            [cell] => (code_span(&cell.id), wording::explanation(cell)),
+            cells => {
+                (format!("{} cells", cells.len()), wording::group_explanation(cells[0], cells))
+            }
         };
-        let explanation = text::block(&explanation, text::BLOCK);
+        let explanation = text::escape_block(&explanation, text::MAX_BLOCK_CHARS);
         let indented: Vec<_> = explanation.lines().map(|line| format!("    {line}")).collect();
         blocks.push(format!("### {title}\n\n{}\n", indented.join("\n")));
     }
@@ -160,7 +162,7 @@ fn explanations(report: &RunReport, outcome: Outcome) -> Vec<String> {
 fn expected_losses(report: &RunReport) -> Vec<String> {
     let describe = |cell: &CellReport| {
         let item = cell_item(&cell.id, cell.hazard_shown.as_deref()?);
-        Some(format!("{item}; lost: {}", escape(&story::events(&cell.marks.lost))))
+        Some(format!("{item}; lost: {}", escape(&wording::event_list(&cell.marks.lost))))
     };
     report.cells.iter().filter_map(describe).collect()
 }
@@ -169,7 +171,7 @@ fn expected_losses(report: &RunReport) -> Vec<String> {
 fn known_deviations(report: &RunReport) -> Vec<String> {
     let mut lines = Vec::new();
     for cell in &report.cells {
-        let deviations = cell.known.iter().map(story::known);
+        let deviations = cell.known.iter().map(wording::known_deviation);
         lines.extend(deviations.map(|deviation| cell_item(&cell.id, &deviation)));
     }
     lines
@@ -178,7 +180,7 @@ fn known_deviations(report: &RunReport) -> Vec<String> {
 fn expectations(report: &RunReport) -> Vec<String> {
     let mut lines = Vec::new();
     for cell in &report.cells {
-        let expectations = cell.expectations.iter().map(story::expectation);
+        let expectations = cell.expectations.iter().map(wording::expectation);
         lines.extend(expectations.map(|expectation| cell_item(&cell.id, &expectation)));
     }
     lines
@@ -243,9 +245,9 @@ fn broker_errors(diagnostics: &Diagnostics) -> Vec<String> {
 fn versions(report: &RunReport) -> Vec<String> {
     let mut lines = BTreeSet::new();
     for cell in &report.cells {
-        lines.insert(format!("- broker: {}", escape(&story::broker(cell))));
-        lines.insert(format!("- client: {}", escape(&story::client(cell))));
-        lines.insert(format!("- database: {}", escape(&story::database(cell))));
+        lines.insert(format!("- broker: {}", escape(&wording::broker_version(cell))));
+        lines.insert(format!("- client: {}", escape(&wording::client_version(cell))));
+        lines.insert(format!("- database: {}", escape(&wording::database_version(cell))));
     }
     for server in &report.run.servers {
         let image = code_span(&server.image);
@@ -263,8 +265,8 @@ fn worker_usage(worker: &WorkerRun) -> String {
     format!(
         "- {}: ready after {}, total unit time {}, {memory}",
         code_span(&worker.name),
-        seconds(worker.build_ms),
-        seconds(worker.units_ms)
+        format_seconds(worker.build_ms),
+        format_seconds(worker.units_ms)
     )
 }
 
@@ -306,7 +308,7 @@ pub(super) fn table_rule(columns: usize) -> String {
 /// Truncates the text to one line, and escapes every character that could be markup.
 pub(super) fn escape(text: &str) -> String {
     let mut escaped = String::new();
-    for c in text::line(text, MAX_VALUE_CHARS).chars() {
+    for c in text::escape_line_max(text, MAX_VALUE_CHARS).chars() {
         match c {
             '&' => escaped.push_str("&amp;"),
             '<' => escaped.push_str("&lt;"),
@@ -323,6 +325,6 @@ pub(super) fn escape(text: &str) -> String {
 
 /// Backticks in the text are replaced, because they would end the span.
 fn code_span(text: &str) -> String {
-    let content = text::line(text, MAX_VALUE_CHARS).replace('`', "'");
+    let content = text::escape_line_max(text, MAX_VALUE_CHARS).replace('`', "'");
     if content.trim().is_empty() { String::from("(empty)") } else { format!("`{content}`") }
 }

@@ -7,16 +7,16 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use crate::verdict::RunReport;
-use crate::verdict::series::Series;
+use crate::verdict::series::TimeSeries;
 
 mod broker_errors;
 mod cell_progress;
+pub mod client_comparison;
 pub mod conformance;
 pub mod console;
 mod control_kinds;
 mod crash_map;
 pub mod diff;
-pub mod divergence;
 pub mod html;
 pub mod json;
 pub mod junit;
@@ -25,37 +25,37 @@ mod long_runs;
 pub mod markdown;
 pub mod progress;
 pub(crate) mod status;
-mod story;
 mod text;
+mod wording;
 
 #[cfg(feature = "servers")]
-pub(crate) use story::early_end;
+pub(crate) use wording::early_end_reason;
 
-pub const JUNIT: &str = "junit.xml";
-pub const JSON: &str = "report.json";
-pub const SUMMARY: &str = "summary.md";
-pub const PAGE: &str = "index.html";
+pub const JUNIT_FILE: &str = "junit.xml";
+pub const JSON_FILE: &str = "report.json";
+pub const SUMMARY_FILE: &str = "summary.md";
+pub const HTML_FILE: &str = "index.html";
 
 /// Diagnostics from the output directory. They are shown beside the verdicts and change none.
 #[derive(Debug, Default)]
 struct Diagnostics {
     logs: html::Logs,
-    series: BTreeMap<String, Series>,
+    series: BTreeMap<String, TimeSeries>,
     broker_errors: broker_errors::BrokerErrors,
 }
 
-type Renderer = fn(&RunReport, &Diagnostics, junit::Names) -> io::Result<String>;
+type Renderer = fn(&RunReport, &Diagnostics, junit::TestNaming) -> io::Result<String>;
 
 /// The name and renderer of each report file. A new format needs one module and one line here.
 const FORMATS: [(&str, Renderer); 4] = [
-    (JUNIT, |report, _, naming| junit::render_named(report, naming)),
-    (JSON, |report, _, _| json::render(report)),
-    (SUMMARY, |report, diagnostics, _| Ok(markdown::render_with(report, diagnostics))),
-    (PAGE, |report, diagnostics, _| Ok(html::render_with(report, diagnostics))),
+    (JUNIT_FILE, |report, _, naming| junit::render_with(report, naming)),
+    (JSON_FILE, |report, _, _| json::render(report)),
+    (SUMMARY_FILE, |report, diagnostics, _| Ok(markdown::render_with(report, diagnostics))),
+    (HTML_FILE, |report, diagnostics, _| Ok(html::render_with(report, diagnostics))),
 ];
 
 /// The names of the report files in the output directory.
-pub fn files() -> impl Iterator<Item = &'static str> {
+pub fn file_names() -> impl Iterator<Item = &'static str> {
     FORMATS.iter().map(|(name, _)| *name)
 }
 
@@ -64,14 +64,14 @@ pub fn files() -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// Returns the first error, with the file's name in its message. The other files are still written.
 pub fn write_all(dir: &Path, report: &RunReport) -> io::Result<()> {
-    write_named(dir, report, junit::Names::Versioned, |_, _| Ok(()))
+    write_all_with(dir, report, junit::TestNaming::Versioned, |_, _| Ok(()))
 }
 
 /// Like [`write_all`], with a choice of JUnit test names and a check before each file.
-pub(crate) fn write_named(
+pub(crate) fn write_all_with(
     dir: &Path,
     report: &RunReport,
-    naming: junit::Names,
+    naming: junit::TestNaming,
     may_write: fn(&Path, &str) -> io::Result<()>,
 ) -> io::Result<()> {
     fs::create_dir_all(dir)?;
@@ -112,3 +112,6 @@ fn write_and_sync(path: &Path, text: &str) -> io::Result<()> {
     file.write_all(text.as_bytes())?;
     file.sync_all()
 }
+
+#[cfg(not(test))]
+pub use crate::compat::reports::*;

@@ -9,11 +9,11 @@ use std::time::Duration;
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
 use super::cell_progress::CellProgress;
-use super::status::Status;
-use super::story::seconds;
+use super::status::UnitStatus;
 use super::text;
-use crate::checks::counted;
-use crate::evidence::secrets::hide;
+use super::wording::format_seconds;
+use crate::checks::format_count;
+use crate::evidence::secrets::redact;
 
 /// The limit for a name or detail in a line.
 const MAX_VALUE_CHARS: usize = 200;
@@ -74,7 +74,7 @@ pub enum ProgressEvent {
     },
     UnitStatus {
         unit: String,
-        status: Status,
+        status: UnitStatus,
     },
 }
 
@@ -98,20 +98,20 @@ enum TerminalAction<'a> {
 impl ProgressEvent {
     /// The event as one line, with secrets redacted and control characters escaped.
     pub fn line(&self) -> String {
-        let escape = |value: &str| text::line(&hide(value), MAX_VALUE_CHARS);
+        let escape = |value: &str| text::escape_line_max(&redact(value), MAX_VALUE_CHARS);
         match self {
             Self::PlanReady { cells, units } => format!(
                 "plan: {}, {}",
-                counted(*cells as u64, "cell"),
-                counted(*units as u64, "unit")
+                format_count(*cells as u64, "cell"),
+                format_count(*units as u64, "unit")
             ),
             Self::WorkerBuilding { worker } => format!("worker {}: building", escape(worker)),
             Self::WorkerBuilt { worker, took_ms } => {
-                format!("worker {}: built in {}", escape(worker), seconds(*took_ms))
+                format!("worker {}: built in {}", escape(worker), format_seconds(*took_ms))
             }
             Self::ServerStarting { server } => format!("server {}: starting", escape(server)),
             Self::ServerReady { server, took_ms } => {
-                format!("server {}: ready after {}", escape(server), seconds(*took_ms))
+                format!("server {}: ready after {}", escape(server), format_seconds(*took_ms))
             }
             Self::ServerFailed { server, detail } => {
                 format!("server {}: failed: {}", escape(server), escape(detail))
@@ -129,7 +129,7 @@ impl ProgressEvent {
                     UnitEnding::Trouble(error) => format!("error: {}", escape(error)),
                     UnitEnding::Cancelled => String::from("cancelled"),
                 };
-                format!("{}: {ending} after {}", escape(unit), seconds(*took_ms))
+                format!("{}: {ending} after {}", escape(unit), format_seconds(*took_ms))
             }
             // The numbers come first, because a terminal truncates the line.
             Self::UnitStatus { unit, status } => format!("{status}: {}", escape(unit)),
@@ -198,7 +198,7 @@ impl Progress {
     }
 
     /// Shows one event. Write errors are ignored: progress is not evidence and must not fail a run.
-    pub fn tell(&self, event: &ProgressEvent) {
+    pub fn show(&self, event: &ProgressEvent) {
         let is_transient =
             matches!(event, ProgressEvent::UnitStatus { status, .. } if !status.is_logged());
         match &mut *self.lock() {
@@ -290,7 +290,7 @@ impl TerminalBars {
             }
             _ => return,
         }
-        let faults = counted(self.faults, "fault");
+        let faults = format_count(self.faults, "fault");
         let incomplete = match self.incomplete_units {
             0 => String::new(),
             count => format!(", {count} incomplete"),
@@ -326,7 +326,7 @@ mod tests {
     fn plain_output(events: &[ProgressEvent]) -> String {
         let buffer = SharedBuffer::default();
         let progress = Progress::lines_to(Box::new(buffer.clone()));
-        events.iter().for_each(|event| progress.tell(event));
+        events.iter().for_each(|event| progress.show(event));
         progress.finish();
         let bytes = buffer.0.lock().expect("an unpoisoned buffer").clone();
         String::from_utf8(bytes).expect("UTF-8")
@@ -365,7 +365,7 @@ mod tests {
         let target = indicatif::ProgressDrawTarget::term_like(Box::new(terminal.clone()));
         let bars = TerminalBars::new(MultiProgress::with_draw_target(target));
         let progress = Progress::new(ProgressOutput::Terminal(bars));
-        events.iter().for_each(|event| progress.tell(event));
+        events.iter().for_each(|event| progress.show(event));
         let lines = terminal.contents().lines().map(str::to_owned).collect();
         progress.finish();
         assert!(!terminal.contents().contains("units,"), "{}", terminal.contents());

@@ -8,7 +8,7 @@ const LOG_INTERVAL_S: u64 = 15;
 
 /// A unit's progress, sent once a second.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Status {
+pub struct UnitStatus {
     pub(crate) elapsed_s: u64,
     pub(crate) delivered: u64,
     pub(crate) events: u64,
@@ -18,14 +18,14 @@ pub struct Status {
     pub(crate) faults: usize,
 }
 
-impl Status {
+impl UnitStatus {
     /// A terminal updates one line in place, but a log keeps every line.
     pub(super) fn is_logged(&self) -> bool {
         self.elapsed_s.is_multiple_of(LOG_INTERVAL_S)
     }
 }
 
-impl fmt::Display for Status {
+impl fmt::Display for UnitStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { elapsed_s, delivered, events, per_s, faults_started, faults } = *self;
         write!(f, "{delivered}/{events} events, {per_s}/s")?;
@@ -48,8 +48,15 @@ mod tests {
     #[test]
     fn the_time_left_follows_the_average_rate_during_an_outage() {
         let status = |delivered, faults| {
-            Status { elapsed_s: 30, delivered, events: 900, per_s: 0, faults_started: 2, faults }
-                .to_string()
+            UnitStatus {
+                elapsed_s: 30,
+                delivered,
+                events: 900,
+                per_s: 0,
+                faults_started: 2,
+                faults,
+            }
+            .to_string()
         };
         assert_eq!(status(200, 8), "200/900 events, 0/s, 2/8 faults, about 1:45 left");
         assert_eq!(status(0, 0), "0/900 events, 0/s");

@@ -4,28 +4,28 @@
 use std::fmt::Write;
 
 /// The limit for a one-line value, such as a table cell or an attribute.
-pub const LINE: usize = 1_000;
+pub const MAX_LINE_CHARS: usize = 1_000;
 /// The limit for multi-line text, such as the body of a failure.
-pub const BLOCK: usize = 16_000;
+pub const MAX_BLOCK_CHARS: usize = 16_000;
 /// About the length of the truncation notice. Cutting fewer characters would save nothing.
 const NOTICE_CHARS: usize = 24;
 
 pub(super) fn escape_line(text: &str) -> String {
-    line(text, LINE)
+    escape_line_max(text, MAX_LINE_CHARS)
 }
 
 /// Like [`escape_line`], with a lower limit for names, versions and ids.
 pub(super) fn escape_short(text: &str) -> String {
-    line(text, 120)
+    escape_line_max(text, 120)
 }
 
 /// Makes the text one line: line breaks and tabs become `\n`, `\r` and `\t`.
-pub fn line(text: &str, max_chars: usize) -> String {
+pub fn escape_line_max(text: &str, max_chars: usize) -> String {
     escape(text, max_chars, needs_escape)
 }
 
 /// Escapes multi-line text, and keeps its line feeds.
-pub fn block(text: &str, max_chars: usize) -> String {
+pub fn escape_block(text: &str, max_chars: usize) -> String {
     escape(text, max_chars, |c| c != '\n' && needs_escape(c))
 }
 
@@ -70,27 +70,31 @@ mod tests {
 
     #[test]
     fn control_and_invisible_characters_are_escaped() {
-        assert_eq!(line("a\u{1b}[31mb\u{0}c", 99), "a\\u{1b}[31mb\\u{0}c");
+        assert_eq!(escape_line_max("a\u{1b}[31mb\u{0}c", 99), "a\\u{1b}[31mb\\u{0}c");
         assert_eq!(
-            line("\u{9b}2J\u{202e}x\u{fffe}\u{feff}", 99),
+            escape_line_max("\u{9b}2J\u{202e}x\u{fffe}\u{feff}", 99),
             "\\u{9b}2J\\u{202e}x\\u{fffe}\\u{feff}"
         );
-        assert_eq!(line("a\r\n\tb", 99), "a\\r\\n\\tb");
-        assert_eq!(block("a\r\n\tb", 99), "a\\r\n\\tb");
+        assert_eq!(escape_line_max("a\r\n\tb", 99), "a\\r\\n\\tb");
+        assert_eq!(escape_block("a\r\n\tb", 99), "a\\r\n\\tb");
     }
 
     #[test]
     fn printable_text_in_any_language_is_unchanged() {
         for text in ["plain", "größer ≥ 2", "日本語", "emoji 🦀", "]]> & <tag>"] {
-            assert_eq!(line(text, 99), text);
+            assert_eq!(escape_line_max(text, 99), text);
         }
     }
 
     #[test]
     fn truncated_text_ends_with_the_number_of_omitted_characters() {
         let long = "ß".repeat(3 + NOTICE_CHARS);
-        assert_eq!(line(&long, 3), long, "the notice would be as long as the omitted text");
-        assert_eq!(line(&format!("{long}ß"), 3), "ßßß… (25 more characters)");
-        assert_eq!(line(&"x".repeat(1_000_000), 10).chars().count(), 36);
+        assert_eq!(
+            escape_line_max(&long, 3),
+            long,
+            "the notice would be as long as the omitted text"
+        );
+        assert_eq!(escape_line_max(&format!("{long}ß"), 3), "ßßß… (25 more characters)");
+        assert_eq!(escape_line_max(&"x".repeat(1_000_000), 10).chars().count(), 36);
     }
 }

@@ -35,7 +35,7 @@ impl Drop for Admitted<'_> {
 
 /// The global records of a unit's fault-free runs.
 pub(super) fn references(unit: &Unit, out: &Path) -> Vec<History> {
-    let ids = unit.state().into_iter().flat_map(|state| &state.references);
+    let ids = unit.state_check().into_iter().flat_map(|state| &state.references);
     // A reference has the same workload as the unit.
     let paths = ids.map(|id| out.join(history_path(id, unit.workload.events)));
     paths.filter_map(|path| History::read_global(&path).ok()).collect()
@@ -66,7 +66,7 @@ impl Admission {
     pub(super) async fn admit(&self, unit: &Unit, out: &Path) -> Admitted<'_> {
         let (exclusive, shared) = Default::default();
         let mut admitted = Admitted { admission: self, unit: unit.id.clone(), exclusive, shared };
-        for id in unit.state().into_iter().flat_map(|state| &state.references) {
+        for id in unit.state_check().into_iter().flat_map(|state| &state.references) {
             // The sender lives as long as `self`.
             let _ = self.pending.subscribe().wait_for(|pending| !pending.contains(id)).await;
         }
@@ -84,7 +84,7 @@ impl Admission {
                     || own.database_user.is_some()
             });
         // The fault-free runs have yet to show whether the service listens on a fixed port.
-        let is_unknown = unit.kind == UnitKind::Baseline && unit.state().is_some();
+        let is_unknown = unit.kind == UnitKind::Baseline && unit.state_check().is_some();
         let command = unit.programs().next().filter(|_| is_fixed || is_unknown);
         // Every unit takes its locks in this order.
         let command = command.map(|own| format!("{:?} {:?}", own.image, own.command));

@@ -7,56 +7,72 @@ use super::waiting::{self, backlog_is_empty, has_exited};
 use super::{outbox, subjects};
 use crate::env::EnvError;
 use crate::names::{Role, TopicRole};
-use crate::suite::model::Until;
+use crate::suite::model::PhaseEndCondition;
 use crate::suite::outbox::applications;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 /// Waits for a phase's condition. One that stays unmet is recorded, and left to the verdict.
-pub(super) async fn wait_for(context: &UnitContext, phase: &str, condition: &Until) {
+pub(super) async fn wait_for(context: &UnitContext, phase: &str, condition: &PhaseEndCondition) {
     let started = Instant::now();
     let poll = || evaluate(context, condition, started);
     let explain = |waited| subjects::of_role(context, Role::Consumer).explain_timeout(waited);
     waiting::record_wait(context, phase, condition, poll, explain).await;
 }
 
-async fn evaluate(context: &UnitContext, condition: &Until, started: Instant) -> Seen<()> {
+async fn evaluate(
+    context: &UnitContext,
+    condition: &PhaseEndCondition,
+    started: Instant,
+) -> PollOutcome<()> {
     match condition {
-        Until::Drained => both(faults_done(context), drained(context).await),
-        Until::DeadLettered => dead_lettered(context).await,
-        Until::DeadLetterRefused => dlq_publish_failed(context).await,
-        Until::Redriven => both(faults_done(context), redriven(context).await),
-        Until::Acknowledged(topic) => {
+        PhaseEndCondition::Drained => both(faults_done(context), drained(context).await),
+        PhaseEndCondition::DeadLettered => dead_lettered(context).await,
+        PhaseEndCondition::DeadLetterRefused => dlq_publish_failed(context).await,
+        PhaseEndCondition::Redriven => both(faults_done(context), redriven(context).await),
+        PhaseEndCondition::Acknowledged(topic) => {
             both(faults_done(context), acknowledged(context, *topic).await)
         }
-        Until::Assigned(worker) => subjects::of_worker(context, worker).is_assigned(worker),
-        Until::Forgotten(destination) => forgotten(context, destination).await,
-        Until::Exited(worker) => both(has_restarted(context, worker), has_exited(context, worker)),
-        Until::Relayed(application) => {
+        PhaseEndCondition::Assigned(worker) => {
+            subjects::of_worker(context, worker).is_assigned(worker)
+        }
+        PhaseEndCondition::Forgotten(destination) => forgotten(context, destination).await,
+        PhaseEndCondition::Exited(worker) => {
+            both(has_restarted(context, worker), has_exited(context, worker))
+        }
+        PhaseEndCondition::Relayed(application) => {
             both(has_restarted(context, application), relayed(context, application).await)
         }
-        Until::AfterMs(ms) => {
+        PhaseEndCondition::AfterMs(ms) => {
             // A planned wait is not a stall.
-            context.deadline.went_forward();
+            context.deadline.note_progress();
             let elapsed = started.elapsed().as_millis();
-            Seen::when(elapsed >= u128::from(*ms), || format!("{elapsed} of {ms} ms have passed"))
+            PollOutcome::when(elapsed >= u128::from(*ms), || {
+                format!("{elapsed} of {ms} ms have passed")
+            })
         }
-        Until::FaultsDone => faults_done(context),
-        Until::Triggered(fault) => Seen::when(context.progress().is_triggered(fault), || {
-            format!("{fault} has not been triggered")
-        }),
+        PhaseEndCondition::FaultsDone => faults_done(context),
+        PhaseEndCondition::Triggered(fault) => {
+            PollOutcome::when(context.progress().is_triggered(fault), || {
+                format!("{fault} has not been triggered")
+            })
+        }
     }
 }
 
-fn both(first: Seen<()>, second: Seen<()>) -> Seen<()> {
+fn both(first: PollOutcome<()>, second: PollOutcome<()>) -> PollOutcome<()> {
     match (first, second) {
-        (Seen::Done(()), Seen::Done(())) => Seen::Done(()),
-        (Seen::NotYet(a), Seen::NotYet(b)) => Seen::NotYet(format!("{a}; {b}")),
-        (Seen::NotYet(seen), _) | (_, Seen::NotYet(seen)) => Seen::NotYet(seen),
+        (PollOutcome::Done(()), PollOutcome::Done(())) => PollOutcome::Done(()),
+        (PollOutcome::NotYet(a), PollOutcome::NotYet(b)) => {
+            PollOutcome::NotYet(format!("{a}; {b}"))
+        }
+        (PollOutcome::NotYet(seen), _) | (_, PollOutcome::NotYet(seen)) => {
+            PollOutcome::NotYet(seen)
+        }
     }
 }
 
 /// Whether the faults that started workers can trigger have finished.
-fn faults_done(context: &UnitContext) -> Seen<()> {
+fn faults_done(context: &UnitContext) -> PollOutcome<()> {
     let progress = context.progress();
     // An idle consumer sends no more frames, so a fault that was not triggered never will be.
     let is_idle = subjects::of_role(context, Role::Consumer).is_idle();
@@ -64,74 +80,78 @@ fn faults_done(context: &UnitContext) -> Seen<()> {
         .unit
         .faults
         .iter()
-        .filter(|fault| fault.awaited().is_some_and(|worker| context.was_started(worker)))
+        .filter(|fault| fault.triggering_worker().is_some_and(|worker| context.was_started(worker)))
         .map(|fault| fault.id())
         .filter(|id| !progress.is_fault_finished(id) && (!is_idle || progress.is_triggered(id)))
         .collect();
-    Seen::when(pending.is_empty(), || format!("faults still pending: {}", pending.join(", ")))
+    PollOutcome::when(pending.is_empty(), || {
+        format!("faults still pending: {}", pending.join(", "))
+    })
 }
 
-async fn dlq_publish_failed(context: &UnitContext) -> Seen<()> {
+async fn dlq_publish_failed(context: &UnitContext) -> PollOutcome<()> {
     let consumer = subjects::of_role(context, Role::Consumer);
     // A service reports no publishes. One that has given up on the DLQ has drained the source.
     let has_failed = context.progress().has_dlq_publish_failed()
         || consumer.has_attempted_dlq_publish()
-        || !consumer.reports_progress() && matches!(drained(context).await, Seen::Done(()));
-    Seen::when(has_failed, || "no DLQ publish has been rejected")
+        || !consumer.reports_progress() && matches!(drained(context).await, PollOutcome::Done(()));
+    PollOutcome::when(has_failed, || "no DLQ publish has been rejected")
 }
 
 /// Nobody is between the death of this worker and its next start.
-fn has_restarted(context: &UnitContext, worker: &str) -> Seen<()> {
+fn has_restarted(context: &UnitContext, worker: &str) -> PollOutcome<()> {
     let mut faults =
-        context.unit.faults.iter().filter(|fault| fault.starts_again() == Some(worker));
+        context.unit.faults.iter().filter(|fault| fault.restarted_worker() == Some(worker));
     let is_open =
         |id: &str| context.progress().is_triggered(id) && !context.progress().is_fault_finished(id);
     match faults.find(|fault| is_open(fault.id())) {
-        Some(fault) => Seen::NotYet(format!("{worker} has not yet restarted after {}", fault.id())),
-        None => Seen::Done(()),
+        Some(fault) => {
+            PollOutcome::NotYet(format!("{worker} has not yet restarted after {}", fault.id()))
+        }
+        None => PollOutcome::Done(()),
     }
 }
 
 /// Every publication is confirmed, and no destination has anything left to acknowledge.
-async fn drained(context: &UnitContext) -> Seen<()> {
+async fn drained(context: &UnitContext) -> PollOutcome<()> {
     match published(context).await {
-        Seen::Done(()) => acknowledged(context, TopicRole::Source).await,
-        seen @ Seen::NotYet(_) => seen,
+        PollOutcome::Done(()) => acknowledged(context, TopicRole::Source).await,
+        seen @ PollOutcome::NotYet(_) => seen,
     }
 }
 
 /// Whether the broker has acknowledged every publish. An application may reject an event or crash
 /// on it, so its outbox counts instead of the workload.
-async fn published(context: &UnitContext) -> Seen<()> {
+async fn published(context: &UnitContext) -> PollOutcome<()> {
     if applications(&context.unit.workers).next().is_some() {
         return outbox::published(context).await;
     }
     subjects::of_role(context, Role::Producer).has_published()
 }
 
-async fn relayed(context: &UnitContext, application: &str) -> Seen<()> {
+async fn relayed(context: &UnitContext, application: &str) -> PollOutcome<()> {
     match outbox::published_of(context, application).await {
-        Seen::Done(()) => acknowledged(context, TopicRole::Source).await,
-        seen @ Seen::NotYet(_) => seen,
+        PollOutcome::Done(()) => acknowledged(context, TopicRole::Source).await,
+        seen @ PollOutcome::NotYet(_) => seen,
     }
 }
 
-async fn redriven(context: &UnitContext) -> Seen<()> {
+async fn redriven(context: &UnitContext) -> PollOutcome<()> {
     match acknowledged(context, TopicRole::DeadLetter).await {
-        Seen::Done(()) => drained(context).await,
-        seen @ Seen::NotYet(_) => seen,
+        PollOutcome::Done(()) => drained(context).await,
+        seen @ PollOutcome::NotYet(_) => seen,
     }
 }
 
 /// Whether every reader of a topic has acknowledged all of its messages.
-async fn acknowledged(context: &UnitContext, topic: TopicRole) -> Seen<()> {
+async fn acknowledged(context: &UnitContext, topic: TopicRole) -> PollOutcome<()> {
     if topic == TopicRole::DeadLetter {
         return subjects::of_role(context, Role::Redriver).has_redriven().await;
     }
     let consumer = subjects::of_role(context, Role::Consumer);
     for (destination, group) in &context.names.destinations {
-        if let Seen::NotYet(observation) = consumer.has_consumed(destination, group).await {
-            return Seen::NotYet(observation);
+        if let PollOutcome::NotYet(observation) = consumer.has_consumed(destination, group).await {
+            return PollOutcome::NotYet(observation);
         }
     }
     // The retry topic comes last: a client publishes to it before it acknowledges the source.
@@ -139,33 +159,35 @@ async fn acknowledged(context: &UnitContext, topic: TopicRole) -> Seen<()> {
         Some((destination, group)) => {
             backlog_is_empty(context, TopicRole::Retry, &destination, &group).await
         }
-        None => Seen::Done(()),
+        None => PollOutcome::Done(()),
     }
 }
 
-async fn forgotten(context: &UnitContext, destination: &str) -> Seen<()> {
+async fn forgotten(context: &UnitContext, destination: &str) -> PollOutcome<()> {
     let Some(group) = context.names.destinations.get(destination) else {
-        return Seen::NotYet(format!("`{destination}` is not listed in `topology.destinations`"));
+        return PollOutcome::NotYet(format!(
+            "`{destination}` is not listed in `topology.destinations`"
+        ));
     };
     match context.broker.cursor(&context.names, TopicRole::Source, group).await {
-        Ok(cursor) if cursor.is_blank() => Seen::Done(()),
-        Ok(_) => Seen::NotYet(format!(
+        Ok(cursor) if cursor.has_no_state() => PollOutcome::Done(()),
+        Ok(_) => PollOutcome::NotYet(format!(
             "the broker still has a committed offset or cursor for {destination}"
         )),
-        Err(error) => Seen::NotYet(error.to_string()),
+        Err(error) => PollOutcome::NotYet(error.to_string()),
     }
 }
 
-async fn dead_lettered(context: &UnitContext) -> Seen<()> {
+async fn dead_lettered(context: &UnitContext) -> PollOutcome<()> {
     let last = context.progress().feed.last(&context.unit);
     let wanted = context.unit.workload.poison.iter().filter(|n| **n <= last).count() as u64;
     match context.broker.counts(&context.names, TopicRole::DeadLetter).await {
         Ok(counts) if counts.messages_in.unwrap_or(0) >= wanted => drained(context).await,
-        Ok(counts) => Seen::NotYet(match counts.messages_in {
+        Ok(counts) => PollOutcome::NotYet(match counts.messages_in {
             Some(count) => format!("{count} of {wanted} dead letters"),
             None => format!("no DLQ message count is available, expected {wanted}"),
         }),
-        Err(error) => Seen::NotYet(error.to_string()),
+        Err(error) => PollOutcome::NotYet(error.to_string()),
     }
 }
 
@@ -180,10 +202,10 @@ pub(super) async fn wait_for_backlog(context: &UnitContext) -> Result<String, En
     let what = "the backlog to drain";
     wait::until(what, context.deadline.clone(), context.poll_interval(), || async {
         match context.progress().halt_reason() {
-            Some(why) => Seen::Done(Err(EnvError::new("stopped early", why))),
+            Some(why) => PollOutcome::Done(Err(EnvError::new("stopped early", why))),
             None => match drained(context).await {
-                Seen::Done(()) => Seen::Done(Ok(String::from("drained"))),
-                Seen::NotYet(seen) => Seen::NotYet(seen),
+                PollOutcome::Done(()) => PollOutcome::Done(Ok(String::from("drained"))),
+                PollOutcome::NotYet(seen) => PollOutcome::NotYet(seen),
             },
         }
     })

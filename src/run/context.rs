@@ -17,21 +17,21 @@ use super::{ProgressSender, admission, workload};
 use crate::brokers::{Broker, UnitNames};
 use crate::checks::Pin;
 use crate::effects::EffectSource;
-use crate::effects::postgres_source::PostgresTables;
+use crate::effects::payment_provider::PaymentProvider;
+use crate::effects::postgres::UnitDatabase;
+use crate::effects::postgres::source::PostgresTables;
 use crate::effects::topics::Topics;
 use crate::env::EnvError;
-use crate::env::ledger::UnitLedger;
-use crate::env::process::{Program, Spawner};
-use crate::env::provider::Provider;
-use crate::env::sockets::Connected;
 use crate::evidence::event::{Event, Exit, Process};
 use crate::evidence::{History, Recorder};
 use crate::names::{BrokerKind, Cause, Role, TopicRole};
 use crate::plan::Unit;
+use crate::process::sockets::SocketTable;
+use crate::process::spawner::{ProcessSpec, Spawner};
 use crate::suite::model::WorkerSpec;
-use crate::wait::{self, Deadline, Seen};
+use crate::wait::{self, Deadline, PollOutcome};
 use crate::wire::Frame;
-use crate::workers::live::{LiveWorker, Said};
+use crate::workers::live::{LiveWorker, WorkerMessage};
 
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(5);
 
@@ -41,7 +41,7 @@ const SERVER_PORTS: [u16; 3] = [5432, 6650, 9092];
 /// A program to start, and what its manifest says that its client can do.
 #[derive(Debug, Clone)]
 pub struct WorkerBuild {
-    pub program: Program,
+    pub program: ProcessSpec,
     pub capabilities: BTreeSet<String>,
 }
 
@@ -57,9 +57,9 @@ pub struct UnitContext {
     pub database: Arc<Server>,
     pub broker: Arc<dyn Broker>,
     pub names: UnitNames,
-    pub ledger: UnitLedger,
+    pub ledger: UnitDatabase,
     /// Where the story has one.
-    pub provider: Option<Provider>,
+    pub provider: Option<PaymentProvider>,
     /// What its processes are, by the name of their manifest.
     pub hired: BTreeMap<String, WorkerBuild>,
     pub spawner: Spawner,
@@ -67,7 +67,7 @@ pub struct UnitContext {
     pub logs: PathBuf,
     /// What people see while it runs.
     pub notices: ProgressSender,
-    pub said: UnboundedSender<Said>,
+    pub said: UnboundedSender<WorkerMessage>,
     pub deadline: Deadline,
     pub live: Mutex<BTreeMap<Process, Arc<LiveWorker>>>,
     /// Set before the first worker starts, where there are faults.
@@ -82,7 +82,7 @@ impl UnitContext {
     }
 
     /// The runner's own connection to the unit's schema or database.
-    pub(super) fn postgres(&self) -> &UnitLedger {
+    pub(super) fn postgres(&self) -> &UnitDatabase {
         &self.ledger
     }
 
@@ -136,7 +136,7 @@ impl UnitContext {
         // After a timeout, the fault reports that it cannot signal the process.
         let _ =
             wait::until("the start of a program", self.deadline.clone(), LOOK_EVERY, || async {
-                Seen::when(self.started_process(process).is_some(), String::new)
+                PollOutcome::when(self.started_process(process).is_some(), String::new)
             })
             .await;
     }
@@ -155,7 +155,7 @@ impl UnitContext {
         if super::workload::is_large(&self.unit) {
             return Duration::from_secs(1);
         }
-        let is_long = self.unit.state().is_some() || super::feed::is_streamed(&self.unit);
+        let is_long = self.unit.state_check().is_some() || super::feed::is_streamed(&self.unit);
         Duration::from_millis(if is_long { 200 } else { 20 })
     }
 
@@ -175,11 +175,12 @@ impl UnitContext {
             SERVER_PORTS.contains(&remote.port())
                 || remote.ip().is_loopback() && published.iter().any(|own| own.0 == remote.port())
         };
-        let provider = self.provider.as_ref().map(Provider::port);
-        let connected = Connected::now();
+        let provider = self.provider.as_ref().map(PaymentProvider::port);
+        let connected = SocketTable::read();
         for worker in workers {
             let pids = worker.pids().into_iter();
-            let remotes = pids.flat_map(|pid| connected.of(pid)).map(|socket| socket.remote);
+            let remotes =
+                pids.flat_map(|pid| connected.sockets_of(pid)).map(|socket| socket.remote);
             let through = |port: u16| links.contains(&port) || provider == Some(port);
             let (linked, mut direct): (Vec<_>, Vec<_>) =
                 remotes.partition(|remote| remote.ip().is_loopback() && through(remote.port()));
@@ -241,13 +242,13 @@ impl UnitContext {
 
     /// The version that a process has to have loaded.
     pub fn client_pin(&self, process: &Process) -> String {
-        let pin = Pin::of_client(&self.unit.scope.pins, process, self.role(process));
+        let pin = Pin::for_process(&self.unit.scope.pins, process, self.role(process));
         pin.map(|pin| pin.version.clone()).unwrap_or_default()
     }
 
     /// What the processes of a worker are.
     pub fn worker_build(&self, worker: &WorkerSpec) -> &WorkerBuild {
-        &self.hired[self.unit.manifest_of(worker)]
+        &self.hired[self.unit.manifest_name_for(worker)]
     }
 
     /// The worker of the scenario that a process belongs to.
@@ -263,13 +264,13 @@ impl UnitContext {
     /// The topics that belong to the story, in the order in which they are read.
     pub fn topics(&self) -> Vec<TopicRole> {
         let letters = self.unit.topology.dead_letter.is_some().then_some(TopicRole::DeadLetter);
-        let retries = self.unit.puts_off().map(|_| TopicRole::Retry);
+        let retries = self.unit.retry_topic_destination().map(|_| TopicRole::Retry);
         [TopicRole::Source].into_iter().chain(letters).chain(retries).collect()
     }
 
     /// The destination whose consumers put events off, with its physical group.
     pub fn retry_destination(&self) -> Option<(String, String)> {
-        let own = self.names.destinations.get_key_value(self.unit.puts_off()?);
+        let own = self.names.destinations.get_key_value(self.unit.retry_topic_destination()?);
         own.map(|(destination, group)| (destination.clone(), group.clone()))
     }
 
@@ -285,8 +286,8 @@ impl UnitContext {
         let what = format!("{process} to exit");
         wait::until(&what, deadline, LOOK_EVERY, || async {
             match self.board.exit_status(process) {
-                Some(exit) => Seen::Done(exit),
-                None => Seen::NotYet(String::from("the process is still running")),
+                Some(exit) => PollOutcome::Done(exit),
+                None => PollOutcome::NotYet(String::from("the process is still running")),
             }
         })
         .await

@@ -23,19 +23,19 @@ use super::subjects::service::provision;
 use super::subjects::worker::messages;
 use super::triggers::chaos;
 use super::{ProgressSender, reads, runtime, workload};
-use crate::effects::postgres_source;
+use crate::containers::server_logs::ServerLogs;
+use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
+use crate::effects::postgres::source;
 use crate::env::EnvError;
-use crate::env::health::{self, HealthTrack};
-use crate::env::process::{Program, Spawner};
-use crate::env::provider::{FirstCharge, Provider};
-use crate::env::server_logs::ServerLogs;
+use crate::env::health::{self, HealthMonitor};
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, HISTORY_VERSION};
-use crate::evidence::seal::sha256_of_file;
+use crate::evidence::hashing::sha256_of_file;
 use crate::names::{BrokerKind, Cause};
 use crate::plan::{LeaseKind, Plan, Unit};
+use crate::process::spawner::{ProcessSpec, Spawner};
 use crate::reports::progress::{ProgressEvent, UnitEnding};
-use crate::suite::handler::Selection;
+use crate::suite::handler::EventSelector;
 use crate::verdict::{ServerRun, UnitRun, WorkerRun};
 use crate::wait::{Deadline, millis};
 
@@ -72,7 +72,7 @@ pub struct Setup {
 /// A worker that can be started, and what its manifest promises of it.
 #[derive(Debug, Clone)]
 pub struct ReadyWorker {
-    pub program: Program,
+    pub program: ProcessSpec,
     /// Until it could be started.
     pub build_ms: u64,
     /// Capabilities by broker, which its `hello` has to state alike.
@@ -120,8 +120,8 @@ pub(crate) async fn execute_saving(
     let shared = Arc::new(Shared {
         servers: servers.clone(),
         admission: Admission::default(),
-        spawner: Spawner::start()?.labelled(setup.boot.labels.clone()),
-        health: HealthTrack::start(),
+        spawner: Spawner::start()?.with_labels(setup.boot.labels.clone()),
+        health: HealthMonitor::start(),
         permits: Semaphore::new(setup.jobs.max(1)),
         setup,
         notices,
@@ -188,7 +188,7 @@ struct Shared {
     servers: Servers,
     admission: Admission,
     spawner: Spawner,
-    health: HealthTrack,
+    health: HealthMonitor,
     permits: Semaphore,
     setup: Setup,
     notices: ProgressSender,
@@ -352,7 +352,7 @@ async fn run_on_servers(
     let short = format!("u{index:03}");
     let schema = format!("{short}_{}", shared.setup.boot.run.replace('-', "_"));
     let ledger = database.ledger().map_err(environment)?;
-    let made = postgres_source::create_for_unit(ledger, &unit, &schema, &format!("{short}.")).await;
+    let made = source::create_for_unit(ledger, &unit, &schema, &format!("{short}.")).await;
     if made.is_err() {
         // It may explain the error; where the log says nothing, the error stands for itself.
         let _ = reads::full_disk(recorder, database.first()).await;
@@ -363,7 +363,11 @@ async fn run_on_servers(
         .map_err(|e| environment(EnvError::new(format!("cannot create {}", logs.display()), e)))?;
     let (said, hearing) = mpsc::unbounded_channel();
     let prefix = format!("ap-{}-{short}", shared.setup.boot.run);
-    let names = broker.names(&server.prefix_or(&short, &prefix), &unit.topology, unit.puts_off());
+    let names = broker.names(
+        &server.prefix_or(&short, &prefix),
+        &unit.topology,
+        unit.retry_topic_destination(),
+    );
     let context = Arc::new(UnitContext {
         names: provision::names(&unit, names),
         deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
@@ -417,22 +421,24 @@ async fn clear_up(context: &UnitContext) {
 }
 
 /// The provider of a unit that has one.
-async fn provider(unit: &Unit, recorder: &Recorder) -> Result<Option<Provider>, EnvError> {
+async fn provider(unit: &Unit, recorder: &Recorder) -> Result<Option<PaymentProvider>, EnvError> {
     let Some(spec) = &unit.topology.provider else { return Ok(None) };
     let workload = &unit.workload;
-    let ids = |of: &Option<Selection>| {
+    let ids = |of: &Option<EventSelector>| {
         let ordinals = of.iter().flat_map(|of| of.ordinals(workload, workload.events));
         ordinals.map(workload::event_id).collect()
     };
-    let first = FirstCharge { silent: ids(&spec.silent), late: ids(&spec.late) };
-    Provider::open(recorder.clone(), first).await.map(Some)
+    let first = FirstChargeFaults { silent: ids(&spec.silent), late: ids(&spec.late) };
+    PaymentProvider::start(recorder.clone(), first).await.map(Some)
 }
 
 fn note_memory(shared: &Shared, context: &UnitContext) {
     let mut peaks = shared.peaks.lock().unwrap_or_else(PoisonError::into_inner);
     for worker in context.started_processes() {
-        if let (Some(kib), Some(spec)) = (worker.peak_kib(), context.worker_spec(&worker.process)) {
-            let peak = peaks.entry(context.unit.manifest_of(spec).clone()).or_default();
+        if let (Some(kib), Some(spec)) =
+            (worker.peak_rss_kib(), context.worker_spec(&worker.process))
+        {
+            let peak = peaks.entry(context.unit.manifest_name_for(spec).clone()).or_default();
             *peak = kib.max(*peak);
         }
     }
@@ -449,7 +455,7 @@ impl Drop for KillOnDrop {
             let _ = worker.kill();
         }
         for worker in self.0.started_processes() {
-            worker.end_family();
+            worker.kill_process_tree();
         }
     }
 }

@@ -6,19 +6,20 @@ use std::time::Instant;
 
 use super::node::Node;
 use super::servers::{BootSetup, Server};
-use crate::brokers::external::Session;
-use crate::brokers::external::file::ClusterFile;
+use crate::brokers::external::ClusterSession;
+use crate::brokers::external::cluster_file::ClusterFile;
+use crate::containers::image::ResolvedImage;
 use crate::env::EnvError;
-use crate::env::image::ResolvedImage;
-use crate::names::{Grade, ServerKind};
-use crate::plan::external::{SOURCE, check_origin, file_of};
+use crate::names::{EvidenceSource, ServerKind};
+use crate::plan::external::{EXTERNAL_SOURCE, cluster_file_of, reject_reserved_setting};
 use crate::plan::{Plan, ServerKey};
 use crate::wait::millis;
 
 /// Tests access to the plan's cluster, if it has one, so that errors do not wait for any build.
 pub(crate) async fn check(plan: &Plan, setup: &BootSetup) -> Result<(), String> {
-    check_origin(plan)?;
-    let found = plan.units.iter().find_map(|unit| Some((&unit.server, file_of(&unit.server)?)));
+    reject_reserved_setting(plan)?;
+    let found =
+        plan.units.iter().find_map(|unit| Some((&unit.server, cluster_file_of(&unit.server)?)));
     let Some((key, file)) = found else { return Ok(()) };
     connect(key, file, setup).await.map(drop).map_err(|error| format!("{error}; nothing was run"))
 }
@@ -41,7 +42,7 @@ async fn open(key: &ServerKey, path: &Path, setup: &BootSetup) -> io::Result<Ser
     }
     let (name, settings) = (file.vendor.clone(), serde_json::to_string(&file.settings)?);
     let cluster = file.load(path.parent().unwrap_or(path)).map_err(Error::other)?;
-    let session = Session::open(cluster, &setup.run, setup.ports.clone()).await?;
+    let session = ClusterSession::open(cluster, &setup.run, setup.ports.clone()).await?;
     let (broker, attested) = match session.observer().await {
         Ok(found) => found,
         Err(error) => {
@@ -49,13 +50,13 @@ async fn open(key: &ServerKey, path: &Path, setup: &BootSetup) -> io::Result<Ser
             return Err(error);
         }
     };
-    let how = if attested.grade == Grade::Claimed { "declared" } else { "attested" };
+    let how = if attested.grade == EvidenceSource::Claimed { "declared" } else { "attested" };
     let digest =
         format!("declared vendor, {how} version {}, declared settings {settings}", key.pin);
     Ok(Server {
         key: key.clone(),
         nodes: vec![Node::external(key, session, broker, setup)?],
-        image: ResolvedImage { name, digest, source: SOURCE },
+        image: ResolvedImage { name, digest, source: EXTERNAL_SOURCE },
         attested,
         boot_ms: millis(started.elapsed()),
     })
@@ -77,7 +78,7 @@ impl Server {
     ) -> Result<(), EnvError> {
         let failure = async {
             match self.first().session() {
-                Some(session) => session.gateway.failure().await,
+                Some(session) => session.gateway.next_failure().await,
                 None => std::future::pending().await,
             }
         };

@@ -9,18 +9,18 @@ use super::context::{LOOK_EVERY, UnitContext};
 use super::subjects::service::handover;
 use super::{outbox, subjects};
 use crate::brokers::{Broker, UnitNames};
-use crate::env::{BlockedPair, EnvError, Traffic};
+use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
-use crate::evidence::event::{At, Event, Exit, Probe, ProbeWhen, Process};
+use crate::evidence::event::{Event, Exit, FailpointHit, FaultProbe, ProbeTiming, Process};
 use crate::faults::target::{
     Outcome, Probes, Processes, Progress, Proxy, ServerControl, Servers, Target,
 };
 use crate::names::{Role, TopicRole};
-use crate::spec::cut::{HowCut, Server};
-use crate::spec::swap::PathSpec;
+use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::spec::swap::ServerUpgradePath;
 use crate::spec::terminate::SIGTERM;
 use crate::suite::model::Topology;
-use crate::wait::{self, Deadline, Seen};
+use crate::wait::{self, Deadline, PollOutcome};
 use crate::workers::live::LiveWorker;
 use crate::workers::protocol::ToWorker;
 
@@ -82,7 +82,7 @@ impl Processes for UnitContext {
         self.progress().note_signalled(process.clone(), 9);
         // After SIGTERM, children can outlive their launcher.
         if let Some(exit) = self.progress().exit_status(process).filter(|_| was_terminated) {
-            worker.end_family();
+            worker.kill_process_tree();
             return Ok(exit);
         }
         worker.kill().map_err(|e| EnvError::new(format!("cannot kill {process}"), e))?;
@@ -101,10 +101,11 @@ impl Processes for UnitContext {
         let what = format!("{process} to exit");
         wait::until(&what, Instant::now() + grace, LOOK_EVERY, || async {
             // Using the grace period is not a stall.
-            self.deadline.went_forward();
-            match self.progress().exit_status(process).filter(|_| worker.family().is_empty()) {
-                Some(exit) => Seen::Done(exit),
-                None => Seen::NotYet(String::from("the process is still running")),
+            self.deadline.note_progress();
+            match self.progress().exit_status(process).filter(|_| worker.process_tree().is_empty())
+            {
+                Some(exit) => PollOutcome::Done(exit),
+                None => PollOutcome::NotYet(String::from("the process is still running")),
             }
         })
         .await
@@ -146,8 +147,8 @@ impl Processes for UnitContext {
             match self.started_processes().iter().any(is_back)
                 || self.progress().halt_reason().is_some()
             {
-                true => Seen::Done(()),
-                false => Seen::NotYet(String::from("the worker has not subscribed")),
+                true => PollOutcome::Done(()),
+                false => PollOutcome::NotYet(String::from("the worker has not subscribed")),
             }
         })
         .await;
@@ -158,7 +159,7 @@ impl Processes for UnitContext {
         handover::hand_over(self, slow, event).await
     }
 
-    fn resume(&self, held: &At) {
+    fn resume(&self, held: &FailpointHit) {
         if let Some(worker) = self.started_process(&held.process) {
             worker.send(&ToWorker::Proceed {
                 point: held.point,
@@ -168,29 +169,29 @@ impl Processes for UnitContext {
         }
     }
 
-    fn paused_at_barrier(&self, fault: &str) -> Vec<At> {
+    fn paused_at_barrier(&self, fault: &str) -> Vec<FailpointHit> {
         self.progress().paused_at_barrier(fault)
     }
 
-    fn close_barrier(&self, fault: &str) -> Vec<At> {
+    fn close_barrier(&self, fault: &str) -> Vec<FailpointHit> {
         self.progress().close_barrier(fault)
     }
 }
 
 impl Proxy for UnitContext {
-    fn cut(&self, link: Server, process: Option<&Process>, how: HowCut) {
+    fn cut(&self, link: ServerRole, process: Option<&Process>, how: NetworkFault) {
         if let Some(lanes) = self.proxies() {
             lanes.cut(link, process, how);
         }
     }
 
-    fn heal(&self, link: Server, process: Option<&Process>) {
+    fn heal(&self, link: ServerRole, process: Option<&Process>) {
         if let Some(lanes) = self.proxies() {
             lanes.heal(link, process);
         }
     }
 
-    fn traffic(&self, link: Server) -> Traffic {
+    fn traffic(&self, link: ServerRole) -> TrafficCounters {
         self.proxies().map(|lanes| lanes.traffic(link)).unwrap_or_default()
     }
 
@@ -216,10 +217,10 @@ impl Servers for UnitContext {
         &self.unit.topology
     }
 
-    fn container(&self, server: Server) -> &dyn ServerControl {
+    fn container(&self, server: ServerRole) -> &dyn ServerControl {
         match server {
-            Server::Broker => self.server.first(),
-            Server::Database => self.database.first(),
+            ServerRole::Broker => self.server.first(),
+            ServerRole::Database => self.database.first(),
         }
     }
 
@@ -227,22 +228,27 @@ impl Servers for UnitContext {
         self.server.nodes.iter().skip(1).map(|node| node as &dyn ServerControl).collect()
     }
 
-    fn upgrade_path(&self) -> Option<&PathSpec> {
+    fn upgrade_path(&self) -> Option<&ServerUpgradePath> {
         self.unit.scope.path.as_ref()
     }
 }
 
 #[async_trait]
 impl Probes for UnitContext {
-    async fn probe(&self, fault: &str, when: ProbeWhen, held: &At) -> Result<Probe, EnvError> {
+    async fn probe(
+        &self,
+        fault: &str,
+        when: ProbeTiming,
+        held: &FailpointHit,
+    ) -> Result<FaultProbe, EnvError> {
         let (topic, group, destination) = self.receives_from(&held.process);
         let role = self.role(&held.process);
         let effects = match (role, outbox::of(self, self.worker_name(&held.process))) {
             (Some(Role::Relay), Some(outbox)) => {
-                self.postgres().published(outbox, &held.event).await?
+                self.postgres().count_published_rows(outbox, &held.event).await?
             }
-            (_, Some(_)) => self.postgres().orders(&held.event).await?,
-            (_, None) => self.postgres().effects(&held.event, &destination).await?,
+            (_, Some(_)) => self.postgres().count_orders(&held.event).await?,
+            (_, None) => self.postgres().count_event_effects(&held.event, &destination).await?,
         };
         let position = subjects::of_process(self, &held.process).position(held).await;
         let acked = match &position {
@@ -258,10 +264,10 @@ impl Probes for UnitContext {
             }
         };
         let redriven = match role {
-            Some(Role::Redriver) => Some(self.postgres().redriven().await?),
+            Some(Role::Redriver) => Some(self.postgres().count_redriven_events().await?),
             _ => None,
         };
-        Ok(Probe {
+        Ok(FaultProbe {
             fault: fault.to_owned(),
             when,
             event: held.event.clone(),
@@ -274,11 +280,11 @@ impl Probes for UnitContext {
     }
 
     async fn count_effects(&self) -> Result<u64, EnvError> {
-        self.postgres().effects_in_all().await
+        self.postgres().count_all_effects().await
     }
 
-    async fn record_lock_waits(&self, held: &At) -> Result<Vec<BlockedPair>, EnvError> {
-        let pairs = self.postgres().blocked().await?;
+    async fn record_lock_waits(&self, held: &FailpointHit) -> Result<Vec<LockWait>, EnvError> {
+        let pairs = self.postgres().lock_waits().await?;
         for pair in &pairs {
             self.recorder.record(Event::Blocked {
                 event: held.event.clone(),
@@ -331,7 +337,7 @@ impl Progress for UnitContext {
         subjects::of_process(self, process).reports_progress()
     }
 
-    fn last_failpoint(&self, process: &Process) -> Option<At> {
+    fn last_failpoint(&self, process: &Process) -> Option<FailpointHit> {
         self.progress().last_failpoint(process)
     }
 
@@ -339,7 +345,7 @@ impl Progress for UnitContext {
         self.progress().has_received(process, event)
     }
 
-    fn is_redelivered(&self, held: &At) -> bool {
+    fn is_redelivered(&self, held: &FailpointHit) -> bool {
         let destination = |process: &Process| {
             let spec = self.unit.workers.get(self.worker_name(process));
             spec.and_then(|spec| spec.destination.as_ref())
@@ -349,7 +355,7 @@ impl Progress for UnitContext {
         receivers.iter().any(|other| destination(other) == destination(&held.process))
     }
 
-    fn acknowledged_by(&self, process: &Process) -> Vec<At> {
+    fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
         subjects::of_process(self, process).acknowledged_by(process)
     }
 }
@@ -362,12 +368,12 @@ async fn state_is(
 ) -> Result<String, EnvError> {
     let waited = format!("{} to be {what}", worker.process);
     wait::until(&waited, Instant::now() + REAP, LOOK_EVERY, || async {
-        let states = worker.states();
+        let states = worker.process_states();
         let shown: Vec<String> = states.iter().map(|(pid, s)| format!("{pid} {s}")).collect();
         let shown = shown.join(", ");
         match !states.is_empty() && states.iter().all(|(_, letter)| is(*letter)) {
-            true => Seen::Done(format!("process states: {shown}")),
-            false => Seen::NotYet(format!("process states: {shown}")),
+            true => PollOutcome::Done(format!("process states: {shown}")),
+            false => PollOutcome::NotYet(format!("process states: {shown}")),
         }
     })
     .await

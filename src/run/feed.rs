@@ -13,7 +13,7 @@ use crate::evidence::event::{Event, PlannedEvent};
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
-use crate::suite::workload::Attribute;
+use crate::suite::workload::PublishAttribute;
 use crate::wait;
 use crate::workers::live::LiveWorker;
 use crate::workers::protocol::{STREAMED_WORKLOAD, ToWorker, WorkItem};
@@ -126,7 +126,12 @@ pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
         && spec.program.is_none()
         && is_streamed(&context.unit)
         && context.worker_build(spec).capabilities.contains(STREAMED_WORKLOAD)
-        && context.unit.workload.attributes.iter().all(|rule| rule.has != Attribute::AbortedCopy)
+        && context
+            .unit
+            .workload
+            .attributes
+            .iter()
+            .all(|rule| rule.has != PublishAttribute::AbortedCopy)
 }
 
 /// Serves each producer that joins, until the unit ends.
@@ -170,7 +175,7 @@ async fn serve(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
         }
         last = next.as_ref().is_none_or(|next| next.0 > board.feed.last(unit));
         if items.is_empty() && !last {
-            wait::late(Instant::now() + LOOK_EVERY).await;
+            wait::sleep_until(Instant::now() + LOOK_EVERY).await;
             continue;
         }
         sent += items.len() as u64;
@@ -221,7 +226,7 @@ pub(super) fn close(context: &UnitContext) {
         return;
     }
     context.recorder.record(Event::WorkloadEnded { events });
-    if context.unit.state().is_some() {
+    if context.unit.state_check().is_some() {
         let detail = format!("ended after {events} events, but the `state` check needs all");
         super::context::abort(context, Cause::Cancelled, "workload", detail);
     }

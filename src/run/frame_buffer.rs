@@ -5,8 +5,8 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, PoisonError};
 
-use crate::evidence::event::FrameSeen;
-use crate::evidence::recorder::Triggered;
+use crate::evidence::event::ObservedFrame;
+use crate::evidence::recorder::RecordedTrigger;
 
 /// Event ids in the frames that are kept while the unit runs. One frame can have thousands.
 const KEPT: usize = 30_000;
@@ -23,7 +23,7 @@ pub struct Frames(Mutex<Kept>);
 
 #[derive(Debug, Default)]
 struct Kept {
-    frames: VecDeque<FrameSeen>,
+    frames: VecDeque<ObservedFrame>,
     events: usize,
     /// The time of the last frame that was dropped.
     dropped_us: u64,
@@ -31,10 +31,10 @@ struct Kept {
 
 impl Frames {
     /// Keeps a frame that was read now; `seen_us` is set here, so that their order is that of time.
-    pub fn keep(&self, now_us: impl Fn() -> u64, frame: FrameSeen) {
+    pub fn keep(&self, now_us: impl Fn() -> u64, frame: ObservedFrame) {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         kept.events += frame.events.len();
-        kept.frames.push_back(FrameSeen { seen_us: now_us(), ..frame });
+        kept.frames.push_back(ObservedFrame { seen_us: now_us(), ..frame });
         while kept.events > KEPT
             && let Some(oldest) = kept.frames.pop_front()
         {
@@ -44,16 +44,16 @@ impl Frames {
     }
 
     /// Those around these triggers, in their order.
-    pub fn around(&self, triggers: &[Triggered]) -> Vec<FrameSeen> {
+    pub fn around(&self, triggers: &[RecordedTrigger]) -> Vec<ObservedFrame> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let too_old = triggers.partition_point(|trigger| trigger.at_us < kept.dropped_us);
         around(kept.frames.make_contiguous(), &triggers[too_old..])
     }
 }
 
-fn around(frames: &[FrameSeen], triggers: &[Triggered]) -> Vec<FrameSeen> {
+fn around(frames: &[ObservedFrame], triggers: &[RecordedTrigger]) -> Vec<ObservedFrame> {
     let mut chosen = BTreeSet::new();
-    for Triggered { at_us, event } in triggers {
+    for RecordedTrigger { at_us, event } in triggers {
         let at = frames.partition_point(|frame| frame.seen_us <= *at_us);
         chosen.extend(at.saturating_sub(AROUND)..(at + AROUND).min(frames.len()));
         let Some(event) = event else { continue };
@@ -69,9 +69,9 @@ mod tests {
     use super::*;
     use crate::evidence::event::Process;
 
-    fn frames(events: &[&str]) -> Vec<FrameSeen> {
+    fn frames(events: &[&str]) -> Vec<ObservedFrame> {
         let process = Process { worker: "consumer".into(), incarnation: 1 };
-        let frame = |(at, event): (u64, &&str)| FrameSeen {
+        let frame = |(at, event): (u64, &&str)| ObservedFrame {
             seen_us: at,
             process: process.clone(),
             to_server: false,
@@ -82,8 +82,8 @@ mod tests {
         (0..).zip(events).map(frame).collect()
     }
 
-    fn times(frames: &[FrameSeen], at_us: u64, event: Option<&str>) -> Vec<u64> {
-        let trigger = Triggered { at_us, event: event.map(str::to_owned) };
+    fn times(frames: &[ObservedFrame], at_us: u64, event: Option<&str>) -> Vec<u64> {
+        let trigger = RecordedTrigger { at_us, event: event.map(str::to_owned) };
         around(frames, &[trigger]).iter().map(|frame| frame.seen_us).collect()
     }
 

@@ -7,13 +7,14 @@ use std::time::{Duration, Instant};
 
 use super::context::{UnitContext, abort};
 use super::feed;
-use super::subjects::service::{self, quiescence::PAUSE_MAX};
-use crate::checks::Need;
-use crate::env::ledger::audit::EffectCount;
+use super::subjects::service::quiescence::PAUSE_MAX;
+use super::subjects::service::{self};
+use crate::checks::ExtraEvidence;
+use crate::effects::postgres::audit::EffectCounter;
 use crate::evidence::event::Event;
 use crate::names::{Cause, TopicRole};
 use crate::reports::progress::ProgressEvent;
-use crate::reports::status::Status;
+use crate::reports::status::UnitStatus;
 use crate::wait;
 
 /// Seconds over which the rate is averaged.
@@ -32,14 +33,14 @@ async fn report(context: &UnitContext) {
     }
     let (began, mut recent) = (Instant::now(), VecDeque::from([0]));
     for elapsed_s in 1.. {
-        wait::late(began + Duration::from_secs(elapsed_s)).await;
+        wait::sleep_until(began + Duration::from_secs(elapsed_s)).await;
         let delivered = context.progress().counters().received;
         let per_s = delivered.saturating_sub(recent[recent.len() - 1]) / recent.len() as u64;
         recent.push_front(delivered);
         recent.truncate(RATE_S);
         let (faults_started, faults) = match unit.chaos() {
             Some(spec) => {
-                (context.recorder.triggered().len().min(spec.steps.len()), spec.steps.len())
+                (context.recorder.triggers().len().min(spec.steps.len()), spec.steps.len())
             }
             None => {
                 let fired =
@@ -48,7 +49,7 @@ async fn report(context: &UnitContext) {
             }
         };
         let events = unit.workload.events.into();
-        let status = Status { elapsed_s, delivered, events, per_s, faults_started, faults };
+        let status = UnitStatus { elapsed_s, delivered, events, per_s, faults_started, faults };
         let _ = context.notices.send(ProgressEvent::UnitStatus { unit: unit.id.clone(), status });
     }
 }
@@ -57,7 +58,7 @@ async fn sample(context: &UnitContext) {
     let every = match &context.unit {
         // A chaos schedule takes its own samples.
         unit if unit.chaos().is_some() => return,
-        unit if unit.needs(Need::Samples) => Duration::from_millis(100),
+        unit if unit.needs_evidence(ExtraEvidence::Samples) => Duration::from_millis(100),
         unit if feed::is_streamed(unit) => Duration::from_secs(1),
         _ => return,
     };
@@ -69,7 +70,7 @@ pub(super) async fn sample_offsets(context: &UnitContext, every: Duration) {
     loop {
         record_offsets(context).await;
         // The interval grows, which limits the number of records.
-        wait::late(Instant::now() + every.max(began.elapsed() / 1000)).await;
+        wait::sleep_until(Instant::now() + every.max(began.elapsed() / 1000)).await;
     }
 }
 
@@ -95,19 +96,20 @@ async fn sample_progress(context: &UnitContext) {
         return;
     }
     let (mut best, mut last) = ((0, 0), Instant::now());
-    let (started, mut count) = (Instant::now(), EffectCount::default());
+    let (started, mut count) = (Instant::now(), EffectCounter::default());
     // Recovery times and a program's quiet period are measured with these samples.
     let is_timed = has_programs || !context.unit.faults.is_empty();
     let every = if is_timed { SAMPLE_EVERY } else { context.poll_interval() };
     while context.progress().halt_reason().is_none() {
         // The interval grows, so that even a day has fewer than 10,000 samples.
-        wait::late(Instant::now() + every.max(started.elapsed() / 1000)).await;
+        wait::sleep_until(Instant::now() + every.max(started.elapsed() / 1000)).await;
         if has_programs && context.unit.workers.values().any(|spec| spec.redrive.is_some()) {
             // The next sample catches up if the database is down.
             let _ = context.postgres().mirror_effects().await;
         }
         // A server that a fault has taken down shows no progress.
-        let effects = context.postgres().count_effects(&mut count).await.unwrap_or(0).max(best.0);
+        let effects =
+            context.postgres().update_effect_count(&mut count).await.unwrap_or(0).max(best.0);
         let now = acknowledged(context).await;
         let acknowledged = now.max(best.1);
         context.progress().note_sampled(effects, acknowledged);
@@ -118,7 +120,7 @@ async fn sample_progress(context: &UnitContext) {
         if (effects, acknowledged) != best {
             (best, last) = ((effects, acknowledged), Instant::now());
             context.recorder.record(Event::Progressed { effects, acknowledged });
-            context.deadline.went_forward();
+            context.deadline.note_progress();
             context.progress().programs.forgive_exits();
             context.progress().programs.note_progress();
         }
@@ -127,7 +129,7 @@ async fn sample_progress(context: &UnitContext) {
         if now >= owed {
             last = Instant::now();
         } else if has_programs && context.deadline.at() < last + PAUSE_MAX {
-            context.deadline.went_forward();
+            context.deadline.note_progress();
         }
         if let Some(detail) = service::wrong_topic_or_group(context) {
             abort(context, Cause::NothingExamined, "program", detail);

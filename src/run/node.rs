@@ -8,17 +8,17 @@ use std::time::{Duration, Instant};
 
 use super::servers::layout::probe_version;
 use super::servers::{BootSetup, NO_ADDRESSES, broker_kind, interrupted, server_spec};
-use crate::brokers::external::Session;
+use crate::brokers::external::ClusterSession;
 use crate::brokers::{self, Attestation, Broker};
+use crate::containers::engine::{ContainerStartError, ServerContainer};
+use crate::containers::image::ResolvedImage;
+use crate::containers::spec::{ClusterMember, ServerAddresses};
+use crate::effects::postgres::EffectsDatabase;
 use crate::env::EnvError;
-use crate::env::container::{Addresses, Seat};
-use crate::env::engine::{ServerContainer, StartError};
-use crate::env::image::ResolvedImage;
-use crate::env::ledger::Ledger;
-use crate::env::link::{BoundLink, Link};
-use crate::names::Grade;
+use crate::names::EvidenceSource;
 use crate::plan::ServerKey;
-use crate::wait::{self, Seen};
+use crate::proxy::{ProxyListener, TcpProxy};
+use crate::wait::{self, PollOutcome};
 
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Tries with other ports when somebody was quicker.
@@ -31,17 +31,17 @@ pub type Images = Arc<BTreeMap<String, ResolvedImage>>;
 pub struct Node {
     /// Those that had its place, and last the one that has it. Empty for an existing cluster.
     containers: Mutex<Vec<Arc<ServerContainer>>>,
-    pub link: Link,
+    pub link: TcpProxy,
     pub port: Port,
     place: Place,
-    session: Option<Session>,
+    session: Option<ClusterSession>,
 }
 
 /// What stays where another version comes.
 struct Place {
     key: ServerKey,
     name: String,
-    addresses: Addresses,
+    addresses: ServerAddresses,
     images: Images,
     setup: BootSetup,
 }
@@ -49,16 +49,16 @@ struct Place {
 /// The observer's way to a server.
 pub enum Port {
     Broker(Arc<dyn Broker>),
-    Ledger(Ledger),
+    Ledger(EffectsDatabase),
 }
 
 impl Port {
     /// The observer reads a database on the port behind its link.
-    fn of(key: &ServerKey, addresses: &Addresses) -> Result<Self, EnvError> {
+    fn of(key: &ServerKey, addresses: &ServerAddresses) -> Result<Self, EnvError> {
         let observer = |e| EnvError::new("observer", e);
         Ok(match broker_kind(key.kind) {
             Some(kind) => Self::Broker(brokers::connect(kind, addresses).map_err(observer)?),
-            None => Self::Ledger(Ledger::at(addresses.behind_link)),
+            None => Self::Ledger(EffectsDatabase::connect_lazy(addresses.behind_link)),
         })
     }
 
@@ -78,48 +78,54 @@ impl Node {
     pub async fn start(
         key: &ServerKey,
         name: &str,
-        seat: Option<Seat>,
+        seat: Option<ClusterMember>,
         images: &Images,
         setup: &BootSetup,
     ) -> Result<Self, EnvError> {
         let engine = setup.engine.as_ref().map_err(Clone::clone)?;
-        let name = seat.as_ref().map_or_else(|| name.to_owned(), Seat::host);
+        let name = seat.as_ref().map_or_else(|| name.to_owned(), ClusterMember::host_name);
         let mut last = None;
         for _ in 0..PORT_TRIES {
             if *setup.cancel.borrow() {
                 return Err(interrupted());
             }
-            let link = match BoundLink::bind(setup.ports.for_listener()?).await {
+            let link = match ProxyListener::bind(setup.ports.allocate_for_listener()?).await {
                 Ok(link) => link,
                 Err(error) => {
                     last = Some(error.to_string());
                     continue;
                 }
             };
-            let behind_link = setup.ports.free()?;
+            let behind_link = setup.ports.allocate()?;
             let observer = match broker_kind(key.kind) {
-                Some(_) => setup.ports.free()?,
+                Some(_) => setup.ports.allocate()?,
                 None => behind_link,
             };
             let addresses =
-                Addresses { link: link.port(), behind_link, observer, seat: seat.clone() };
+                ServerAddresses { link: link.port(), behind_link, observer, seat: seat.clone() };
             let port = Port::of(key, &addresses)?;
             let spec = server_spec(key, addresses.clone())?;
             let image = image_of(images, &key.pin)?;
             // Not cut off by an interruption: what the engine is about to create must be known by
             // its handle, or nobody would remove it.
-            let container =
-                engine.start(&spec, image, &name, &setup.labels, &setup.settings, setup.keep);
+            let container = engine.start_server(
+                &spec,
+                image,
+                &name,
+                &setup.labels,
+                &setup.settings,
+                setup.keep,
+            );
             match container.await {
                 Ok(container) => {
-                    let link = link.open(key.kind, behind_link);
+                    let link = link.start(key.kind, behind_link);
                     let (key, images, setup) = (key.clone(), Arc::clone(images), setup.clone());
                     let containers = Mutex::new(vec![Arc::new(container)]);
                     let place = Place { key, name, addresses, images, setup };
                     return Ok(Self { containers, link, port, place, session: None });
                 }
-                Err(StartError::PortTaken(why)) => last = Some(why),
-                Err(StartError::Env(error)) => return Err(error),
+                Err(ContainerStartError::PortTaken(why)) => last = Some(why),
+                Err(ContainerStartError::Env(error)) => return Err(error),
             }
         }
         let last = last.unwrap_or_default();
@@ -132,7 +138,7 @@ impl Node {
     /// A node that stands for a whole existing cluster.
     pub(super) fn external(
         key: &ServerKey,
-        session: Session,
+        session: ClusterSession,
         broker: Arc<dyn Broker>,
         setup: &BootSetup,
     ) -> std::io::Result<Self> {
@@ -143,18 +149,18 @@ impl Node {
             images: Images::default(),
             setup: setup.clone(),
         };
-        let (link, port) = (session.link()?, Port::Broker(broker));
+        let (link, port) = (session.open_proxy()?, Port::Broker(broker));
         Ok(Self { containers: Mutex::default(), link, port, place, session: Some(session) })
     }
 
     /// Set for an existing cluster, which has no container.
-    pub(super) fn session(&self) -> Option<&Session> {
+    pub(super) fn session(&self) -> Option<&ClusterSession> {
         self.session.as_ref()
     }
 
     /// The ports of all proxies that lead to it.
     pub(super) fn link_ports(&self) -> Vec<u16> {
-        let discovered = self.session.iter().flat_map(|session| session.gateway.link_ports());
+        let discovered = self.session.iter().flat_map(|session| session.gateway.proxy_ports());
         discovered.chain([self.link.port()]).collect()
     }
 
@@ -181,7 +187,7 @@ impl Node {
         let key = ServerKey { pin: pin.to_owned(), ..key.clone() };
         let (spec, image) = (server_spec(&key, addresses.clone())?, image_of(images, pin)?);
         let (labels, settings) = (&setup.labels, &setup.settings);
-        let next = self.container().succeeded_by(&spec, image, name, labels, settings).await?;
+        let next = self.container().start_replacement(&spec, image, name, labels, settings).await?;
         let mut containers = self.containers.lock().unwrap_or_else(PoisonError::into_inner);
         containers.push(Arc::new(next));
         Ok(())
@@ -216,11 +222,11 @@ impl Node {
         let what = format!("{name} to be ready");
         let outcome = wait::until(&what, Instant::now() + patience, LOOK_EVERY, || async {
             if let Some(end) = ended(&container).await {
-                return Seen::Done(Err(end));
+                return PollOutcome::Done(Err(end));
             }
             match port.probe().await {
-                Ok(()) => Seen::Done(Ok(())),
-                Err(why) => Seen::NotYet(why),
+                Ok(()) => PollOutcome::Done(Ok(())),
+                Err(why) => PollOutcome::NotYet(why),
             }
         })
         .await;
@@ -230,7 +236,7 @@ impl Node {
             Err(error) => error.to_string(),
         };
         let what = format!("{name} never became ready");
-        if let Ok(Some(line)) = container.full_disk().await {
+        if let Ok(Some(line)) = container.disk_full_line().await {
             return Err(EnvError::new(
                 what,
                 format!("{why}; the server ran out of disk space: {line}"),
@@ -261,7 +267,7 @@ impl Node {
             }
             Port::Ledger(ledger) => Ok(Attestation {
                 version: ledger.version().await?,
-                grade: Grade::Ledger,
+                grade: EvidenceSource::Ledger,
                 artifact: None,
                 plausibility: None,
             }),

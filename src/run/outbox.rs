@@ -5,8 +5,8 @@
 use super::context::UnitContext;
 use super::waiting::has_exited;
 use crate::evidence::event::Process;
-use crate::suite::outbox::{applications, outbox_of};
-use crate::wait::Seen;
+use crate::suite::outbox::{applications, outbox_owner};
+use crate::wait::PollOutcome;
 use crate::workers::protocol::WorkItem;
 
 /// The part of the workload that one process of an application is asked for: the processes take
@@ -32,32 +32,32 @@ pub(super) fn requests(
 /// The outbox that a worker of the scenario is at.
 pub(super) fn of<'a>(context: &'a UnitContext, name: &'a str) -> Option<&'a str> {
     let workers = &context.unit.workers;
-    outbox_of(name, workers.get(name)?, applications(workers))
+    outbox_owner(name, workers.get(name)?, applications(workers))
 }
 
 /// Every application that was started has come to its end, and no row of an outbox waits.
-pub(super) async fn published(context: &UnitContext) -> Seen<()> {
+pub(super) async fn published(context: &UnitContext) -> PollOutcome<()> {
     for application in applications(&context.unit.workers) {
         if context.was_started(application)
-            && let Seen::NotYet(seen) = published_of(context, application).await
+            && let PollOutcome::NotYet(seen) = published_of(context, application).await
         {
-            return Seen::NotYet(seen);
+            return PollOutcome::NotYet(seen);
         }
     }
-    Seen::Done(())
+    PollOutcome::Done(())
 }
 
 /// The same of one application.
-pub(super) async fn published_of(context: &UnitContext, application: &str) -> Seen<()> {
-    if let Seen::NotYet(seen) = has_exited(context, application) {
-        return Seen::NotYet(seen);
+pub(super) async fn published_of(context: &UnitContext, application: &str) -> PollOutcome<()> {
+    if let PollOutcome::NotYet(seen) = has_exited(context, application) {
+        return PollOutcome::NotYet(seen);
     }
     let outbox = of(context, application).unwrap_or(application);
-    match context.postgres().waiting(outbox).await {
-        Ok(0) => Seen::Done(()),
+    match context.postgres().count_pending_rows(outbox).await {
+        Ok(0) => PollOutcome::Done(()),
         Ok(waiting) => {
-            Seen::NotYet(format!("{waiting} rows are pending in the outbox of {outbox}"))
+            PollOutcome::NotYet(format!("{waiting} rows are pending in the outbox of {outbox}"))
         }
-        Err(error) => Seen::NotYet(error.to_string()),
+        Err(error) => PollOutcome::NotYet(error.to_string()),
     }
 }

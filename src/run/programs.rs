@@ -59,7 +59,7 @@ impl Programs {
     }
 
     pub(super) fn is_restarting(&self, worker: &str) -> bool {
-        self.lock().restarting.iter().any(|process| process.is_of(worker))
+        self.lock().restarting.iter().any(|process| process.belongs_to(worker))
     }
 
     pub(super) fn retire(&self, process: &Process) {

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 
 use self::events::Events;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{At, Exit, Process};
+use crate::evidence::event::{Exit, FailpointHit, Process};
 use crate::names::Position;
-use crate::wire::Handling;
+use crate::wire::EventFrameFilter;
 
 /// What a handler finds that comes to a barrier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,7 +60,7 @@ struct State {
     /// Partitions that each process says it has.
     assigned: BTreeMap<Process, BTreeSet<String>>,
     /// The last point that each process has passed.
-    last: BTreeMap<Process, At>,
+    last: BTreeMap<Process, FailpointHit>,
     /// Publish results by process, whatever their outcome.
     publish_results: BTreeMap<Process, u64>,
     /// Statements that were seen on the links to the database.
@@ -70,7 +70,7 @@ struct State {
     phases: BTreeSet<String>,
     /// Faults that count the frames of an exchange which has begun.
     exchanges: BTreeSet<String>,
-    handlings: BTreeMap<String, Handling>,
+    handlings: BTreeMap<String, EventFrameFilter>,
     fired: BTreeSet<String>,
     /// Processes over whose frames faults struck last.
     struck: BTreeMap<String, Process>,
@@ -79,7 +79,7 @@ struct State {
     done: BTreeSet<String>,
     arrivals: BTreeMap<String, u32>,
     /// By barrier: who is held there; none once it is closed.
-    barriers: BTreeMap<String, Option<Vec<At>>>,
+    barriers: BTreeMap<String, Option<Vec<FailpointHit>>>,
     halt: Option<String>,
 }
 
@@ -201,14 +201,14 @@ impl UnitProgress {
     }
 
     /// A handler has passed a point; whether its worker has never come so far with this event.
-    pub fn note_failpoint(&self, at: &At) -> bool {
+    pub fn note_failpoint(&self, at: &FailpointHit) -> bool {
         let mut state = self.lock();
         state.last.insert(at.process.clone(), at.clone());
         state.events.note_at(at)
     }
 
     /// The last point that a process has passed, with the event that it has in hand.
-    pub fn last_failpoint(&self, process: &Process) -> Option<At> {
+    pub fn last_failpoint(&self, process: &Process) -> Option<FailpointHit> {
         self.lock().last.get(process).cloned()
     }
 
@@ -232,7 +232,7 @@ impl UnitProgress {
     }
 
     /// What a process was handed by the word of its link, as if it held each of them.
-    pub fn delivered_to(&self, process: &Process) -> Vec<At> {
+    pub fn delivered_to(&self, process: &Process) -> Vec<FailpointHit> {
         self.lock().events.delivered_to(process)
     }
 
@@ -246,7 +246,7 @@ impl UnitProgress {
     }
 
     /// An ACK call of a worker came back.
-    pub fn note_ack_returned(&self, at: &At) {
+    pub fn note_ack_returned(&self, at: &FailpointHit) {
         self.lock().events.note_ack_call(at);
     }
 
@@ -268,12 +268,12 @@ impl UnitProgress {
     }
 
     /// Where the ACK calls of a process came back well, in that order.
-    pub fn acknowledged_by(&self, process: &Process) -> Vec<At> {
+    pub fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
         self.lock().events.acknowledged_by(process)
     }
 
     /// A handler came to a barrier, where it stays unless that is closed.
-    pub fn arrive_at_barrier(&self, fault: &str, at: &At) -> BarrierArrival {
+    pub fn arrive_at_barrier(&self, fault: &str, at: &FailpointHit) -> BarrierArrival {
         let mut state = self.lock();
         let barrier = state.barriers.entry(fault.to_owned()).or_insert_with(|| Some(Vec::new()));
         let Some(held) = barrier else { return BarrierArrival::Closed };
@@ -282,12 +282,12 @@ impl UnitProgress {
     }
 
     /// Who is held at a barrier.
-    pub fn paused_at_barrier(&self, fault: &str) -> Vec<At> {
+    pub fn paused_at_barrier(&self, fault: &str) -> Vec<FailpointHit> {
         self.lock().barriers.get(fault).cloned().flatten().unwrap_or_default()
     }
 
     /// Who was held at a barrier; nobody is from now on.
-    pub fn close_barrier(&self, fault: &str) -> Vec<At> {
+    pub fn close_barrier(&self, fault: &str) -> Vec<FailpointHit> {
         self.lock().barriers.insert(fault.to_owned(), None).flatten().unwrap_or_default()
     }
 
@@ -365,7 +365,7 @@ impl UnitProgress {
     pub(super) fn filter_frame(
         &self,
         fault: &str,
-        next: impl FnOnce(&mut Handling) -> bool,
+        next: impl FnOnce(&mut EventFrameFilter) -> bool,
     ) -> bool {
         next(self.lock().handlings.entry(fault.to_owned()).or_default())
     }
@@ -430,14 +430,14 @@ impl UnitProgress {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::names::Point;
+    use crate::names::Failpoint;
 
     #[test]
     fn a_barrier_holds_until_it_is_closed() {
         let board = UnitProgress::default();
-        let at = |worker: &str| At {
+        let at = |worker: &str| FailpointHit {
             process: Process { worker: String::from(worker), incarnation: 1 },
-            point: Point::InTransaction,
+            point: Failpoint::InTransaction,
             event: String::from("e-1"),
             delivery: 1,
             redelivery_count: None,

@@ -11,23 +11,25 @@ use super::frame_buffer::Frames;
 use super::subjects::{self, service};
 use super::triggers::{chaos, frame};
 use super::{servers, workload};
-use crate::checks::Need;
-use crate::env::Traffic;
-use crate::env::link::{Condition, Lane, Owner, Pace, Strike, Whose};
-use crate::env::sockets::Holder;
+use crate::checks::ExtraEvidence;
+use crate::env::TrafficCounters;
 use crate::evidence::Recorder;
-use crate::evidence::event::{Event, FrameSeen, Process};
+use crate::evidence::event::{Event, ObservedFrame, Process};
 use crate::faults::target::Progress;
 use crate::names::{Role, ServerKind};
+use crate::process::sockets::SocketOwner;
+use crate::proxy::{
+    ConnectionScope, FrameInjection, NetworkCondition, ProxyHooks, RateLimit, UnitConnections,
+};
 use crate::spec::FaultSpec;
-use crate::spec::cut::{HowCut, Server};
-use crate::wire::{self, Frame, Glimpse, Resource, Way};
+use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::wire::{self, Direction, Frame, FrameSummary, Resource};
 
 /// The unit's lanes on the links to its two servers.
 #[derive(Debug)]
 pub struct UnitProxies {
-    broker: Arc<Lane>,
-    database: Arc<Lane>,
+    broker: Arc<UnitConnections>,
+    database: Arc<UnitConnections>,
     frames: Frames,
 }
 
@@ -35,8 +37,9 @@ impl UnitProxies {
     /// Takes a lane on both links, if there are faults to be seen there, or a check needs one.
     pub fn open(context: &Arc<UnitContext>) {
         let has_program = context.unit.workers.values().any(|spec| spec.program.is_some());
-        let is_followed =
-            has_program || context.unit.records.is_some() || context.unit.needs(Need::Statements);
+        let is_followed = has_program
+            || context.unit.records.is_some()
+            || context.unit.needs_evidence(ExtraEvidence::Statements);
         if is_followed || !context.unit.faults.is_empty() {
             let lane =
                 |server: &servers::Server| server.lane(Box::new(Wire(Arc::downgrade(context))));
@@ -47,54 +50,55 @@ impl UnitProxies {
 
     /// Writes down what passed around the faults.
     pub fn record_frames(&self, recorder: &Recorder) {
-        for frame in self.frames.around(&recorder.triggered()) {
+        for frame in self.frames.around(&recorder.triggers()) {
             recorder.record(Event::FrameSeen(frame));
         }
     }
 
-    fn of(&self, link: Server) -> &Lane {
+    fn of(&self, link: ServerRole) -> &UnitConnections {
         match link {
-            Server::Broker => &self.broker,
-            Server::Database => &self.database,
+            ServerRole::Broker => &self.broker,
+            ServerRole::Database => &self.database,
         }
     }
 
     /// Puts the connections of one process, or of all, into the condition of a cut.
-    pub fn cut(&self, link: Server, process: Option<&Process>, how: HowCut) {
+    pub fn cut(&self, link: ServerRole, process: Option<&Process>, how: NetworkFault) {
         let condition = match how {
-            HowCut::Refused => Condition::Refused,
-            HowCut::Silent => Condition::Silent,
-            HowCut::SilentToServer => Condition::SilentTo(Way::ToServer),
-            HowCut::SilentToWorker => Condition::SilentTo(Way::ToWorker),
-            HowCut::HalfOpen => Condition::HalfOpen,
-            HowCut::Slow(pace) => {
-                Condition::Slow(Pace { bytes: pace.bytes_per_s, piece: pace.piece_bytes })
-            }
+            NetworkFault::Refused => NetworkCondition::Refused,
+            NetworkFault::Silent => NetworkCondition::Silent,
+            NetworkFault::SilentToServer => NetworkCondition::SilentTo(Direction::ToServer),
+            NetworkFault::SilentToWorker => NetworkCondition::SilentTo(Direction::ToWorker),
+            NetworkFault::HalfOpen => NetworkCondition::HalfOpen,
+            NetworkFault::Slow(pace) => NetworkCondition::Slow(RateLimit {
+                bytes: pace.bytes_per_s,
+                piece: pace.piece_bytes,
+            }),
         };
-        self.of(link).set(whose(process), condition);
+        self.of(link).set_condition(whose(process), condition);
     }
 
     /// Makes them whole again.
-    pub fn heal(&self, link: Server, process: Option<&Process>) {
-        self.of(link).set(whose(process), Condition::Whole);
+    pub fn heal(&self, link: ServerRole, process: Option<&Process>) {
+        self.of(link).set_condition(whose(process), NetworkCondition::Whole);
     }
 
     /// Takes a process from its servers: to them it is dead.
     pub(super) fn disconnect(&self, process: &Process) {
         for lane in [&self.broker, &self.database] {
-            lane.set(Whose::Of(process.clone()), Condition::Parted);
+            lane.set_condition(ConnectionScope::Of(process.clone()), NetworkCondition::Parted);
         }
     }
 
     /// Lets its connections go, now that it is dead to itself.
     pub(super) fn close_connections(&self, process: &Process) {
         for lane in [&self.broker, &self.database] {
-            lane.set(Whose::Of(process.clone()), Condition::Whole);
+            lane.set_condition(ConnectionScope::Of(process.clone()), NetworkCondition::Whole);
         }
     }
 
     /// What was seen of the unit's connections to a server.
-    pub fn traffic(&self, link: Server) -> Traffic {
+    pub fn traffic(&self, link: ServerRole) -> TrafficCounters {
         self.of(link).traffic()
     }
 }
@@ -106,26 +110,27 @@ fn is_statement(kind: &str) -> bool {
 }
 
 /// A program can connect before its start has returned, so it is identified by its mark.
-fn marked_program(context: &UnitContext, holder: &Holder) -> Option<Process> {
+fn marked_program(context: &UnitContext, holder: &SocketOwner) -> Option<Process> {
     let own = holder.mark.as_ref()?.strip_prefix(&context.mark)?.strip_prefix('/')?;
     let (worker, incarnation) = own.rsplit_once('/')?;
     let process = Process { worker: worker.to_owned(), incarnation: incarnation.parse().ok()? };
-    (!context.reports_progress(&process) && process.is_of(context.worker_name(&process)))
+    (!context.reports_progress(&process) && process.belongs_to(context.worker_name(&process)))
         .then_some(process)
 }
 
-fn whose(process: Option<&Process>) -> Whose {
-    process.cloned().map_or(Whose::All, Whose::Of)
+fn whose(process: Option<&Process>) -> ConnectionScope {
+    process.cloned().map_or(ConnectionScope::All, ConnectionScope::Of)
 }
 
 /// The unit behind its lanes. It does not keep the unit alive.
 struct Wire(Weak<UnitContext>);
 
 #[async_trait]
-impl Owner for Wire {
-    fn process_of(&self, holder: &Holder) -> Option<Process> {
+impl ProxyHooks for Wire {
+    fn process_of(&self, holder: &SocketOwner) -> Option<Process> {
         let context = self.0.upgrade()?;
-        let live = context.running_processes().into_iter().find(|worker| worker.has(holder));
+        let live =
+            context.running_processes().into_iter().find(|worker| worker.owns_socket(holder));
         let process =
             live.map(|own| own.process.clone()).or_else(|| marked_program(&context, holder))?;
         if !context.reports_progress(&process) && context.role(&process) != Some(Role::Consumer) {
@@ -140,9 +145,9 @@ impl Owner for Wire {
         let mut kinds = frame::wanted_kinds(&context, server);
         // A service that still sends statements may have work pending.
         let counts_statements = server == ServerKind::Postgres
-            && (unit.needs(Need::Statements) || unit.state().is_some());
+            && (unit.needs_evidence(ExtraEvidence::Statements) || unit.state_check().is_some());
         let subjects = subjects::of_unit(&context);
-        kinds.extend(wire::kinds(server).into_iter().filter(|kind| {
+        kinds.extend(wire::frame_kinds(server).into_iter().filter(|kind| {
             unit.records.is_some()
                 || counts_statements && is_statement(kind)
                 || unit.chaos().is_some_and(|spec| chaos::frames::wants(spec, server, kind))
@@ -163,24 +168,35 @@ impl Owner for Wire {
         server != ServerKind::Postgres && self.0.upgrade().is_some_and(has_faults)
     }
 
-    fn saw(&self, server: ServerKind, process: &Process, way: Way, frames: Vec<Glimpse>) {
+    fn saw(
+        &self,
+        server: ServerKind,
+        process: &Process,
+        way: Direction,
+        frames: Vec<FrameSummary>,
+    ) {
         let Some(context) = self.0.upgrade().filter(|_| server != ServerKind::Postgres) else {
             return;
         };
         let Some(UnitProxies { frames: kept, .. }) = context.proxies() else { return };
-        for Glimpse { kind, mut events, bytes } in frames {
+        for FrameSummary { kind, mut events, bytes } in frames {
             events.retain(|event| workload::is_planned(event, context.unit.workload.events));
             if events.is_empty() {
                 continue;
             }
             let (process, bytes, seen_us) = (process.clone(), bytes as u64, 0);
-            let to_server = way == Way::ToServer;
-            let frame = FrameSeen { seen_us, process, to_server, frame: kind, events, bytes };
+            let to_server = way == Direction::ToServer;
+            let frame = ObservedFrame { seen_us, process, to_server, frame: kind, events, bytes };
             kept.keep(|| context.recorder.now_us(), frame);
         }
     }
 
-    fn strike(&self, server: ServerKind, process: &Process, frame: &Frame) -> Option<Strike> {
+    fn strike(
+        &self,
+        server: ServerKind,
+        process: &Process,
+        frame: &Frame,
+    ) -> Option<FrameInjection> {
         let context = self.0.upgrade()?;
         if server == ServerKind::Postgres && is_statement(&frame.kind) {
             context.progress().note_statement(process);
@@ -198,7 +214,7 @@ impl Owner for Wire {
         action
     }
 
-    async fn hold(&self, action: &Strike, process: &Process, frame: &Frame) {
+    async fn hold(&self, action: &FrameInjection, process: &Process, frame: &Frame) {
         let Some(context) = self.0.upgrade() else { return };
         match fault_of(&context, action) {
             Some(fault) => frame::on_held(&context, fault, process, frame).await,
@@ -206,7 +222,7 @@ impl Owner for Wire {
         }
     }
 
-    fn struck(&self, action: Strike, process: &Process, frame: &Frame, copies: u32) {
+    fn struck(&self, action: FrameInjection, process: &Process, frame: &Frame, copies: u32) {
         let Some(context) = self.0.upgrade() else { return };
         match fault_of(&context, &action) {
             Some(fault) => {
@@ -218,7 +234,7 @@ impl Owner for Wire {
 }
 
 /// The suite fault that asked for an action, or `None` for a step of a chaos schedule.
-fn fault_of<'a>(context: &'a UnitContext, strike: &Strike) -> Option<&'a FaultSpec> {
+fn fault_of<'a>(context: &'a UnitContext, strike: &FrameInjection) -> Option<&'a FaultSpec> {
     context.unit.faults.iter().find(|fault| fault.id() == strike.fault)
 }
 

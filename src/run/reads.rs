@@ -3,21 +3,21 @@
 use super::context::{UnitContext, abort};
 use super::node::Node;
 use super::workload;
-use crate::checks::Need;
+use crate::checks::ExtraEvidence;
+use crate::effects::postgres::handler_tables::InboxFilter;
 use crate::env::EnvError;
-use crate::env::ledger::tables::Inbox;
 use crate::evidence::Recorder;
-use crate::evidence::event::{Event, LogEntry, ReadWhy};
+use crate::evidence::event::{Event, LogEntry, ReadKind};
 use crate::names::{Cause, TopicRole};
 use crate::spec::FaultSpec;
 use crate::suite::model::Phase;
 
 /// The audit trail at the end of a phase, if a check looks at that moment.
 pub(super) async fn record_audit(context: &UnitContext, phase: &str) -> Result<(), EnvError> {
-    if !context.unit.needs(Need::AuditAfter(phase)) {
+    if !context.unit.needs_evidence(ExtraEvidence::AuditAfter(phase)) {
         return Ok(());
     }
-    let rows = read_audit(context, ReadWhy::During).await?.len() as u64;
+    let rows = read_audit(context, ReadKind::During).await?.len() as u64;
     context.recorder.record(Event::AuditRead { after: phase.to_owned(), rows });
     Ok(())
 }
@@ -25,7 +25,8 @@ pub(super) async fn record_audit(context: &UnitContext, phase: &str) -> Result<(
 /// What the broker shows at this moment: where everybody stands, what the topics hold.
 pub(super) async fn record_reads(context: &UnitContext, phase: &Phase) -> Result<(), EnvError> {
     // A topic that is compacted need not keep everything, and the broker has to say that it is.
-    let is_compared = context.unit.needs(Need::Settings) || context.unit.topology.is_compacted();
+    let is_compared = context.unit.needs_evidence(ExtraEvidence::Settings)
+        || context.unit.topology.is_compacted();
     if is_compared {
         let values = context.broker.settings(&context.names, &context.unit.topology).await;
         let values = values.map_err(|e| EnvError::new("read", e))?;
@@ -38,9 +39,9 @@ pub(super) async fn record_reads(context: &UnitContext, phase: &Phase) -> Result
         && !context.unit.faults.iter().any(|fault| matches!(fault, FaultSpec::Admin(_)));
     for topic in context.topics() {
         if is_redundant && topic == TopicRole::Source {
-            read_summary(context, topic, ReadWhy::During).await?;
+            read_summary(context, topic, ReadKind::During).await?;
         } else {
-            read_topic(context, topic, ReadWhy::During).await?;
+            read_topic(context, topic, ReadKind::During).await?;
         }
     }
     Ok(())
@@ -48,12 +49,12 @@ pub(super) async fn record_reads(context: &UnitContext, phase: &Phase) -> Result
 
 /// What it costs by now to ask whether each event was handled, if a check compares that.
 pub(super) async fn record_lookups(context: &UnitContext) -> Result<(), EnvError> {
-    if !context.unit.needs(Need::Lookups) {
+    if !context.unit.needs_evidence(ExtraEvidence::Lookups) {
         return Ok(());
     }
     for destination in context.names.destinations.keys() {
         for event in (1..=context.unit.workload.events).map(workload::event_id) {
-            let (pages, log_rows) = context.postgres().look_up(&event, destination).await?;
+            let (pages, log_rows) = context.postgres().measure_lookup(&event, destination).await?;
             let destination = destination.clone();
             context.recorder.record(Event::LookedUp { event, destination, pages, log_rows });
         }
@@ -68,42 +69,46 @@ pub(super) async fn final_reads(
     for (process, sent) in context.progress().statements() {
         context.recorder.record(Event::Statements { process, sent });
     }
-    let inbox = if context.unit.needs(Need::Inbox) || !workload::is_large(&context.unit) {
-        Inbox::All
+    let inbox = if context.unit.needs_evidence(ExtraEvidence::Inbox)
+        || !workload::is_large(&context.unit)
+    {
+        InboxFilter::All
     } else {
-        Inbox::Superseded
+        InboxFilter::Superseded
     };
-    context.postgres().stream_tables(inbox, |row| context.recorder.record(row)).await?;
+    context.postgres().stream_handler_rows(inbox, |row| context.recorder.record(row)).await?;
     context
         .postgres()
-        .outbox_trail()
+        .outbox_changes()
         .await?
         .into_iter()
         .for_each(|row| context.recorder.record(row));
-    *audited = read_audit(context, ReadWhy::Final).await?;
+    *audited = read_audit(context, ReadKind::Final).await?;
     for topic in context.topics() {
-        read_topic(context, topic, ReadWhy::Final).await?;
+        read_topic(context, topic, ReadKind::Final).await?;
     }
     Ok(String::from("read the audit table, data tables, positions, counts and logs"))
 }
 
 /// The audit trail and where everybody stands: what must not move any more after the final read.
 pub(super) async fn teardown_reads(context: &UnitContext, audited: &[i64]) -> Result<(), EnvError> {
-    if workload::is_large(&context.unit) && context.postgres().audit_numbers().await? == audited {
+    if workload::is_large(&context.unit)
+        && context.postgres().audit_sequence_numbers().await? == audited
+    {
         context.recorder.record(Event::AuditUnchanged { rows: audited.len() as u64 });
     } else {
-        read_audit(context, ReadWhy::Teardown).await?;
+        read_audit(context, ReadKind::Teardown).await?;
     }
     for topic in context.topics() {
-        stands(context, topic, ReadWhy::Teardown).await?;
+        stands(context, topic, ReadKind::Teardown).await?;
     }
     Ok(())
 }
 
 /// Records the audit table, and returns the sequence numbers of its rows.
-async fn read_audit(context: &UnitContext, why: ReadWhy) -> Result<Vec<i64>, EnvError> {
+async fn read_audit(context: &UnitContext, why: ReadKind) -> Result<Vec<i64>, EnvError> {
     let mut numbers = Vec::new();
-    let read = context.postgres().stream_audit(why, |row| {
+    let read = context.postgres().stream_audit_rows(why, |row| {
         numbers.push(row.audit_seq);
         context.recorder.record(Event::AuditRow(row));
     });
@@ -118,7 +123,7 @@ async fn read_audit(context: &UnitContext, why: ReadWhy) -> Result<Vec<i64>, Env
 pub async fn read_topic(
     context: &UnitContext,
     topic: TopicRole,
-    why: ReadWhy,
+    why: ReadKind,
 ) -> Result<(), EnvError> {
     read_summary(context, topic, why).await?;
     let mut entries = 0;
@@ -138,7 +143,7 @@ pub async fn read_topic(
 async fn read_summary(
     context: &UnitContext,
     topic: TopicRole,
-    why: ReadWhy,
+    why: ReadKind,
 ) -> Result<(), EnvError> {
     stands(context, topic, why).await?;
     let counts = context.broker.counts(&context.names, topic).await;
@@ -148,7 +153,7 @@ async fn read_summary(
     Ok(())
 }
 
-async fn stands(context: &UnitContext, topic: TopicRole, why: ReadWhy) -> Result<(), EnvError> {
+async fn stands(context: &UnitContext, topic: TopicRole, why: ReadKind) -> Result<(), EnvError> {
     // Checks know destinations by the plan's names, the broker by its own.
     let redriver = context.unit.scope.redriver.clone().unwrap_or_else(|| String::from("redriver"));
     let groups: Vec<(String, String)> = match topic {
@@ -173,7 +178,7 @@ async fn stands(context: &UnitContext, topic: TopicRole, why: ReadWhy) -> Result
 /// When its log cannot be read.
 pub async fn full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError> {
     let container = node.container();
-    if let Some(line) = container.full_disk().await? {
+    if let Some(line) = container.disk_full_line().await? {
         recorder.record(Event::DiskFull { server: container.spec().kind, line });
     }
     Ok(())

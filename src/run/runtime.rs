@@ -11,7 +11,7 @@ use super::subjects::service::provision::is_new_group;
 use super::triggers::chaos;
 use super::{ProgressSender, conditions, feed, monitor, reads, shutdown, subjects, workload};
 use crate::env::EnvError;
-use crate::evidence::event::{Attested, AttestedSubject, Event};
+use crate::evidence::event::{AttestedComponent, AttestedVersion, Event};
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
@@ -40,7 +40,7 @@ impl LiveRuntime<'_> {
         LifeCycle {
             phases: &context.unit.phases,
             faults: &context.unit.faults,
-            state_check: context.unit.state(),
+            state_check: context.unit.state_check(),
             subjects: subjects::of_unit(context),
             effect_sources: context.effect_sources(),
             runtime: self,
@@ -72,7 +72,7 @@ impl Runtime for LiveRuntime<'_> {
         // Faults probe single events, which would scan a large table without an index.
         let is_probed = unit.chaos().is_none() && !unit.faults.is_empty();
         if is_probed && workload::is_large(unit) {
-            self.context.postgres().index_events().await?;
+            self.context.postgres().index_audit_by_event().await?;
         }
         Ok(())
     }
@@ -148,8 +148,8 @@ impl Runtime for LiveRuntime<'_> {
 
 fn record_server_versions(context: &UnitContext) {
     for server in [&context.server, &context.database] {
-        context.recorder.record(Event::Attested(Attested {
-            subject: AttestedSubject::Server(server.key.kind),
+        context.recorder.record(Event::Attested(AttestedVersion {
+            subject: AttestedComponent::Server(server.key.kind),
             pin: server.key.pin.clone(),
             version: server.attested.version.clone(),
             grade: server.attested.grade,

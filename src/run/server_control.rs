@@ -8,11 +8,11 @@ use async_trait::async_trait;
 
 use super::node::{Node, Port};
 use crate::brokers::Attestation;
+use crate::effects::postgres::dump;
 use crate::env::EnvError;
-use crate::env::ledger::moving;
 use crate::evidence::event::ContainerState;
 use crate::faults::target::ServerControl;
-use crate::spec::restart::HowDown;
+use crate::spec::restart::ShutdownMode;
 
 #[async_trait]
 impl ServerControl for Node {
@@ -20,18 +20,18 @@ impl ServerControl for Node {
         self.container().state().await
     }
 
-    async fn take_down(&self, how: HowDown) -> Result<ContainerState, EnvError> {
+    async fn take_down(&self, how: ShutdownMode) -> Result<ContainerState, EnvError> {
         match how {
-            HowDown::Stopped => self.container().stop().await,
-            HowDown::Killed => self.container().kill().await,
-            HowDown::Paused => self.container().pause().await,
+            ShutdownMode::Stopped => self.container().stop().await,
+            ShutdownMode::Killed => self.container().kill().await,
+            ShutdownMode::Paused => self.container().pause().await,
         }
     }
 
-    async fn bring_back(&self, how: HowDown) -> Result<ContainerState, EnvError> {
+    async fn bring_back(&self, how: ShutdownMode) -> Result<ContainerState, EnvError> {
         match how {
-            HowDown::Stopped | HowDown::Killed => self.container().start().await,
-            HowDown::Paused => self.container().unpause().await,
+            ShutdownMode::Stopped | ShutdownMode::Killed => self.container().start().await,
+            ShutdownMode::Paused => self.container().unpause().await,
         }
     }
 
@@ -42,13 +42,13 @@ impl ServerControl for Node {
 
     async fn write_down(&self) -> Result<Option<String>, EnvError> {
         let Port::Ledger(ledger) = &self.port else { return Ok(None) };
-        ledger.keep_out().await?;
-        self.container().exec(&moving::dump_command()).await.map(Some)
+        ledger.disconnect_workers().await?;
+        self.container().exec(&dump::dump_command()).await.map(Some)
     }
 
     async fn take_in(&self, data: &str) -> Result<(), EnvError> {
         match &self.port {
-            Port::Ledger(ledger) => ledger.take_in(data).await,
+            Port::Ledger(ledger) => ledger.restore_dump(data).await,
             Port::Broker(_) => Ok(()),
         }
     }

@@ -17,20 +17,22 @@ use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore, watch
 use super::ProgressSender;
 use super::node::{Images, Node, Port};
 use crate::brokers::{self, Attestation, Broker};
+use crate::containers::engine::DockerEngine;
+use crate::containers::image;
+use crate::containers::image::{ImageChoice, ResolvedImage};
+use crate::containers::server_logs::ServerLogs;
+use crate::containers::spec::{ClusterMember, ServerAddresses, ServerSpec};
+use crate::effects::postgres;
+use crate::effects::postgres::EffectsDatabase;
 use crate::env::EnvError;
-use crate::env::container::{Addresses, Seat, ServerSpec};
-use crate::env::engine::Engine;
-use crate::env::image::{self, ImageChoice, ResolvedImage};
-use crate::env::ledger::{self, Ledger};
-use crate::env::link::{Lane, Owner};
-use crate::env::ports::Ports;
+use crate::env::ports::PortAllocator;
 use crate::env::run_lock::Keep;
-use crate::env::server_logs::ServerLogs;
-use crate::env::settings::Settings;
+use crate::env::settings::ServerSettings;
 use crate::names::{BrokerKind, Cause, ServerKind};
-use crate::plan::external::file_of;
-use crate::plan::images::{image_of, is_entry};
+use crate::plan::external::cluster_file_of;
+use crate::plan::images::{image_of, is_image_setting};
 use crate::plan::{LeaseKind, ServerKey, Unit};
+use crate::proxy::{ProxyHooks, UnitConnections};
 use crate::reports::progress::ProgressEvent;
 use crate::wait::millis;
 
@@ -38,15 +40,15 @@ use crate::wait::millis;
 #[derive(Debug, Clone)]
 pub struct BootSetup {
     /// The engine, or why there is none: then no server boots, and every unit says so.
-    pub engine: Result<Engine, EnvError>,
+    pub engine: Result<DockerEngine, EnvError>,
     pub images: ImageChoice,
     pub recipes: Option<PathBuf>,
     pub run: String,
     pub labels: BTreeMap<String, String>,
     pub keep: Keep,
-    pub settings: Settings,
+    pub settings: ServerSettings,
     /// Shared by all servers of the run.
-    pub ports: Ports,
+    pub ports: PortAllocator,
     /// Becomes true when the run is to end early: what boots then is given up. Its sender has to
     /// live as long as the run.
     pub cancel: watch::Receiver<bool>,
@@ -250,11 +252,11 @@ impl Server {
     }
 
     /// Gives a unit a say in its connections to all nodes.
-    pub fn lane(&self, owner: Box<dyn Owner>) -> Arc<Lane> {
-        let lane = self.first().link.lane(owner);
-        self.nodes.iter().skip(1).for_each(|node| node.link.admit(&lane));
+    pub fn lane(&self, owner: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {
+        let lane = self.first().link.register_unit(owner);
+        self.nodes.iter().skip(1).for_each(|node| node.link.attach_unit(&lane));
         if let Some(session) = self.first().session() {
-            session.gateway.admit(&lane);
+            session.gateway.register_unit(&lane);
         }
         lane
     }
@@ -292,7 +294,7 @@ impl Server {
     ///
     /// # Errors
     /// When it is a broker.
-    pub fn ledger(&self) -> Result<&Ledger, EnvError> {
+    pub fn ledger(&self) -> Result<&EffectsDatabase, EnvError> {
         match &self.first().port {
             Port::Ledger(ledger) => Ok(ledger),
             Port::Broker(_) => Err(EnvError::new(self.name(), "this server is not a database")),
@@ -331,7 +333,7 @@ async fn boot(
     setup: &BootSetup,
     logs: &ServerLogs,
 ) -> Result<Server, BootFailure> {
-    if let Some(file) = file_of(&key) {
+    if let Some(file) = cluster_file_of(&key) {
         return Ok(super::external::connect(&key, file, setup).await?);
     }
     let engine = setup.engine.as_ref().map_err(Clone::clone)?;
@@ -344,8 +346,8 @@ async fn boot(
     let started = Instant::now();
     let mut seats = vec![None];
     if key.nodes > 1 {
-        engine.join_up(&name, &setup.labels).await?;
-        seats = Seat::all(&name, key.nodes).map(Some).collect();
+        engine.create_network(&name, &setup.labels).await?;
+        seats = ClusterMember::all(&name, key.nodes).map(Some).collect();
     }
     let booting = seats.into_iter().map(|seat| Node::start(&key, &name, seat, &images, setup));
     let (mut nodes, mut failure) = (Vec::new(), None);
@@ -400,7 +402,7 @@ async fn ready(
 ) -> Result<(Attestation, u64), EnvError> {
     try_join_all(nodes.iter().map(|node| node.probed(patience))).await?;
     if let Port::Ledger(ledger) = &nodes[0].port {
-        ledger.prepare().await?;
+        ledger.create_worker_role().await?;
     }
     let boot_ms = millis(started.elapsed());
     Ok((nodes[0].attest().await?, boot_ms))
@@ -413,7 +415,7 @@ pub(super) fn interrupted() -> EnvError {
 /// Images of all versions that it will have: no fault waits for one.
 async fn images_of(
     key: &ServerKey,
-    engine: &Engine,
+    engine: &DockerEngine,
     setup: &BootSetup,
 ) -> Result<Images, EnvError> {
     let mut images = BTreeMap::new();
@@ -427,19 +429,20 @@ async fn images_of(
 }
 
 /// No port is used where only images matter.
-pub const NO_ADDRESSES: Addresses = Addresses { link: 0, behind_link: 0, observer: 0, seat: None };
+pub const NO_ADDRESSES: ServerAddresses =
+    ServerAddresses { link: 0, behind_link: 0, observer: 0, seat: None };
 
 /// The container of a server key; the one place that knows all kinds.
 ///
 /// # Errors
 /// When a server setting cannot be passed on.
-pub fn server_spec(key: &ServerKey, addresses: Addresses) -> Result<ServerSpec, EnvError> {
+pub fn server_spec(key: &ServerKey, addresses: ServerAddresses) -> Result<ServerSpec, EnvError> {
     let mut settings = key.settings.clone();
-    settings.retain(|name, _| !is_entry(name));
+    settings.retain(|name, _| !is_image_setting(name));
     let spec = match broker_kind(key.kind) {
         Some(kind) => brokers::server_spec(kind, &key.pin, &settings, addresses)
             .map_err(|e| EnvError::new("server settings", e))?,
-        None => ledger::server_spec(&key.pin, &settings, addresses),
+        None => postgres::server_spec(&key.pin, &settings, addresses),
     };
     let what = format!("image of {} {}", key.kind, key.pin);
     match image_of(key).map_err(|e| EnvError::new(&what, e))? {
@@ -452,7 +455,7 @@ pub fn server_spec(key: &ServerKey, addresses: Addresses) -> Result<ServerSpec, 
 pub(crate) async fn obtain(
     kind: ServerKind,
     pin: &str,
-    engine: &Engine,
+    engine: &DockerEngine,
     choice: ImageChoice,
 ) -> Result<(), EnvError> {
     let (pin, settings) = (pin.to_owned(), BTreeMap::new());

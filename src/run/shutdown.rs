@@ -6,7 +6,7 @@ use super::context::UnitContext;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::faults::target::{Probes, Processes, Progress};
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 use crate::workers::live::LiveWorker;
 
 /// Time after SIGTERM in which a worker has to end in good order.
@@ -48,14 +48,14 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
     let mut stubborn = Vec::new();
     for worker in &workers {
         let mut ended = context.wait_for_exit(&worker.process, grace).await.is_ok();
-        if !ended && worker.states().is_empty() {
+        if !ended && worker.process_states().is_empty() {
             ended = context.wait_for_exit(&worker.process, Instant::now() + HEARD).await.is_ok();
         }
         // The grace period is part of the worker protocol. A program is just killed after it.
         let has_promised = context.reports_progress(&worker.process);
         if !ended && has_promised && context.wait_for_exit(&worker.process, hang).await.is_ok() {
             stubborn.push(worker.process.to_string());
-            worker.end_family();
+            worker.kill_process_tree();
         } else if !ended {
             if has_promised {
                 let process = worker.process.clone();
@@ -64,7 +64,7 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
             context.kill(&worker.process).await?;
         } else if family_gone(worker, grace).await.is_err() {
             stubborn.extend(has_promised.then(|| format!("a child process of {}", worker.process)));
-            worker.end_family();
+            worker.kill_process_tree();
         }
     }
     if stubborn.is_empty() {
@@ -78,9 +78,9 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
 /// A worker behind a launcher ends after the launcher has.
 async fn family_gone(worker: &LiveWorker, grace: Instant) -> Result<(), wait::WaitError> {
     wait::until("the worker's child processes to exit", grace, LOOK_EVERY, || async {
-        match worker.family().len() {
-            0 => Seen::Done(()),
-            left => Seen::NotYet(format!("{left} still running")),
+        match worker.process_tree().len() {
+            0 => PollOutcome::Done(()),
+            left => PollOutcome::NotYet(format!("{left} still running")),
         }
     })
     .await
@@ -92,14 +92,16 @@ pub(super) async fn wait_for_connections_to_close(
     let deadline = Instant::now() + BACKENDS_GONE;
     let outcome =
         wait::until("the workers' database connections to close", deadline, LOOK_EVERY, || async {
-            match context.postgres().backends().await {
-                Ok(0) => Seen::Done(()),
-                Ok(left) => Seen::NotYet(format!("{left} database connections are still open")),
-                Err(error) => Seen::NotYet(error.to_string()),
+            match context.postgres().count_backends().await {
+                Ok(0) => PollOutcome::Done(()),
+                Ok(left) => {
+                    PollOutcome::NotYet(format!("{left} database connections are still open"))
+                }
+                Err(error) => PollOutcome::NotYet(error.to_string()),
             }
         })
         .await;
-    let left = context.postgres().backends().await?;
+    let left = context.postgres().count_backends().await?;
     context.recorder.record(Event::Backends { left });
     outcome.map_err(|e| EnvError::new("settle", e))?;
     Ok(String::from("all database connections of the unit are closed"))

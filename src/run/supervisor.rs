@@ -9,7 +9,7 @@ use super::subjects;
 use crate::evidence::event::{Event, Exit, Process};
 use crate::names::{Cause, Role};
 use crate::spec::FaultSpec;
-use crate::suite::model::Until;
+use crate::suite::model::PhaseEndCondition;
 use crate::wait;
 
 /// Exits in a row without progress after which a program is not restarted.
@@ -22,13 +22,14 @@ const BACKOFF: Duration = Duration::from_millis(300);
 /// Records that a program has exited by itself, and restarts it within the bounds.
 pub(super) fn exited(context: &Arc<UnitContext>, process: Process, exit: Exit) {
     let name = context.worker_name(&process).to_owned();
-    let is_awaited = context.unit.phases.iter().any(|own| own.until == Until::Exited(name.clone()));
+    let is_awaited =
+        context.unit.phases.iter().any(|own| own.until == PhaseEndCondition::Exited(name.clone()));
     let is_job = matches!(context.role(&process), Some(Role::Producer | Role::Redriver));
     if (is_awaited || is_job) && exit == Exit::Code(0) {
         return;
     }
     let Some(worker) = context.started_process(&process) else { return };
-    worker.end_family();
+    worker.kill_process_tree();
     let output = last_errors(context, &process).unwrap_or_else(|| worker.log_tail());
     let exited = Event::ProgramExited { process: process.clone(), exit, output: output.clone() };
     context.recorder.record(exited);
@@ -53,11 +54,11 @@ pub(super) fn exited(context: &Arc<UnitContext>, process: Process, exit: Exit) {
         return context.progress().halt(format!("`{name}` exited {exits} times without progress"));
     }
     context.spawn(|context| async move {
-        wait::late(Instant::now() + BACKOFF * exits).await;
+        wait::sleep_until(Instant::now() + BACKOFF * exits).await;
         let supervised = context.progress().programs.supervised.lock().await;
         let next = Process { incarnation: process.incarnation + 1, ..process.clone() };
         if supervised.contains(&name) && context.started_process(&next).is_none() {
-            context.deadline.went_forward();
+            context.deadline.note_progress();
             if let Err(error) = subjects::start_process(&context, &name, next).await {
                 abort(&context, Cause::Environment, &error.what, error.detail);
             }

@@ -5,18 +5,18 @@ use std::time::{Duration, Instant};
 use super::context::{UnitContext, abort};
 use crate::evidence::event::{Event, Process};
 use crate::names::{Cause, TopicRole};
-use crate::suite::model::Until;
-use crate::wait::{self, Seen};
+use crate::suite::model::PhaseEndCondition;
+use crate::wait::{self, PollOutcome};
 
 /// The time for a worker to send `hello`, which includes its start on a busy machine.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Polls until the condition is met or the unit is halted, and records the wait. At the deadline it
 /// calls `on_timeout`, and the scenario continues.
-pub(super) async fn record_wait<F: Future<Output = Seen<()>>>(
+pub(super) async fn record_wait<F: Future<Output = PollOutcome<()>>>(
     context: &UnitContext,
     phase: &str,
-    condition: &Until,
+    condition: &PhaseEndCondition,
     poll: impl Fn() -> F,
     on_timeout: impl FnOnce(Duration),
 ) {
@@ -29,11 +29,11 @@ pub(super) async fn record_wait<F: Future<Output = Seen<()>>>(
             abort(context, Cause::RunnerError, "worker protocol", detail);
         }
         if let Some(reason) = context.progress().halt_reason() {
-            return Seen::Done(Err(reason));
+            return PollOutcome::Done(Err(reason));
         }
         match poll().await {
-            Seen::Done(()) => Seen::Done(Ok(())),
-            Seen::NotYet(observation) => Seen::NotYet(observation),
+            PollOutcome::Done(()) => PollOutcome::Done(Ok(())),
+            PollOutcome::NotYet(observation) => PollOutcome::NotYet(observation),
         }
     })
     .await;
@@ -55,11 +55,11 @@ pub(super) async fn backlog_is_empty(
     topic: TopicRole,
     label: &str,
     group: &str,
-) -> Seen<()> {
+) -> PollOutcome<()> {
     match context.broker.backlog(&context.names, topic, group).await {
-        Ok(0) => Seen::Done(()),
-        Ok(backlog) => Seen::NotYet(format!("{label} has a backlog of {backlog} messages")),
-        Err(error) => Seen::NotYet(error.to_string()),
+        Ok(0) => PollOutcome::Done(()),
+        Ok(backlog) => PollOutcome::NotYet(format!("{label} has a backlog of {backlog} messages")),
+        Err(error) => PollOutcome::NotYet(error.to_string()),
     }
 }
 
@@ -69,18 +69,18 @@ pub(super) fn all_processes_have(
     worker: &str,
     resource: &str,
     has_resource: impl Fn(&Process) -> bool,
-) -> Seen<()> {
+) -> PollOutcome<()> {
     if context.progress().programs.is_restarting(worker) {
-        return Seen::NotYet(format!("{worker} is being restarted"));
+        return PollOutcome::NotYet(format!("{worker} is being restarted"));
     }
     let mut lacking = context.running_instances(worker);
     lacking.retain(|process| !has_resource(process));
-    Seen::when(lacking.is_empty(), || format!("{} without {resource}", listed(&lacking)))
+    PollOutcome::when(lacking.is_empty(), || format!("{} without {resource}", listed(&lacking)))
 }
 
-pub(super) fn has_exited(context: &UnitContext, worker: &str) -> Seen<()> {
+pub(super) fn has_exited(context: &UnitContext, worker: &str) -> PollOutcome<()> {
     let running = context.running_instances(worker);
-    Seen::when(running.is_empty(), || format!("{} is still running", listed(&running)))
+    PollOutcome::when(running.is_empty(), || format!("{} is still running", listed(&running)))
 }
 
 fn listed(processes: &[Process]) -> String {

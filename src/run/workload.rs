@@ -6,15 +6,15 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::evidence::event::PlannedEvent;
-use crate::evidence::seal::sha256_of;
+use crate::evidence::hashing::sha256_of;
 use crate::names::Properties;
 pub use crate::names::event_id::event_id;
 use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
 use crate::plan::Unit;
-use crate::suite::model::{AgainPayload, Share};
-use crate::suite::program::{MESSAGE_PLACEHOLDERS, Sample, filled};
-use crate::suite::share::{has_copies, has_first};
-use crate::suite::workload::Attribute;
+use crate::suite::model::{RepeatPayload, WorkloadSubset};
+use crate::suite::program::{MESSAGE_PLACEHOLDERS, SampleMessage, fill_placeholders};
+use crate::suite::workload::PublishAttribute;
+use crate::suite::workload_subset::{includes_first_publish, includes_repeat_publishes};
 use crate::workers::protocol::{ItemAttributes, WorkItem};
 
 /// Id under which the redriver of a unit records its progress, the same in every incarnation.
@@ -55,20 +55,22 @@ pub fn events(unit: &Unit) -> Vec<(PlannedEvent, WorkItem)> {
 }
 
 /// What a producer publishes, in this order: its events, then those that are published again.
-pub fn items(unit: &Unit, share: Option<&Share>) -> Vec<WorkItem> {
+pub fn items(unit: &Unit, share: Option<&WorkloadSubset>) -> Vec<WorkItem> {
     publishes(unit, share).map(|(_, _, item)| item).collect()
 }
 
 /// Generates [`items`] on demand, each with its ordinal and its planned form.
 pub(super) fn publishes<'a>(
     unit: &'a Unit,
-    share: Option<&'a Share>,
+    share: Option<&'a WorkloadSubset>,
 ) -> Box<dyn Iterator<Item = (u32, PlannedEvent, WorkItem)> + Send + 'a> {
-    let own = (1..=unit.workload.events).filter(move |n| has_first(share, *n, &unit.workload));
-    let own = own.filter(move |n| unit.state().is_none_or(|state| state.withheld != Some(*n)));
+    let own = (1..=unit.workload.events)
+        .filter(move |n| includes_first_publish(share, *n, &unit.workload));
+    let own =
+        own.filter(move |n| unit.state_check().is_none_or(|state| state.withheld != Some(*n)));
     let first = own.map(move |ordinal| (ordinal, event(unit, ordinal)));
     let copies = unit.workload.again.iter().map(|copy| copy.event).zip(again(unit));
-    let all = first.chain(copies.take_while(move |_| has_copies(share)));
+    let all = first.chain(copies.take_while(move |_| includes_repeat_publishes(share)));
     Box::new(all.map(|(ordinal, (planned, item))| (ordinal, planned, item)))
 }
 
@@ -76,8 +78,8 @@ pub(super) fn publishes<'a>(
 pub fn again(unit: &Unit) -> impl Iterator<Item = (PlannedEvent, WorkItem)> {
     unit.workload.again.iter().map(|again| {
         let (planned, item) = match again.payload {
-            AgainPayload::Same => event(unit, again.event),
-            AgainPayload::Other => conflict(unit, again.event),
+            RepeatPayload::Same => event(unit, again.event),
+            RepeatPayload::Other => conflict(unit, again.event),
         };
         let key = again.key.map_or(planned.key.clone(), key);
         (PlannedEvent { key: key.clone(), ..planned }, WorkItem { key: Some(key), ..item })
@@ -102,7 +104,8 @@ pub(super) fn event(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     let id = event_id(ordinal);
     let key = key((ordinal - 1) % unit.workload.keys.max(1) + 1);
     let raw = unit.workload.bytes.iter().find(|raw| raw.event == ordinal);
-    let is_null = unit.workload.attributes_of(ordinal).any(|own| own == Attribute::NullValue);
+    let is_null =
+        unit.workload.attributes_of(ordinal).any(|own| own == PublishAttribute::NullValue);
     let payload = match raw {
         _ if is_null => Vec::new(),
         // Planning has refused what is no Base64.
@@ -138,7 +141,7 @@ pub(super) fn event(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
         key: Some(key),
         payload: STANDARD.encode(&payload),
         properties,
-        attributes: ItemAttributes::of(unit.workload.attributes_of(ordinal)),
+        attributes: ItemAttributes::from_attributes(unit.workload.attributes_of(ordinal)),
     };
     (planned, item)
 }
@@ -150,7 +153,7 @@ fn amount(unit: &Unit, ordinal: u32) -> i64 {
         let nth = (ordinal - 1) / unit.workload.keys.max(1);
         return amounts[nth as usize % amounts.len()];
     }
-    if unit.state().is_some() {
+    if unit.state_check().is_some() {
         // Distinct, so that a loss and a duplicate cannot cancel out, and the same in every unit.
         let n = i64::from(ordinal);
         return 100 + 13 * n + n * n % 13;
@@ -162,7 +165,7 @@ fn amount(unit: &Unit, ordinal: u32) -> i64 {
 /// JSON with the fields that the workers' handlers read, padded to the size that was asked for, or
 /// what a program reads.
 fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
-    let id = match unit.state() {
+    let id = match unit.state_check() {
         Some(_) => fill(unit, "{event}", ordinal, key, amount),
         None => event_id(ordinal),
     };
@@ -183,7 +186,7 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
     let size = unit.workload.attributes_of(ordinal).fold(
         unit.workload.payload_bytes,
         |size, own| match own {
-            Attribute::PayloadBytes(bytes) => bytes,
+            PublishAttribute::PayloadBytes(bytes) => bytes,
             _ => size,
         },
     );
@@ -191,16 +194,16 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
     text(&"x".repeat(missing)).into_bytes()
 }
 
-fn sample(unit: &Unit, ordinal: u32) -> Option<&Sample> {
+fn sample(unit: &Unit, ordinal: u32) -> Option<&SampleMessage> {
     let samples = unit.programs().map(|own| &own.samples).find(|own| !own.is_empty())?;
     samples.get((ordinal as usize - 1) % samples.len())
 }
 
 fn fill(unit: &Unit, template: &str, ordinal: u32, key: &str, amount: i64) -> String {
-    let [id, integer, uuid] = match unit.state().and_then(|state| state.ids) {
+    let [id, integer, uuid] = match unit.state_check().and_then(|state| state.ids) {
         Some(scope) => scope.ids(ordinal),
         None => [event_id, event_integer, event_uuid].map(|form| form(ordinal)),
     };
     let values = [id.as_str(), &integer, &uuid, key, &amount.to_string()];
-    filled(template, &MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect::<Vec<_>>())
+    fill_placeholders(template, &MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect::<Vec<_>>())
 }

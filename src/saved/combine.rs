@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::parts::Part;
+use super::parts::RunPart;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::Outcome;
-use crate::plan::LeftOut;
+use crate::plan::ExcludedCells;
 use crate::verdict::{self, CellReport, RunInfo, RunReport, Summary};
 
 const SHARD: &str = "--shard";
@@ -15,13 +15,13 @@ const SUBSET: [&str; 3] = ["--filter", "--without", "--only-controls"];
 /// Options that select versions and repetitions.
 const MATRIX: [&str; 5] = ["--set", "--clients", "--producer", "--pin", "--repeat"];
 
-pub(crate) fn sort(parts: &mut [Part]) {
+pub(crate) fn sort_by_start(parts: &mut [RunPart]) {
     parts.sort_by_cached_key(|part| (part.report.run.started.clone(), part.name.clone()));
 }
 
 /// By cell id, the result that counts and the index of its part. A later result replaces only an
 /// inconclusive one, unless it is the first failure: a rerun must not hide a failure.
-pub(crate) fn chosen(parts: &[Part]) -> BTreeMap<&str, (usize, &CellReport)> {
+pub(crate) fn effective_results(parts: &[RunPart]) -> BTreeMap<&str, (usize, &CellReport)> {
     let mut results = BTreeMap::new();
     for (index, part) in parts.iter().enumerate() {
         for cell in &part.report.cells {
@@ -36,18 +36,20 @@ pub(crate) fn chosen(parts: &[Part]) -> BTreeMap<&str, (usize, &CellReport)> {
     results
 }
 
-pub(super) fn merged_report(parts: &[Part], root_hash: String) -> Result<RunReport, String> {
-    of_one_run(parts)?;
+pub(super) fn merged_report(parts: &[RunPart], root_hash: String) -> Result<RunReport, String> {
+    require_same_run(parts)?;
     let (first, rest) = parts.split_first().ok_or("there is nothing to merge")?;
     let mut run = RunInfo { root_hash, ..first.report.run.clone() };
     for part in rest {
         add_run_info(&mut run, &part.report.run);
     }
     run.command = merged_command(parts);
-    run.left_out.extend(missing(parts).into_iter().map(|word| LeftOut { word, cells: Vec::new() }));
+    run.left_out.extend(
+        missing_shards(parts).into_iter().map(|word| ExcludedCells { word, cells: Vec::new() }),
+    );
     inherit_early_ends(&mut run, parts, keeps_early_end);
     let mut cells = Vec::new();
-    for (index, cell) in chosen(parts).into_values() {
+    for (index, cell) in effective_results(parts).into_values() {
         let mut cell = cell.clone();
         let histories = cell.histories.iter_mut().map(|history| &mut history.path);
         let controls = cell.controls.iter_mut().map(|control| &mut control.history);
@@ -64,12 +66,12 @@ pub(super) fn merged_report(parts: &[Part], root_hash: String) -> Result<RunRepo
 /// Sets `cancelled` and `stopped_after` from the parts of the results that `inherits` selects.
 pub(super) fn inherit_early_ends(
     run: &mut RunInfo,
-    parts: &[Part],
-    inherits: fn(&Part, &CellReport) -> bool,
+    parts: &[RunPart],
+    inherits: fn(&RunPart, &CellReport) -> bool,
 ) {
     run.cancelled = false;
     run.stopped_after = None;
-    for (index, cell) in chosen(parts).into_values() {
+    for (index, cell) in effective_results(parts).into_values() {
         let part = &parts[index];
         let RunInfo { cancelled, stopped_after, .. } = &part.report.run;
         if (*cancelled || stopped_after.is_some()) && inherits(part, cell) {
@@ -81,13 +83,13 @@ pub(super) fn inherit_early_ends(
 
 /// Only a rerun of the inconclusive cells makes up for an early end. It cannot if there were none,
 /// or if a cell got its verdict from an incomplete chaos schedule.
-fn keeps_early_end(part: &Part, cell: &CellReport) -> bool {
+fn keeps_early_end(part: &RunPart, cell: &CellReport) -> bool {
     cell.outcome == Outcome::Inconclusive
         || part.report.summary.inconclusive == 0
         || was_interrupted(part, cell)
 }
 
-fn was_interrupted(part: &Part, cell: &CellReport) -> bool {
+fn was_interrupted(part: &RunPart, cell: &CellReport) -> bool {
     let planned = part.evidence.plan.cells.iter().find(|planned| planned.id == cell.id);
     let Some(planned) = planned else { return false };
     let repetitions = planned.rate.iter().flat_map(|rate| &rate.others);
@@ -99,8 +101,8 @@ fn was_interrupted(part: &Part, cell: &CellReport) -> bool {
 }
 
 /// The totals of these results. A control that several parts needed ran, and counts, in each.
-pub(crate) fn summary(parts: &[Part], cells: &[CellReport]) -> Summary {
-    let sources = chosen(parts);
+pub(crate) fn summary(parts: &[RunPart], cells: &[CellReport]) -> Summary {
+    let sources = effective_results(parts);
     let cells_by_id: BTreeMap<_, _> = cells.iter().map(|cell| (&cell.id, cell)).collect();
     let mut total = Summary::default();
     for (index, part) in parts.iter().enumerate() {
@@ -108,13 +110,16 @@ pub(crate) fn summary(parts: &[Part], cells: &[CellReport]) -> Summary {
         let mut plan = part.evidence.plan.clone();
         plan.cells.retain(|cell| is_from_part(&cell.id));
         let results = plan.cells.iter().filter_map(|cell| cells_by_id.get(&cell.id).copied());
-        add_summary(&mut total, &verdict::summary(&plan, &results.cloned().collect::<Vec<_>>()));
+        add_summary(
+            &mut total,
+            &verdict::count_outcomes(&plan, &results.cloned().collect::<Vec<_>>()),
+        );
     }
     total
 }
 
 /// Rejects parts of different runs, whose merged report would describe a run that never happened.
-pub(crate) fn of_one_run(parts: &[Part]) -> Result<(), String> {
+pub(crate) fn require_same_run(parts: &[RunPart]) -> Result<(), String> {
     for (previous, part) in parts.iter().zip(parts.iter().skip(1)) {
         let left = &previous.report.run;
         let right = &part.report.run;
@@ -137,10 +142,10 @@ pub(crate) fn of_one_run(parts: &[Part]) -> Result<(), String> {
 }
 
 /// The commands of the parts that are not reruns.
-fn original_commands(parts: &[Part]) -> Vec<&[String]> {
+fn original_commands(parts: &[RunPart]) -> Vec<&[String]> {
     let mut cell_ids: BTreeSet<&String> = BTreeSet::new();
     let mut commands = Vec::new();
-    for Part { report, .. } in parts {
+    for RunPart { report, .. } in parts {
         let count_before = cell_ids.len();
         cell_ids.extend(report.cells.iter().map(|cell| &cell.id));
         if cell_ids.len() > count_before {
@@ -174,12 +179,12 @@ fn extract_options<'a>(
 
 /// The command of the whole run. A conformance document is partial if it selects a subset, so
 /// `--shard` is dropped only if all shards of the same selection are present.
-fn merged_command(parts: &[Part]) -> Vec<String> {
+fn merged_command(parts: &[RunPart]) -> Vec<String> {
     let commands = original_commands(parts);
     let selectors = [SUBSET.as_slice(), MATRIX.as_slice()].concat();
     let selections: BTreeSet<_> =
         commands.iter().map(|command| extract_options(command, &selectors).0).collect();
-    let is_complete = selections.len() == 1 && missing(parts).is_empty();
+    let is_complete = selections.len() == 1 && missing_shards(parts).is_empty();
     let selects_all = |command: &[String]| {
         extract_options(command, &SUBSET).0.is_empty() && shard_of(command).is_none()
     };
@@ -196,7 +201,7 @@ fn shard_of(command: &[String]) -> Option<(u32, u32)> {
 }
 
 /// The shards that are absent, according to the shard counts of those that are present.
-pub(crate) fn missing(parts: &[Part]) -> Vec<String> {
+pub(crate) fn missing_shards(parts: &[RunPart]) -> Vec<String> {
     let present: BTreeSet<_> = original_commands(parts).into_iter().filter_map(shard_of).collect();
     let counts: BTreeSet<u32> = present.iter().map(|(_, count)| *count).collect();
     let shards = counts.into_iter().flat_map(|count| (1..=count).map(move |index| (index, count)));

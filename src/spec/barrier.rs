@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::PointTrigger;
+use super::FailpointTrigger;
 use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
@@ -18,7 +18,7 @@ pub struct BarrierSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// The worker (all of its processes), failpoint and event to synchronize on.
-    pub when: PointTrigger,
+    pub when: FailpointTrigger,
     /// Additional workers whose processes must all reach the barrier.
     #[serde(default)]
     #[schemars(inner(regex(pattern = ID_PATTERN)))]
@@ -31,7 +31,7 @@ impl BarrierSpec {
     }
 
     /// Whether processes of this worker have to come.
-    pub fn wants(&self, worker: &str) -> bool {
+    pub fn includes(&self, worker: &str) -> bool {
         self.when.worker == worker || self.with.iter().any(|name| name == worker)
     }
 

@@ -6,19 +6,19 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FaultSpec;
-use super::cut::{HowCut, Server};
+use super::cut::{NetworkFault, ServerRole};
 use super::descriptor::{Descriptor, Trigger};
+use super::duration::DurationSpec;
 use super::frame::FrameAction;
-use super::restart::HowDown;
-use super::time::Time;
-use crate::names::{BrokerKind, ID_PATTERN, wire_name};
+use super::restart::ShutdownMode;
+use crate::names::{BrokerKind, ID_PATTERN, serialized_name};
 use crate::wire::BrokerError;
 
 pub(crate) const DEFAULT_STEPS: u32 = 10;
 /// Enough for every kind of fault, and for kills around the first three commits of an event.
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) const COVERING_STEPS: u32 = 24;
-pub(crate) const MOST_STEPS: u32 = 1000;
+pub(crate) const MAX_STEPS: u32 = 1000;
 
 /// A schedule of faults, generated from `seed` or listed under `steps`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -38,14 +38,14 @@ pub struct ChaosSpec {
     pub(crate) seed: Option<u64>,
     /// Number of steps to generate. Default: 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = MOST_STEPS))]
+    #[schemars(range(min = 1, max = MAX_STEPS))]
     pub(crate) count: Option<u32>,
     /// The kinds of fault to generate. Default: all that the broker and the topology support.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) faults: Vec<Kind>,
+    pub(crate) faults: Vec<StepKind>,
     /// Spreads the publishes over this time. Default: as fast as they are consumed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) duration: Option<Time>,
+    pub(crate) duration: Option<DurationSpec>,
     /// An explicit schedule, instead of `seed`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) steps: Vec<Step>,
@@ -57,32 +57,32 @@ pub struct ChaosSpec {
 #[schemars(rename = "ChaosStep")]
 pub(crate) struct Step {
     /// The kind of fault to inject.
-    pub(crate) fault: Kind,
+    pub(crate) fault: StepKind,
     /// The step is due when the consumer has reached this many distinct events.
     #[schemars(range(min = 1))]
     pub(crate) event: u32,
     /// Injects the fault at the next such frame, into the process that owns the frame.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) at: Option<Aim>,
+    pub(crate) at: Option<StepFrame>,
     /// With `at`: matching frames of the process to let pass first. Commits count from an event's
     /// first commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) skip: Option<u32>,
     /// Without `at`: time between the step becoming due and its injection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) delay: Option<Time>,
+    pub(crate) delay: Option<DurationSpec>,
     /// Time until the fault is healed. Default: 0 for `kill` and `terminate`, otherwise 2 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) lasts: Option<Time>,
+    pub(crate) lasts: Option<DurationSpec>,
     /// For `cut`: the server whose connections are affected. Default: `broker`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) link: Option<Server>,
+    pub(crate) link: Option<ServerRole>,
     /// For `cut`: the type of network fault. Default: `refused`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) cut: Option<HowCut>,
+    pub(crate) cut: Option<NetworkFault>,
     /// For restarts and `leader_loss`: how the server goes down. Default: `killed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) down: Option<HowDown>,
+    pub(crate) down: Option<ShutdownMode>,
     /// For `error_response`: the error to return.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<BrokerError>,
@@ -94,7 +94,7 @@ pub(crate) struct Step {
 )]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ChaosKind")]
-pub(crate) enum Kind {
+pub(crate) enum StepKind {
     /// Send SIGKILL to a consumer process, then restart it.
     Kill,
     /// Send SIGTERM to a consumer process, then restart it.
@@ -131,7 +131,7 @@ pub(crate) enum Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ChaosFrame")]
-pub(crate) enum Aim {
+pub(crate) enum StepFrame {
     /// The proxy holds a commit on its way to the database.
     BeforeCommit,
     /// The database has committed, and the proxy holds its response.
@@ -144,7 +144,7 @@ pub(crate) enum Aim {
 
 /// The facts about a scenario that decide which faults are possible.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Setting {
+pub(crate) struct Environment {
     pub(crate) broker: BrokerKind,
     pub(crate) nodes: u32,
     pub(crate) processes: u32,
@@ -159,7 +159,7 @@ impl ChaosSpec {
         }
     }
 
-    pub(crate) fn of(faults: &[FaultSpec]) -> Option<&Self> {
+    pub(crate) fn find(faults: &[FaultSpec]) -> Option<&Self> {
         faults.iter().find_map(|fault| match fault {
             FaultSpec::Chaos(spec) => Some(spec),
             _ => None,
@@ -169,7 +169,8 @@ impl ChaosSpec {
     /// Each step with the fault id under which it is recorded.
     pub(crate) fn named_steps(&self) -> impl Iterator<Item = (String, &Step)> {
         let numbered = (1_u32..).zip(&self.steps);
-        numbered.map(|(n, step)| (format!("{}/{}-{n}", self.id, wire_name(&step.fault)), step))
+        numbered
+            .map(|(n, step)| (format!("{}/{}-{n}", self.id, serialized_name(&step.fault)), step))
     }
 
     /// The fault id of the restart that makes a consumer repeat a failed last offset commit.
@@ -179,7 +180,7 @@ impl ChaosSpec {
 }
 
 impl Step {
-    pub(crate) fn new(fault: Kind, event: u32) -> Self {
+    pub(crate) fn new(fault: StepKind, event: u32) -> Self {
         Self {
             fault,
             event,
@@ -195,8 +196,8 @@ impl Step {
     }
 
     /// The server whose connections the step affects.
-    pub(crate) fn link(&self) -> Server {
-        self.link.unwrap_or(Server::Broker)
+    pub(crate) fn link(&self) -> ServerRole {
+        self.link.unwrap_or(ServerRole::Broker)
     }
 
     /// The action for the next request that it applies to, if the step [fails a request].
@@ -206,12 +207,12 @@ impl Step {
         self.error.map(FrameAction::Error)
     }
 
-    pub(crate) fn down(&self) -> HowDown {
-        self.down.unwrap_or(HowDown::Killed)
+    pub(crate) fn down(&self) -> ShutdownMode {
+        self.down.unwrap_or(ShutdownMode::Killed)
     }
 }
 
-impl Kind {
+impl StepKind {
     pub(crate) const ALL: [Self; 15] = [
         Self::Kill,
         Self::Terminate,
@@ -231,10 +232,10 @@ impl Kind {
     ];
 
     /// The server that it makes unavailable to every unit.
-    pub(crate) fn server(self) -> Option<Server> {
+    pub(crate) fn server(self) -> Option<ServerRole> {
         match self {
-            Self::BrokerRestart | Self::LeaderLoss | Self::Partition => Some(Server::Broker),
-            Self::DatabaseRestart => Some(Server::Database),
+            Self::BrokerRestart | Self::LeaderLoss | Self::Partition => Some(ServerRole::Broker),
+            Self::DatabaseRestart => Some(ServerRole::Database),
             _ => None,
         }
     }
@@ -251,7 +252,7 @@ impl Kind {
     }
 
     /// What it requires and the setting lacks.
-    pub(crate) fn lacks(self, setting: Setting) -> Option<&'static str> {
+    pub(crate) fn missing_requirement(self, setting: Environment) -> Option<&'static str> {
         match self {
             Self::Stall | Self::ScaleDown if setting.processes < 2 => {
                 Some("a consumer with a `count` of 2 or more")

@@ -3,9 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::PointTrigger;
+use super::FailpointTrigger;
 use super::descriptor::{Descriptor, Trigger};
-use super::time::Time;
+use super::duration::DurationSpec;
 use crate::names::{ID_PATTERN, ServerKind};
 
 /// A temporary network fault, for one process at a failpoint or for all workers midway through a
@@ -17,20 +17,20 @@ pub struct CutSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// The server whose connections are affected.
-    pub link: Server,
+    pub link: ServerRole,
     /// The type of network fault.
-    pub how: HowCut,
+    pub how: NetworkFault,
     /// When the fault starts, and which workers it affects.
-    pub begins: Begin,
+    pub begins: CutTrigger,
     /// Time until the fault is healed.
-    pub lasts: Time,
+    pub lasts: DurationSpec,
 }
 
 impl CutSpec {
     pub(super) fn describe(&self) -> Descriptor<'_> {
         let trigger = match &self.begins {
-            Begin::At(failpoint) => Trigger::Failpoint(failpoint),
-            Begin::InPhase(phase) => Trigger::InPhase { phase, frame: None },
+            CutTrigger::At(failpoint) => Trigger::Failpoint(failpoint),
+            CutTrigger::InPhase(phase) => Trigger::InPhase { phase, frame: None },
         };
         Descriptor {
             affects_any_event: true,
@@ -43,10 +43,11 @@ impl CutSpec {
 /// The trigger of a network fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Begin {
+#[schemars(rename = "Begin")]
+pub enum CutTrigger {
     /// When a process reaches a failpoint. It continues immediately, with the fault active on its
     /// connections.
-    At(PointTrigger),
+    At(FailpointTrigger),
     /// When half of the events have been received in this phase. Affects all workers.
     InPhase(#[schemars(regex(pattern = ID_PATTERN))] String),
 }
@@ -54,16 +55,17 @@ pub enum Begin {
 /// The server that a fault targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Server {
+#[schemars(rename = "Server")]
+pub enum ServerRole {
     /// The broker of the scenario.
     Broker,
     /// The database that the workers write to.
     Database,
 }
 
-impl Server {
+impl ServerRole {
     /// Whether this is the one of that kind.
-    pub fn is(self, kind: ServerKind) -> bool {
+    pub fn matches(self, kind: ServerKind) -> bool {
         (self == Self::Database) == (kind == ServerKind::Postgres)
     }
 }
@@ -71,7 +73,8 @@ impl Server {
 /// The effect of a network fault on proxied connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum HowCut {
+#[schemars(rename = "HowCut")]
+pub enum NetworkFault {
     /// Reset existing and new connections.
     Refused,
     /// Keep connections open but block all traffic. Buffered data arrives when the fault heals.
@@ -83,13 +86,14 @@ pub enum HowCut {
     /// Close the server side of each connection. The worker notices only when the fault heals.
     HalfOpen,
     /// Throttle traffic and forward it in small chunks.
-    Slow(Pace),
+    Slow(Bandwidth),
 }
 
 /// Bandwidth limit for each connection and direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Pace {
+#[schemars(rename = "Pace")]
+pub struct Bandwidth {
     /// Maximum bytes per second.
     #[schemars(range(min = 1))]
     pub bytes_per_s: u32,
@@ -97,3 +101,6 @@ pub struct Pace {
     #[schemars(range(min = 1))]
     pub piece_bytes: u32,
 }
+
+#[cfg(not(test))]
+pub use crate::compat::spec::cut::*;

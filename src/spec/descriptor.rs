@@ -1,8 +1,8 @@
 //! Describes a fault to the code that does not depend on its kind: planning, linting and the
 //! triggers of a running unit. Each kind builds its descriptor next to its YAML type.
 
-use super::PointTrigger;
-use super::cut::Server;
+use super::FailpointTrigger;
+use super::cut::ServerRole;
 use super::frame::{FrameSpec, FrameTrigger};
 
 /// What starts a fault.
@@ -11,7 +11,7 @@ pub(crate) enum Trigger<'a> {
     /// The start of the unit, before any worker runs.
     Start,
     /// A worker pauses at a failpoint.
-    Failpoint(&'a PointTrigger),
+    Failpoint(&'a FailpointTrigger),
     /// The proxy sees a frame of a worker.
     Frame(&'a FrameSpec),
     /// A phase reaches its midpoint or, if `frame` is given, that frame.
@@ -32,7 +32,7 @@ pub(crate) struct Descriptor<'a> {
     /// The clause of the delivery contract that the fault usually tests.
     pub clause: &'static str,
     /// The server that the fault takes down, for every unit that uses it.
-    pub stops_server: Option<Server>,
+    pub stops_server: Option<ServerRole>,
     /// Whether the fault ends the worker that triggered it and starts it again.
     pub restarts_worker: bool,
     /// Whether the fault can affect any event in progress, not only the one that triggered it.

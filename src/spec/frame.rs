@@ -8,9 +8,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::descriptor::{Descriptor, Trigger};
-use super::time::Time;
-use super::{EventRef, PointTrigger};
-use crate::names::{ID_PATTERN, Point, ServerKind, wire_name};
+use super::duration::DurationSpec;
+use super::{EventRef, FailpointTrigger};
+use crate::names::{Failpoint, ID_PATTERN, ServerKind, serialized_name};
 use crate::wire::{BrokerError, Frame};
 
 /// A fault that the proxy injects into a worker's protocol frames.
@@ -29,13 +29,13 @@ pub struct FrameSpec {
     /// Kafka, `Ack` matches any request that acknowledges messages.
     pub frame: BTreeMap<ServerKind, String>,
     /// Selects among the frames with that name.
-    pub which: Which,
+    pub which: FrameSelector,
     /// The action to apply to the frame.
     pub action: FrameAction,
     /// How long the worker waits on a held frame before it is killed, to simulate a slow server.
     /// Default: no wait.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub held_for: Option<Time>,
+    pub held_for: Option<DurationSpec>,
     /// Whether to kill the worker afterwards, and whether to restart it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub then: Option<AfterFrame>,
@@ -54,12 +54,12 @@ pub struct FrameTrigger {
     /// Kafka, `Ack` matches any request that acknowledges messages.
     pub frame: BTreeMap<ServerKind, String>,
     /// Selects among the frames with that name.
-    pub which: Which,
+    pub which: FrameSelector,
 }
 
 impl FrameTrigger {
     /// What becomes of the frame over which a server goes down, as a fault of its own.
-    pub fn severed(&self, fault: &str) -> FrameSpec {
+    pub fn as_sever_fault(&self, fault: &str) -> FrameSpec {
         let Self { worker, frame, which } = self.clone();
         let (id, action) = (fault.to_owned(), FrameAction::Sever);
         FrameSpec { id, worker, frame, which, action, held_for: None, then: None }
@@ -69,7 +69,8 @@ impl FrameTrigger {
 /// Selects the affected frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Which {
+#[schemars(rename = "Which")]
+pub enum FrameSelector {
     /// The first frame that refers to this workload event (1-based). Events in batches that the
     /// client encrypts cannot be identified.
     Event(#[schemars(range(min = 1))] u32),
@@ -77,10 +78,10 @@ pub enum Which {
     Nth(#[schemars(range(min = 1))] u32),
     /// The n-th frame after an event is delivered to the worker, including frames that refer to no
     /// event.
-    Since(Since),
+    Since(FramePosition),
     /// The n-th one that belongs to the handling of an event. Frames of other events are not
     /// counted, even if they were fetched together.
-    During(Since),
+    During(FramePosition),
     /// Every matching frame.
     Every,
 }
@@ -88,7 +89,8 @@ pub enum Which {
 /// A frame position relative to an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Since {
+#[schemars(rename = "Since")]
+pub struct FramePosition {
     /// The workload event (1-based).
     #[schemars(range(min = 1))]
     pub event: u32,
@@ -97,13 +99,13 @@ pub struct Since {
     pub nth: u32,
 }
 
-impl Which {
+impl FrameSelector {
     /// The event by which it is found, if there is one.
     pub fn event(self) -> Option<u32> {
         match self {
             Self::Event(event)
-            | Self::Since(Since { event, .. })
-            | Self::During(Since { event, .. }) => Some(event),
+            | Self::Since(FramePosition { event, .. })
+            | Self::During(FramePosition { event, .. }) => Some(event),
             Self::Nth(_) | Self::Every => None,
         }
     }
@@ -118,7 +120,7 @@ pub enum FrameAction {
     /// Forward the frame twice.
     Duplicate,
     /// Delay the frame, and the traffic behind it, by this duration.
-    Delay(Time),
+    Delay(DurationSpec),
     /// Close the connection instead of forwarding the frame.
     Sever,
     /// Forward the frame, then close the connection.
@@ -151,19 +153,19 @@ pub enum FrameAction {
 
 impl FrameAction {
     /// Whether the action disconnects the worker from all of its servers at once.
-    pub fn parts(self) -> bool {
+    pub fn disconnects(self) -> bool {
         matches!(self, Self::DieBefore | Self::DieAfter)
     }
 
     /// Whether the proxy holds the frame until the worker has been killed.
-    pub fn holds(self) -> bool {
+    pub fn holds_until_kill(self) -> bool {
         matches!(self, Self::Hold | Self::Swallow)
     }
 
     /// Whether the action is possible on this frame. Other frames do not count for `which`.
     pub(crate) fn applies_to(self, frame: &Frame) -> bool {
         match self {
-            Self::Error(error) => error.fits(frame),
+            Self::Error(error) => error.is_possible_for(frame),
             _ => true,
         }
     }
@@ -172,7 +174,7 @@ impl FrameAction {
     #[cfg(feature = "servers")]
     pub(crate) fn fails_requests(self, server: ServerKind, kind: &str) -> bool {
         match self {
-            Self::Error(error) => error.server() == server && error.requests().contains(&kind),
+            Self::Error(error) => error.server() == server && error.request_kinds().contains(&kind),
             _ => false,
         }
     }
@@ -195,7 +197,7 @@ impl FrameAction {
         match (self, self.error_name()) {
             (Self::Delay(time), _) => format!("delayed by {time}"),
             (_, Some(error)) => format!("failed with {error}"),
-            (_, None) => wire_name(&self),
+            (_, None) => serialized_name(&self),
         }
     }
 
@@ -229,21 +231,23 @@ impl FrameSpec {
     }
 
     /// The point at which the worker waits for its end, if it is to be killed.
-    pub fn hold(&self) -> Option<PointTrigger> {
+    pub fn pause_before_kill(&self) -> Option<FailpointTrigger> {
         // Whoever gets no answer from the database has the event in hand, whatever it does first.
         let is_stuck = self.action == FrameAction::Swallow
             && self.frame.keys().all(|server| *server == ServerKind::Postgres);
         match (self.then, self.which) {
             // Whatever it still does, nobody hears of it.
-            _ if self.action.parts() => None,
+            _ if self.action.disconnects() => None,
             // A graceful shutdown needs a running handler.
             _ if self.action == FrameAction::Terminate => None,
-            (Some(AfterFrame::Restart), Which::Event(ordinal)) if !is_stuck => Some(PointTrigger {
-                worker: self.worker.clone(),
-                point: Point::AckReturned,
-                event: EventRef::Ordinal(ordinal),
-                times: None,
-            }),
+            (Some(AfterFrame::Restart), FrameSelector::Event(ordinal)) if !is_stuck => {
+                Some(FailpointTrigger {
+                    worker: self.worker.clone(),
+                    point: Failpoint::AckReturned,
+                    event: EventRef::Ordinal(ordinal),
+                    times: None,
+                })
+            }
             _ => None,
         }
     }
@@ -251,8 +255,11 @@ impl FrameSpec {
     /// How much later it arrives; nothing for other actions.
     pub fn delay(&self, ack_timeout_ms: Option<u64>) -> Option<Duration> {
         match self.action {
-            FrameAction::Delay(time) => time.ms(ack_timeout_ms).map(Duration::from_millis),
+            FrameAction::Delay(time) => time.to_millis(ack_timeout_ms).map(Duration::from_millis),
             _ => None,
         }
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::spec::frame::*;

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::PointTrigger;
+use super::FailpointTrigger;
 use super::descriptor::{Descriptor, Trigger};
 use super::stall::StallEnd;
 use crate::names::ID_PATTERN;
@@ -17,7 +17,7 @@ pub struct FreezeSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// The trigger of the fault.
-    pub when: PointTrigger,
+    pub when: FailpointTrigger,
     /// The condition for resuming the process.
     pub until: StallEnd,
 }

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::PointTrigger;
+use super::FailpointTrigger;
 use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
@@ -15,7 +15,7 @@ pub struct KillSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// The trigger of the fault.
-    pub when: PointTrigger,
+    pub when: FailpointTrigger,
     /// Whether the killed worker restarts.
     pub then: AfterKill,
     /// A condition on earlier ACKs that must also be met before the kill.

@@ -6,28 +6,27 @@ pub mod barrier;
 pub(crate) mod chaos;
 pub mod cut;
 pub(crate) mod descriptor;
+pub mod duration;
 pub mod frame;
 pub mod freeze;
 pub mod kill;
 pub mod restart;
+pub mod skew;
 pub mod stall;
 pub mod swap;
 pub(crate) mod terminate;
-pub mod time;
-pub mod unbuilt;
 pub(crate) mod version;
 pub mod withhold;
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
 use admin::AdminAction;
 use descriptor::{Descriptor, Trigger};
 use frame::FrameTrigger;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
-use crate::names::{ID_PATTERN, Point, ServerKind};
+use crate::names::{Failpoint, ID_PATTERN, ServerKind};
 
 /// A fault to inject.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -53,7 +52,7 @@ pub enum FaultSpec {
     /// Restart a server midway through a phase, with its data intact.
     Restart(restart::RestartSpec),
     /// Not implemented: a cell that uses `skew` is reported as unsupported.
-    Skew(unbuilt::SkewSpec),
+    Skew(skew::SkewSpec),
     /// Upgrade or roll back a server midway through a phase, on the same data.
     Swap(swap::SwapSpec),
     /// Send SIGTERM to a worker at a failpoint, and SIGKILL if it is still running after 30 s.
@@ -88,7 +87,8 @@ impl FaultSpec {
 
     /// Whether the fault takes down a server of this kind, for every unit that uses it.
     pub fn takes_down(&self, kind: ServerKind) -> bool {
-        let is_target = |server: Option<cut::Server>| server.is_some_and(|server| server.is(kind));
+        let is_target =
+            |server: Option<cut::ServerRole>| server.is_some_and(|server| server.matches(kind));
         match self {
             Self::Chaos(spec) => spec.steps.iter().any(|step| is_target(step.fault.server())),
             _ => is_target(self.describe().stops_server),
@@ -96,19 +96,19 @@ impl FaultSpec {
     }
 
     /// Whether the fault leaves a server of this kind on another version.
-    pub fn exchanges(&self, kind: ServerKind) -> bool {
-        matches!(self, Self::Swap(spec) if spec.target.is(kind))
+    pub fn changes_version(&self, kind: ServerKind) -> bool {
+        matches!(self, Self::Swap(spec) if spec.target.matches(kind))
     }
 
     /// Whether the fault changes a server of this kind, so that no other unit can use it later.
-    pub fn changes_for_good(&self, kind: ServerKind) -> bool {
+    pub fn changes_permanently(&self, kind: ServerKind) -> bool {
         let raises_features =
             matches!(self, Self::Admin(spec) if spec.action == AdminAction::RaiseFeatures);
-        self.exchanges(kind) || raises_features && kind == ServerKind::Kafka
+        self.changes_version(kind) || raises_features && kind == ServerKind::Kafka
     }
 
     /// The phase in which the fault takes a server down, and the frame that triggers it, if any.
-    pub fn goes_down(&self) -> Option<(&str, Option<&FrameTrigger>)> {
+    pub fn outage_trigger(&self) -> Option<(&str, Option<&FrameTrigger>)> {
         let descriptor = self.describe();
         match (descriptor.stops_server, descriptor.trigger) {
             (Some(_), Trigger::InPhase { phase, frame }) => Some((phase, frame)),
@@ -117,7 +117,7 @@ impl FaultSpec {
     }
 
     /// The failpoint that triggers the fault, if any.
-    pub fn trigger(&self) -> Option<&PointTrigger> {
+    pub fn failpoint(&self) -> Option<&FailpointTrigger> {
         match self.describe().trigger {
             Trigger::Failpoint(failpoint) => Some(failpoint),
             _ => None,
@@ -125,12 +125,13 @@ impl FaultSpec {
     }
 
     /// Whether the fault's receipt lists the affected events.
-    pub fn names_events(&self) -> bool {
-        matches!(self, Self::Restart(spec) if spec.alone_for.is_some()) || self.awaited().is_some()
+    pub fn lists_affected_events(&self) -> bool {
+        matches!(self, Self::Restart(spec) if spec.alone_for.is_some())
+            || self.triggering_worker().is_some()
     }
 
     /// The worker whose failpoint or frame triggers the fault.
-    pub fn awaited(&self) -> Option<&str> {
+    pub fn triggering_worker(&self) -> Option<&str> {
         match self.describe().trigger {
             Trigger::Failpoint(failpoint) => Some(&failpoint.worker),
             Trigger::Frame(spec) => Some(&spec.worker),
@@ -140,12 +141,14 @@ impl FaultSpec {
     }
 
     /// The worker that the fault ends and restarts.
-    pub fn starts_again(&self) -> Option<&str> {
-        self.awaited().filter(|_| self.describe().restarts_worker)
+    pub fn restarted_worker(&self) -> Option<&str> {
+        self.triggering_worker().filter(|_| self.describe().restarts_worker)
     }
 
     /// The frame that triggers the fault: its name for each server, and which occurrence.
-    pub fn awaited_frame(&self) -> Option<(&BTreeMap<ServerKind, String>, frame::Which)> {
+    pub fn triggering_frame(
+        &self,
+    ) -> Option<(&BTreeMap<ServerKind, String>, frame::FrameSelector)> {
         match self.describe().trigger {
             Trigger::Frame(spec) => Some((&spec.frame, spec.which)),
             Trigger::InPhase { frame: Some(trigger), .. } => Some((&trigger.frame, trigger.which)),
@@ -154,24 +157,24 @@ impl FaultSpec {
     }
 
     /// The failpoint at which the processes of this worker pause for the fault.
-    pub fn hold_of(&self, worker: &str) -> Option<PointTrigger> {
+    pub fn pause_for(&self, worker: &str) -> Option<FailpointTrigger> {
         let failpoint = match self {
-            Self::Barrier(spec) => return spec.wants(worker).then(|| spec.when.clone()),
-            Self::Frame(spec) => spec.hold(),
-            _ => self.trigger().cloned(),
+            Self::Barrier(spec) => return spec.includes(worker).then(|| spec.when.clone()),
+            Self::Frame(spec) => spec.pause_before_kill(),
+            _ => self.failpoint().cloned(),
         };
         failpoint.filter(|failpoint| failpoint.worker == worker)
     }
 
     /// The failpoint that triggers the fault, for a negative control that moves it.
-    pub fn trigger_mut(&mut self) -> Option<&mut PointTrigger> {
+    pub fn failpoint_mut(&mut self) -> Option<&mut FailpointTrigger> {
         self.id_and_failpoint_mut().map(|(_, failpoint)| failpoint)
     }
 
     /// Expands `times` into one fault for each injection, so that each has its own receipt. The
     /// first keeps the id, and the others are `id/2`, `id/3` and so on.
-    pub fn strikes(mut self) -> Vec<Self> {
-        let times = self.trigger_mut().and_then(|failpoint| failpoint.times.take()).unwrap_or(1);
+    pub fn into_injections(mut self) -> Vec<Self> {
+        let times = self.failpoint_mut().and_then(|failpoint| failpoint.times.take()).unwrap_or(1);
         (1..=times).map(|number| self.repetition(number)).collect()
     }
 
@@ -188,14 +191,16 @@ impl FaultSpec {
         fault
     }
 
-    fn id_and_failpoint_mut(&mut self) -> Option<(&mut String, &mut PointTrigger)> {
+    fn id_and_failpoint_mut(&mut self) -> Option<(&mut String, &mut FailpointTrigger)> {
         match self {
             Self::Kill(kill::KillSpec { id, when, .. })
             | Self::Terminate(terminate::TerminateSpec { id, when, .. })
             | Self::Stall(stall::StallSpec { id, when, .. })
             | Self::Freeze(freeze::FreezeSpec { id, when, .. })
             | Self::Barrier(barrier::BarrierSpec { id, when, .. })
-            | Self::Cut(cut::CutSpec { id, begins: cut::Begin::At(when), .. }) => Some((id, when)),
+            | Self::Cut(cut::CutSpec { id, begins: cut::CutTrigger::At(when), .. }) => {
+                Some((id, when))
+            }
             _ => None,
         }
     }
@@ -204,12 +209,13 @@ impl FaultSpec {
 /// Triggers when a worker reaches a failpoint with an event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct PointTrigger {
+#[schemars(rename = "PointTrigger")]
+pub struct FailpointTrigger {
     /// The worker to watch. Any of its processes can trigger the fault.
     #[schemars(regex(pattern = ID_PATTERN))]
     pub worker: String,
     /// The failpoint at which the worker pauses.
-    pub point: Point,
+    pub point: Failpoint,
     /// The event that the worker is processing.
     pub event: EventRef,
     /// Number of injections: on successive arrivals of the same event, or on every n-th arrival of
@@ -229,20 +235,24 @@ pub enum EventRef {
     Arrival(#[schemars(range(min = 1))] u32),
 }
 
+#[cfg(not(test))]
+pub use crate::compat::spec::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn injections(event: EventRef, times: Option<u32>) -> Vec<(String, EventRef)> {
-        let when = PointTrigger { worker: "c".to_owned(), point: Point::BeforeAck, event, times };
+        let when =
+            FailpointTrigger { worker: "c".to_owned(), point: Failpoint::BeforeAck, event, times };
         let until = stall::StallEnd::ReceivedElsewhere;
         let fault = FaultSpec::Stall(stall::StallSpec { id: "slow".to_owned(), when, until });
         let id_and_event = |fault: FaultSpec| {
-            let failpoint = fault.trigger().expect("a failpoint");
+            let failpoint = fault.failpoint().expect("a failpoint");
             assert_eq!(failpoint.times, None);
             (fault.id().to_owned(), failpoint.event)
         };
-        fault.strikes().into_iter().map(id_and_event).collect()
+        fault.into_injections().into_iter().map(id_and_event).collect()
     }
 
     #[test]

@@ -3,10 +3,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::cut::Server;
+use super::cut::ServerRole;
 use super::descriptor::{Descriptor, Trigger};
+use super::duration::DurationSpec;
 use super::frame::FrameTrigger;
-use super::time::Time;
 use crate::names::ID_PATTERN;
 
 /// Restarts a server with its data intact. No other unit uses the server meanwhile.
@@ -17,9 +17,9 @@ pub struct RestartSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// The server to restart.
-    pub target: Server,
+    pub target: ServerRole,
     /// How the server is taken down.
-    pub how: HowDown,
+    pub how: ShutdownMode,
     /// The fault is injected midway through this phase. Several faults in one phase run in
     /// sequence.
     #[schemars(regex(pattern = ID_PATTERN))]
@@ -29,12 +29,12 @@ pub struct RestartSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<FrameTrigger>,
     /// Time until the server is started again.
-    pub down_for: Time,
+    pub down_for: DurationSpec,
     /// Clusters only: how long the leader of all topics runs alone before it goes down. Its
     /// followers are paused from the start of the phase until then, and replicate nothing. The
     /// leader goes down earlier if it has acknowledged every event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub alone_for: Option<Time>,
+    pub alone_for: Option<DurationSpec>,
 }
 
 impl RestartSpec {
@@ -52,7 +52,8 @@ impl RestartSpec {
 /// How a server goes down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum HowDown {
+#[schemars(rename = "HowDown")]
+pub enum ShutdownMode {
     /// Shut down gracefully.
     Stopped,
     /// Kill with SIGKILL.
@@ -60,3 +61,6 @@ pub enum HowDown {
     /// Pause with all connections left open.
     Paused,
 }
+
+#[cfg(not(test))]
+pub use crate::compat::spec::restart::*;

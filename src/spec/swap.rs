@@ -3,11 +3,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::cut::Server;
+use super::cut::ServerRole;
 use super::descriptor::{Descriptor, Trigger};
+use super::duration::DurationSpec;
 use super::frame::FrameTrigger;
-use super::restart::HowDown;
-use super::time::Time;
+use super::restart::ShutdownMode;
 use super::version::Version;
 use crate::names::{ID_PATTERN, ServerKind};
 
@@ -19,11 +19,11 @@ pub struct SwapSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// The server to upgrade or roll back.
-    pub target: Server,
+    pub target: ServerRole,
     /// The version of the upgrade path to switch to.
-    pub to: End,
+    pub to: UpgradeSide,
     /// How the server is taken down.
-    pub how: HowDown,
+    pub how: ShutdownMode,
     /// The fault is injected midway through this phase. Several faults in one phase run in
     /// sequence.
     #[schemars(regex(pattern = ID_PATTERN))]
@@ -33,11 +33,11 @@ pub struct SwapSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<FrameTrigger>,
     /// Time until the other version is started.
-    pub down_for: Time,
+    pub down_for: DurationSpec,
     /// Whether that version is expected to accept the data in this scenario. Overrides the upgrade
     /// path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub expects: Option<Ending>,
+    pub expects: Option<UpgradeOutcome>,
 }
 
 impl SwapSpec {
@@ -55,7 +55,8 @@ impl SwapSpec {
 /// One of the two versions of an upgrade path.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum End {
+#[schemars(rename = "End")]
+pub enum UpgradeSide {
     /// The version before the upgrade, on which the scenario starts.
     Old,
     /// The version after the upgrade.
@@ -63,7 +64,7 @@ pub enum End {
     New,
 }
 
-impl End {
+impl UpgradeSide {
     /// Lets serde omit the default value.
     pub fn is_new(&self) -> bool {
         *self == Self::New
@@ -73,7 +74,8 @@ impl End {
 /// An upgrade path between two versions of a server, on the same data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct PathSpec {
+#[schemars(rename = "PathSpec")]
+pub struct ServerUpgradePath {
     /// The server to upgrade.
     pub server: ServerKind,
     /// The version to upgrade from.
@@ -83,17 +85,18 @@ pub struct PathSpec {
     #[schemars(with = "Version")]
     pub to: String,
     /// Whether the new version accepts the old version's data. Default: `takes_over`.
-    #[serde(default, skip_serializing_if = "Ending::is_default")]
-    pub forth: Ending,
+    #[serde(default, skip_serializing_if = "UpgradeOutcome::is_default")]
+    pub forth: UpgradeOutcome,
     /// Whether the old version accepts the new version's data in a rollback.
-    #[serde(default, skip_serializing_if = "Ending::is_default")]
-    pub back: Ending,
+    #[serde(default, skip_serializing_if = "UpgradeOutcome::is_default")]
+    pub back: UpgradeOutcome,
 }
 
 /// How a server responds to data written by another version.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Ending {
+#[schemars(rename = "Ending")]
+pub enum UpgradeOutcome {
     /// The server starts and uses the data.
     #[default]
     TakesOver,
@@ -101,25 +104,28 @@ pub enum Ending {
     Refuses,
 }
 
-impl Ending {
+impl UpgradeOutcome {
     fn is_default(&self) -> bool {
         *self == Self::TakesOver
     }
 }
 
-impl PathSpec {
-    pub fn version(&self, side: End) -> &str {
+impl ServerUpgradePath {
+    pub fn version(&self, side: UpgradeSide) -> &str {
         match side {
-            End::Old => &self.from,
-            End::New => &self.to,
+            UpgradeSide::Old => &self.from,
+            UpgradeSide::New => &self.to,
         }
     }
 
     /// Whether the version that the swap starts is expected to accept the data.
-    pub fn ending(&self, swap: &SwapSpec) -> Ending {
+    pub fn expected_outcome(&self, swap: &SwapSpec) -> UpgradeOutcome {
         swap.expects.unwrap_or(match swap.to {
-            End::Old => self.back,
-            End::New => self.forth,
+            UpgradeSide::Old => self.back,
+            UpgradeSide::New => self.forth,
         })
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::spec::swap::*;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::PointTrigger;
+use super::FailpointTrigger;
 use super::descriptor::{Descriptor, Trigger};
 use super::kill::AfterKill;
 use crate::names::ID_PATTERN;
@@ -23,7 +23,7 @@ pub struct TerminateSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// The trigger of the fault.
-    pub when: PointTrigger,
+    pub when: FailpointTrigger,
     /// Whether the worker restarts after it exits.
     pub then: AfterKill,
 }

@@ -14,7 +14,7 @@ pub struct WithholdSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// The missing topic or subscription.
-    pub piece: Piece,
+    pub piece: WithheldResource,
     /// Create it at the start of this phase. Default: never.
     #[serde(default)]
     #[schemars(regex(pattern = ID_PATTERN))]
@@ -23,9 +23,10 @@ pub struct WithholdSpec {
 
 impl WithholdSpec {
     pub(super) fn describe(&self) -> Descriptor<'_> {
-        let clause = if self.piece == Piece::DeadLetterTopic { "DLT-2" } else { "DLQ-1" };
+        let clause =
+            if self.piece == WithheldResource::DeadLetterTopic { "DLT-2" } else { "DLQ-1" };
         Descriptor {
-            affects_any_event: self.piece == Piece::Subscription,
+            affects_any_event: self.piece == WithheldResource::Subscription,
             ..Descriptor::new("withhold", &self.id, Trigger::Start, clause)
         }
     }
@@ -34,7 +35,8 @@ impl WithholdSpec {
 /// A topic or subscription that can be left uncreated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Piece {
+#[schemars(rename = "Piece")]
+pub enum WithheldResource {
     /// The subscription (or group) of the redriver on the dead letter topic.
     DeadLetterSubscription,
     /// The dead letter topic itself.
@@ -43,3 +45,6 @@ pub enum Piece {
     /// client's initial position or `auto.offset.reset`.
     Subscription,
 }
+
+#[cfg(not(test))]
+pub use crate::compat::spec::withhold::*;

@@ -6,45 +6,46 @@ mod loading;
 mod reference;
 mod validation;
 
-use sha2::{Digest, Sha256};
-
-pub use crate::spec::time;
-use crate::suite::deviations::DeviationsFile;
-use crate::suite::library::Libraries;
-use crate::suite::manifest::Manifest;
 pub use definition::{
-    change, control, deviations, handler, library, manifest, model, options, outbox, pins, program,
-    repeat, share, versions, vocabulary, waits, workload,
+    client_libraries, control_spec, deviations, effective_scenario, handler, manifest, model,
+    options, outbox, pins, program, repeat, version_range, vocabulary, waits, workload,
+    workload_subset,
 };
 pub(crate) use definition::{ignored_options, server_pin};
 pub use loading::load::load;
-pub(crate) use loading::load::open;
-pub(crate) use loading::{compose, parse};
+pub(crate) use loading::load::load_source;
 #[cfg(feature = "servers")]
 pub(crate) use loading::{
     discover::nearest_pins, load::load_texts, load::load_with_notes, notation,
     option_values::respell_options,
 };
+pub(crate) use loading::{expand, parse};
 pub use loading::{problem, source};
 use model::{Scenario, SuiteFile};
 use pins::{PinsFile, ProfileFile};
 pub use problem::Problem;
-pub use reference::{meanings, schema, words};
-use source::Source;
-pub use validate::{endless, validate};
-use validation::{lint, scene, validate};
-pub use validation::{machinery, rule};
+pub use reference::{descriptions, keywords, schema};
+use sha2::{Digest, Sha256};
+use source::SourceFile;
+pub use validate::{validate, validate_expiry_dates};
+use validation::{lint, validate, validator};
+pub use validation::{rule, unsupported};
+
+pub use crate::spec::duration;
+use crate::suite::client_libraries::ClientLibraries;
+use crate::suite::deviations::DeviationsFile;
+use crate::suite::manifest::WorkerManifest;
 
 /// A file that was parsed according to its `kind`, with its source for locating problems.
 #[derive(Debug, Clone)]
-pub struct Read<T> {
-    pub source: Source,
+pub struct ParsedFile<T> {
+    pub source: SourceFile,
     pub file: T,
 }
 
 /// The text of a fragments file. Its fragments are parsed as part of the suites that use them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fragments {
+pub struct FragmentsText {
     /// The name in the suite hash: the path below the given directory, separated by `/`.
     pub relative: String,
     pub text: String,
@@ -52,25 +53,25 @@ pub struct Fragments {
 
 /// All files under the given paths, in the order of their paths.
 #[derive(Debug, Clone, Default)]
-pub struct Loaded {
-    pub suites: Vec<Read<SuiteFile>>,
-    pub pins: Vec<Read<PinsFile>>,
-    pub profiles: Vec<Read<ProfileFile>>,
-    pub deviations: Vec<Read<DeviationsFile>>,
-    pub manifests: Vec<Read<Manifest>>,
+pub struct LoadedFiles {
+    pub suites: Vec<ParsedFile<SuiteFile>>,
+    pub pins: Vec<ParsedFile<PinsFile>>,
+    pub profiles: Vec<ParsedFile<ProfileFile>>,
+    pub deviations: Vec<ParsedFile<DeviationsFile>>,
+    pub manifests: Vec<ParsedFile<WorkerManifest>>,
     /// The files that suites include.
-    pub fragments: Vec<Fragments>,
+    pub fragments: Vec<FragmentsText>,
     /// The client libraries of all known workers, including those that are not selected.
-    pub libraries: Libraries,
+    pub libraries: ClientLibraries,
     /// The number of files, including those that could not be parsed.
     pub files: usize,
     /// The problems found while loading. `validate` finds the rest.
     pub problems: Vec<Problem>,
 }
 
-impl Loaded {
+impl LoadedFiles {
     /// Every scenario with its file and its index in that file.
-    pub fn scenarios(&self) -> impl Iterator<Item = (&Read<SuiteFile>, usize, &Scenario)> {
+    pub fn scenarios(&self) -> impl Iterator<Item = (&ParsedFile<SuiteFile>, usize, &Scenario)> {
         self.suites.iter().flat_map(|suite| {
             let scenarios = suite.file.scenarios.iter().enumerate();
             scenarios.map(move |(index, scenario)| (suite, index, &scenario.value))
@@ -78,11 +79,11 @@ impl Loaded {
     }
 
     /// Every file that was parsed, of any kind.
-    pub(crate) fn sources(&self) -> impl Iterator<Item = &Source> {
+    pub(crate) fn sources(&self) -> impl Iterator<Item = &SourceFile> {
         self.hashed_sources().chain(self.manifests.iter().map(|parsed| &parsed.source))
     }
 
-    fn hashed_sources(&self) -> impl Iterator<Item = &Source> {
+    fn hashed_sources(&self) -> impl Iterator<Item = &SourceFile> {
         let suites = self.suites.iter().map(|parsed| &parsed.source);
         let pins = self.pins.iter().map(|parsed| &parsed.source);
         let profiles = self.profiles.iter().map(|parsed| &parsed.source);
@@ -110,3 +111,6 @@ impl Loaded {
 pub fn scenario_id(suite: &SuiteFile, scenario: &Scenario) -> String {
     format!("{}/{}", suite.property.value, scenario.id.value)
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::*;

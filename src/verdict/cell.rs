@@ -2,20 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use super::command::{quoted, unchosen};
+use super::command::{shell_quote, without_selection_options};
 use super::control::judge_control;
-use super::judged::{Judged, JudgedUnits, UnitStatus};
-use super::known::Known;
-use super::rate::Repetitions;
-use super::validity::Problem;
+use super::known_issues::KnownIssues;
+use super::pass_rate::Repetitions;
+use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
+use super::validity::EvidenceProblem;
 use super::{
-    CellReport, ControlReport, ExpectationReport, HistoryRef, Marks, RateReport, RunRecord, chaos,
-    coverage, state,
+    CellReport, ControlReport, EventAnomalies, ExpectationReport, HistoryRef, RateReport,
+    RunRecord, chaos, state, sweep_coverage,
 };
-use crate::checks::counted;
+use crate::checks::format_count;
 use crate::evidence::History;
-use crate::evidence::event::{AttestedSubject, Event};
-use crate::names::{Cause, Grade, Outcome, ServerKind};
+use crate::evidence::event::{AttestedComponent, Event};
+use crate::names::{Cause, EvidenceSource, Outcome, ServerKind};
 use crate::plan::{Cell, ClientPin, Expectation};
 
 /// The longest event list in the report of a cell with a large workload.
@@ -33,8 +33,8 @@ impl Verdict {
         Self { outcome, cause: None, reason, expected_loss: None }
     }
 
-    fn inconclusive(problem: Problem) -> Self {
-        Self { cause: Some(problem.cause), ..Self::new(Outcome::Inconclusive, problem.why) }
+    fn inconclusive(problem: EvidenceProblem) -> Self {
+        Self { cause: Some(problem.cause), ..Self::new(Outcome::Inconclusive, problem.reason) }
     }
 
     fn prepend_pass_rate(&mut self, rate: &RateReport) {
@@ -48,13 +48,13 @@ impl Verdict {
     }
 
     /// Appends what a reader should know about the conditions of the run.
-    fn append_notes(&mut self, cell: &Cell, subject: &Judged<'_>) {
+    fn append_notes(&mut self, cell: &Cell, subject: &JudgedUnit<'_>) {
         if self.outcome == Outcome::Fail && subject.state.is_some() {
             self.reason.push_str(&format!("; scenario: {}", cell.title));
         }
         let Some(history) = &subject.history else { return };
         self.reason.push_str(&chaos::verdict_notes(subject.unit, &subject.faults, history));
-        self.reason.push_str(&subject.shown.unpublished);
+        self.reason.push_str(&subject.details.unpublished);
         self.reason.push_str(state::forced_rebalance_note(history));
     }
 }
@@ -63,9 +63,9 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     let repetitions = Repetitions::new(cell, units);
     let subject = repetitions.representative();
     let history = subject.and_then(|subject| subject.history.as_ref());
-    let details = subject.map(|subject| subject.shown.clone()).unwrap_or_default();
+    let details = subject.map(|subject| subject.details.clone()).unwrap_or_default();
     let (controls, control_problem) = judge_controls(cell, units, run);
-    let known = Known::for_cell(cell, subject, run);
+    let known = KnownIssues::for_cell(cell, subject, run);
     let obstacle = incomplete_sweep(cell, units).or(control_problem);
     let mut verdict = decide(cell, units, obstacle, &known, &details.marks);
     if let Some(subject) = subject
@@ -74,7 +74,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         verdict.append_notes(cell, subject);
     }
     let rate = known.as_ref().ok().and_then(|known| repetitions.report(&known.excused_checks()));
-    let subject_runs = cell.subjects().filter_map(|id| run.units.get(id));
+    let subject_runs = cell.subject_ids().filter_map(|id| run.units.get(id));
     let waits = subject.iter().flat_map(|subject| &subject.unit.waits);
     CellReport {
         id: cell.id.clone(),
@@ -104,7 +104,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         marks: details.marks,
         duration_ms: subject_runs.map(|unit| unit.duration_ms).fold(0, u64::saturating_add),
         counts: details.counts,
-        ages: details.ages,
+        ages: details.durations,
         faults: subject.map(|subject| subject.faults.clone()).unwrap_or_default(),
         findings: subject.map(|subject| subject.findings.clone()).unwrap_or_default(),
         controls,
@@ -113,7 +113,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         rate,
         waits: waits.map(|wait| (wait.what.clone(), wait.ms)).collect(),
         histories: history_refs(cell, run),
-        course: details.course,
+        course: details.timeline,
         reproduce: rerun_command(cell, run),
     }
 }
@@ -125,10 +125,11 @@ pub(super) fn fails_without_controls(
     run: &RunRecord,
 ) -> bool {
     let subject = Repetitions::new(cell, units).representative();
-    let known = Known::for_cell(cell, subject, run);
+    let known = KnownIssues::for_cell(cell, subject, run);
     // The obstacle rules out every outcome that depends on the controls.
-    let obstacle = Problem::new(Cause::ControlNotCaught, "no negative control was judged yet");
-    decide(cell, units, Some(obstacle), &known, &Marks::default()).outcome == Outcome::Fail
+    let obstacle =
+        EvidenceProblem::new(Cause::ControlNotCaught, "no negative control was judged yet");
+    decide(cell, units, Some(obstacle), &known, &EventAnomalies::default()).outcome == Outcome::Fail
 }
 
 /// In order of precedence: invalid evidence, a failed check, missing evidence, a known issue.
@@ -136,9 +137,9 @@ pub(super) fn fails_without_controls(
 fn decide(
     cell: &Cell,
     units: &JudgedUnits<'_>,
-    obstacle: Option<Problem>,
-    known: &Result<Known, Problem>,
-    marks: &Marks,
+    obstacle: Option<EvidenceProblem>,
+    known: &Result<KnownIssues, EvidenceProblem>,
+    marks: &EventAnomalies,
 ) -> Verdict {
     if let Some(lack) = &cell.unsupported {
         let reason = format!("requires {}: {}", lack.capability, lack.reason);
@@ -152,10 +153,10 @@ fn decide(
         return Verdict::inconclusive(problem.clone());
     }
     // A client that hangs even without faults has no passing baseline, but must still fail.
-    let hangs = |unit: &Judged<'_>| unit.hang.is_some();
+    let hangs = |unit: &JudgedUnit<'_>| unit.hang.is_some();
     let always_hangs = hangs(subject) && units.get(cell.baseline.as_str()).is_some_and(hangs);
     if !always_hangs
-        && let Some(problem) = cell.baselines().find_map(|id| baseline_problem(&id, units))
+        && let Some(problem) = cell.baseline_ids().find_map(|id| baseline_problem(&id, units))
     {
         return Verdict::inconclusive(problem);
     }
@@ -175,7 +176,7 @@ fn decide(
     // The subject of such a cell is the deliberate defect, so it had to fail.
     if cell.only_control {
         let reason = "every check passed, so the deliberate defect was not caught";
-        return Verdict::inconclusive(Problem::new(Cause::ControlNotCaught, reason));
+        return Verdict::inconclusive(EvidenceProblem::new(Cause::ControlNotCaught, reason));
     }
     if let Some(problem) = obstacle {
         return Verdict::inconclusive(problem);
@@ -193,7 +194,7 @@ fn decide(
     verdict
 }
 
-fn baseline_problem(id: &str, units: &JudgedUnits<'_>) -> Option<Problem> {
+fn baseline_problem(id: &str, units: &JudgedUnits<'_>) -> Option<EvidenceProblem> {
     let status = units.get(id).map(|baseline| baseline.status(&BTreeSet::new()));
     let (cause, reason) = match status {
         Some(UnitStatus::Passed) => return None,
@@ -202,21 +203,21 @@ fn baseline_problem(id: &str, units: &JudgedUnits<'_>) -> Option<Problem> {
         }
         // A damaged history does not show that the baseline failed.
         Some(UnitStatus::Invalid(problem)) if problem.cause == Cause::DamagedEvidence => {
-            (problem.cause, problem.why)
+            (problem.cause, problem.reason)
         }
         Some(UnitStatus::Invalid(problem) | UnitStatus::Inconclusive(problem)) => {
-            (Cause::BaselineFailed, problem.why)
+            (Cause::BaselineFailed, problem.reason)
         }
         Some(UnitStatus::Failed(reason)) => (Cause::BaselineFailed, reason),
         None => (Cause::BaselineFailed, format!("the plan has no unit {id}")),
     };
-    Some(Problem::new(cause, format!("fault-free baseline: {reason}")))
+    Some(EvidenceProblem::new(cause, format!("fault-free baseline: {reason}")))
 }
 
-fn incomplete_sweep(cell: &Cell, units: &JudgedUnits<'_>) -> Option<Problem> {
+fn incomplete_sweep(cell: &Cell, units: &JudgedUnits<'_>) -> Option<EvidenceProblem> {
     cell.crash_point.as_ref()?;
     let recording = units.get(cell.baseline.as_str())?.history.as_ref()?;
-    coverage::missed_crash_points(units.get(cell.subject.as_str())?.unit, recording)
+    sweep_coverage::missed_crash_points(units.get(cell.subject.as_str())?.unit, recording)
 }
 
 /// The reports of the negative controls, and the first reason why they allow no pass.
@@ -224,21 +225,24 @@ fn judge_controls(
     cell: &Cell,
     units: &JudgedUnits<'_>,
     run: &RunRecord,
-) -> (Vec<ControlReport>, Option<Problem>) {
+) -> (Vec<ControlReport>, Option<EvidenceProblem>) {
     let mut problems = Vec::new();
     // This is a sweep that ended before its first crash point.
     if cell.subject == cell.baseline {
         let reason = "traffic was recorded, but no fault was injected";
-        problems.push(Problem::new(Cause::NothingExamined, reason));
+        problems.push(EvidenceProblem::new(Cause::NothingExamined, reason));
     }
     if cell.controls.is_empty() {
-        problems.push(Problem::new(Cause::ControlNotCaught, "the cell has no negative control"));
+        problems.push(EvidenceProblem::new(
+            Cause::ControlNotCaught,
+            "the cell has no negative control",
+        ));
     }
     let mut reports = Vec::new();
     for control in &cell.controls {
         let Some(judged) = units.get(control.unit.as_str()) else {
             let reason = format!("the plan has no unit {}", control.unit);
-            problems.push(Problem::new(Cause::RunnerError, reason));
+            problems.push(EvidenceProblem::new(Cause::RunnerError, reason));
             continue;
         };
         let history_path = run.units.get(&control.unit).map(|unit| unit.history.clone());
@@ -250,15 +254,15 @@ fn judge_controls(
 }
 
 /// A pass, unless a hazard scenario did not observe the loss that it expects.
-fn pass_verdict(cell: &Cell, subject: &Judged<'_>, marks: &Marks) -> Verdict {
+fn pass_verdict(cell: &Cell, subject: &JudgedUnit<'_>, marks: &EventAnomalies) -> Verdict {
     let examined: u64 = subject.findings.iter().map(|finding| finding.examined).sum();
     let confirmed = subject.faults.iter().filter(|fault| fault.landed).count();
     let caught = cell.controls.len();
     let mut reason = format!(
         "{} passed ({} checked), {} confirmed, {caught}/{caught} negative controls caught",
-        counted(subject.findings.len() as u64, "check"),
-        counted(examined, "item"),
-        counted(confirmed as u64, "fault")
+        format_count(subject.findings.len() as u64, "check"),
+        format_count(examined, "item"),
+        format_count(confirmed as u64, "fault")
     );
     for Expectation { check, of, versions } in &cell.expectations {
         reason.push_str(&format!("; {check} as expected for {of} {versions}"));
@@ -270,9 +274,9 @@ fn pass_verdict(cell: &Cell, subject: &Judged<'_>, marks: &Marks) -> Verdict {
         let lost: BTreeSet<&String> = named_by_checks.chain(&marks.lost).collect();
         if lost.is_empty() {
             let reason = "the expected loss was not observed: no event was lost or deleted";
-            return Verdict::inconclusive(Problem::new(Cause::NothingExamined, reason));
+            return Verdict::inconclusive(EvidenceProblem::new(Cause::NothingExamined, reason));
         }
-        let events = counted(lost.len() as u64, "event");
+        let events = format_count(lost.len() as u64, "event");
         verdict.expected_loss = Some(format!("expected loss observed: {events}"));
     }
     verdict
@@ -299,7 +303,9 @@ pub(super) fn truncate_event_lists(cell: &mut CellReport) {
 /// The run's command, with a filter for this cell in place of its selection.
 fn rerun_command(cell: &Cell, run: &RunRecord) -> String {
     let mut words = vec![String::from("ackproof")];
-    words.extend(unchosen(&run.command).iter().map(|argument| quoted(argument)));
+    words.extend(
+        without_selection_options(&run.command).iter().map(|argument| shell_quote(argument)),
+    );
     words.push(format!("--filter 'id({})'", cell.id));
     words.join(" ")
 }
@@ -307,8 +313,8 @@ fn rerun_command(cell: &Cell, run: &RunRecord) -> String {
 /// The version that the runner read from the server. A self-reported one does not count.
 pub(super) fn server_version(history: Option<&History>, kind: ServerKind) -> Option<String> {
     history?.events().find_map(|event| match event {
-        Event::Attested(attested) if attested.subject == AttestedSubject::Server(kind) => {
-            (attested.grade != Grade::Claimed).then(|| attested.version.clone())
+        Event::Attested(attested) if attested.subject == AttestedComponent::Server(kind) => {
+            (attested.grade != EvidenceSource::Claimed).then(|| attested.version.clone())
         }
         _ => None,
     })
@@ -318,7 +324,7 @@ pub(super) fn server_version(history: Option<&History>, kind: ServerKind) -> Opt
 pub(super) fn client_version(history: Option<&History>, client: &ClientPin) -> Option<String> {
     history?.events().find_map(|event| {
         let Event::Attested(attested) = event else { return None };
-        let AttestedSubject::Client { library, .. } = &attested.subject else { return None };
+        let AttestedComponent::Client { library, .. } = &attested.subject else { return None };
         let is_pinned = *library == client.library && attested.pin == client.version;
         is_pinned.then(|| attested.version.clone())
     })
@@ -338,7 +344,7 @@ fn history_refs(cell: &Cell, run: &RunRecord) -> Vec<HistoryRef> {
         return Vec::new();
     }
     let control_ids = cell.controls.iter().map(|control| &control.unit);
-    let unit_ids = cell.subjects().chain(control_ids).cloned().chain(cell.baselines());
+    let unit_ids = cell.subject_ids().chain(control_ids).cloned().chain(cell.baseline_ids());
     let references = unit_ids.filter_map(|unit| {
         let unit_run = run.units.get(&unit)?;
         Some(HistoryRef { unit, path: unit_run.history.clone(), sha256: unit_run.sha256.clone() })

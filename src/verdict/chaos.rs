@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::FaultReport;
-use super::numbers::Sums;
-use super::validity::Problem;
-use crate::checks::named;
+use super::metrics::EventCounters;
+use super::validity::EvidenceProblem;
+use crate::checks::format_ids;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::Cause;
@@ -21,12 +21,12 @@ pub(super) fn required_steps(unit: &Unit, history: Option<&History>) -> Option<u
 }
 
 /// The checks skip events that were not published, so a pass needs at least half of the workload.
-pub(super) fn too_few_events(unit: &Unit, counters: &Sums) -> Option<Problem> {
+pub(super) fn too_few_events(unit: &Unit, counters: &EventCounters) -> Option<EvidenceProblem> {
     let published = counters.published();
     let planned = counters.planned();
     (unit.chaos().is_some() && published < planned.div_ceil(2)).then(|| {
         let reason = format!("{published} of {planned} events were published; a pass needs half");
-        Problem::new(Cause::NothingExamined, reason)
+        EvidenceProblem::new(Cause::NothingExamined, reason)
     })
 }
 
@@ -49,7 +49,7 @@ pub(super) fn verdict_notes(unit: &Unit, faults: &[FaultReport], history: &Histo
         faults.iter().filter(|fault| !fault.landed).map(|fault| &fault.id).collect();
     if !unconfirmed.is_empty() {
         let count = unconfirmed.len();
-        let ids = named(unconfirmed);
+        let ids = format_ids(unconfirmed);
         notes.push_str(&format!(
             "; {count} of {} scheduled faults not confirmed: {ids}",
             faults.len()
@@ -72,7 +72,10 @@ pub(super) fn verdict_notes(unit: &Unit, faults: &[FaultReport], history: &Histo
         }
     }
     if !exited.is_empty() {
-        notes.push_str(&format!("; exited without a signal from the runner: {}", named(&exited)));
+        notes.push_str(&format!(
+            "; exited without a signal from the runner: {}",
+            format_ids(&exited)
+        ));
     }
     notes.extend(interventions);
     notes

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use super::ControlReport;
-use super::judged::{Judged, describe_finding};
-use super::validity::Problem;
-use crate::checks::{AlwaysOn, Finding, named};
+use super::unit::{JudgedUnit, describe_finding};
+use super::validity::EvidenceProblem;
+use crate::checks::{AlwaysOn, Finding, format_ids};
 use crate::names::Cause;
 use crate::names::event_id::event_id;
 use crate::plan::ControlRef;
@@ -14,9 +14,9 @@ use crate::plan::ControlRef;
 /// The control's report and, unless it was caught, the problem for its cell.
 pub(super) fn judge_control(
     control: &ControlRef,
-    judged: &Judged<'_>,
+    judged: &JudgedUnit<'_>,
     history_path: String,
-) -> (ControlReport, Option<Problem>) {
+) -> (ControlReport, Option<EvidenceProblem>) {
     let (reason, problem) = match confirm_caught(control, judged) {
         Ok(reason) => (reason, None),
         Err(mut problem) => {
@@ -24,10 +24,12 @@ pub(super) fn judge_control(
             let is_capped = judged.failed_findings().any(|finding| finding.check == cap_check);
             if is_capped && control.caught_by != cap_check {
                 let cap = judged.unit.scope.delivery_cap;
-                problem.why.insert_str(0, &format!("it stopped at `limits.deliveries` ({cap}); "));
+                problem
+                    .reason
+                    .insert_str(0, &format!("it stopped at `limits.deliveries` ({cap}); "));
             }
-            let cell_reason = format!("negative control {}: {}", control.id, problem.why);
-            (problem.why, Some(Problem::new(problem.cause, cell_reason)))
+            let cell_reason = format!("negative control {}: {}", control.id, problem.reason);
+            (problem.reason, Some(EvidenceProblem::new(problem.cause, cell_reason)))
         }
     };
     let finding = expected_failures(control, judged)
@@ -47,32 +49,36 @@ pub(super) fn judge_control(
 }
 
 /// The failed findings of the check that the control names.
-fn expected_failures<'a>(control: &ControlRef, judged: &'a Judged<'_>) -> Vec<&'a Finding> {
+fn expected_failures<'a>(control: &ControlRef, judged: &'a JudgedUnit<'_>) -> Vec<&'a Finding> {
     judged.failed_findings().filter(|finding| finding.check == control.caught_by).collect()
 }
 
-fn confirm_caught(control: &ControlRef, judged: &Judged<'_>) -> Result<String, Problem> {
+fn confirm_caught(
+    control: &ControlRef,
+    judged: &JudgedUnit<'_>,
+) -> Result<String, EvidenceProblem> {
     let problem = judged.invalidating_problem().cloned().or_else(|| judged.unconfirmed_fault());
     match problem {
         Some(problem) => Err(problem),
         None => confirm_failure(control, judged)
-            .map_err(|reason| Problem::new(Cause::ControlNotCaught, reason)),
+            .map_err(|reason| EvidenceProblem::new(Cause::ControlNotCaught, reason)),
     }
 }
 
-fn confirm_failure(control: &ControlRef, judged: &Judged<'_>) -> Result<String, String> {
+fn confirm_failure(control: &ControlRef, judged: &JudgedUnit<'_>) -> Result<String, String> {
     let check = &control.caught_by;
     let failures = expected_failures(control, judged);
     let mut findings_of_check = judged.findings.iter().filter(|finding| finding.check == *check);
     // The control of a `state` check leaves one event unpublished.
-    if let Some(event) = judged.unit.state().and_then(|state| state.withheld).map(event_id) {
+    if let Some(event) = judged.unit.state_check().and_then(|state| state.withheld).map(event_id) {
         if failures.is_empty() {
             let observed: String = findings_of_check.map(describe_finding).collect();
             return Err(format!("a loss of {event} would go unnoticed ({observed})"));
         }
         return Ok(format!("{check} failed without {event}"));
     }
-    let Some(affected) = judged.strikes.get(&control.strikes).filter(|ids| !ids.is_empty()) else {
+    let Some(affected) = judged.affected_events.get(&control.strikes).filter(|ids| !ids.is_empty())
+    else {
         return Err(format!("its defect affects no events (set `{}`)", control.strikes));
     };
     if failures.is_empty() {
@@ -83,7 +89,7 @@ fn confirm_failure(control: &ControlRef, judged: &Judged<'_>) -> Result<String, 
     let detected: BTreeSet<&String> = failures.iter().flat_map(|finding| &finding.events).collect();
     let missed: Vec<_> = affected.iter().filter(|event| !detected.contains(event)).collect();
     if !missed.is_empty() {
-        return Err(format!("{check} did not fail on {}", named(missed)));
+        return Err(format!("{check} did not fail on {}", format_ids(missed)));
     }
     // Other checks may fail on the same events. A failure on any other event has another cause.
     for finding in judged.failed_findings() {
@@ -95,9 +101,9 @@ fn confirm_failure(control: &ControlRef, judged: &Judged<'_>) -> Result<String, 
             return Err(format!(
                 "{} also failed on {}, which the defect does not affect",
                 finding.check,
-                named(finding.events.difference(affected))
+                format_ids(finding.events.difference(affected))
             ));
         }
     }
-    Ok(format!("{check} failed on {}", named(affected)))
+    Ok(format!("{check} failed on {}", format_ids(affected)))
 }

@@ -2,35 +2,35 @@
 
 use std::collections::BTreeSet;
 
-use super::claims::is_outside_workload;
-use super::coverage::missed_crash_points;
 use super::crash_map::has_redelivery_to_service;
 use super::facts::can_slice;
-use super::judged::is_lost_during_cut;
 use super::liveness::{is_timeout, unfinished_work};
-use super::numbers::Sums;
+use super::metrics::EventCounters;
 use super::receipts::{fault_reports, is_unconfirmed_service_kill};
-use crate::checks::aborted::aborted_reads;
-use crate::checks::observed::{Publication, publications};
+use super::self_reports::is_outside_workload;
+use super::sweep_coverage::missed_crash_points;
+use super::unit::is_lost_during_cut;
+use crate::checks::aborted_reads::aborted_reads;
+use crate::checks::queries::{PublishStatus, publish_status_by_event};
 use crate::checks::state::has_times;
 use crate::checks::{CheckSpec, FindingResult};
 use crate::evidence::History;
-use crate::evidence::event::ReadWhy;
-use crate::evidence::source::Source;
+use crate::evidence::event::ReadKind;
+use crate::evidence::source::HistorySource;
 use crate::names::{CallOutcome, Operation};
 use crate::plan::{Cell, Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
 
 /// The rules that were corrected after `revision`, and whose preconditions a cell's evidence meets.
-pub(crate) fn applied(
+pub(crate) fn applicable_rules(
     plan: &Plan,
     cell: &Cell,
-    source: Source<'_>,
+    source: HistorySource<'_>,
     revision: u32,
 ) -> Vec<&'static str> {
     let control_ids = cell.controls.iter().map(|control| &control.unit);
     let unit_ids: BTreeSet<_> =
-        cell.subjects().chain(control_ids).chain([&cell.baseline]).collect();
+        cell.subject_ids().chain(control_ids).chain([&cell.baseline]).collect();
     let mut rules = BTreeSet::new();
     for unit in plan.units.iter().filter(|unit| unit_ids.contains(&unit.id)) {
         if revision < 2 {
@@ -43,13 +43,13 @@ pub(crate) fn applied(
     rules.into_iter().collect()
 }
 
-fn corrected_in_revision_3(unit: &Unit, source: Source<'_>) -> Vec<&'static str> {
+fn corrected_in_revision_3(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {
     let Some(Ok(loaded)) = source.load(&unit.id, can_slice(unit)) else { return Vec::new() };
     let history = loaded.global();
     let is_service = unit.programs().next().is_some();
-    let has_updates = history.audit(ReadWhy::Final).any(|row| row.operation != "INSERT");
+    let has_updates = history.audit_rows(ReadKind::Final).any(|row| row.operation != "INSERT");
     let has_timeout = history.global_events().any(is_timeout);
-    let mut publishes = history.results(Operation::Publish).peekable();
+    let mut publishes = history.call_results(Operation::Publish).peekable();
     let have_all_publishes_failed =
         publishes.peek().is_some() && publishes.all(|result| result.outcome != CallOutcome::Ok);
     let is_release_candidate = unit.server.pin.to_lowercase().contains("-rc");
@@ -62,8 +62,12 @@ fn corrected_in_revision_3(unit: &Unit, source: Source<'_>) -> Vec<&'static str>
     rules.into_iter().filter_map(|(applies, rule)| applies.then_some(rule)).collect()
 }
 
-fn corrected_in_revision_2(cell: &Cell, unit: &Unit, source: Source<'_>) -> Vec<&'static str> {
-    let read_history = |id: &String| source.whole(id)?.ok();
+fn corrected_in_revision_2(
+    cell: &Cell,
+    unit: &Unit,
+    source: HistorySource<'_>,
+) -> Vec<&'static str> {
+    let read_history = |id: &String| source.load_whole(id)?.ok();
     let history = read_history(&unit.id);
     let mut rules = history
         .as_deref()
@@ -92,15 +96,16 @@ fn unit_rules_of_revision_2(unit: &Unit, history: &History) -> Vec<&'static str>
             && check.examine(history, &unit.scope).result != FindingResult::Holds
     };
     let is_self_reported = |check: &CheckSpec| match check {
-        CheckSpec::Deliveries(spec) => spec.lacks_support(history, &unit.scope),
+        CheckSpec::Deliveries(spec) => spec.is_only_self_reported(history, &unit.scope),
         _ => false,
     };
-    let marks = Sums::from_slice(history, &unit.scope).marks;
+    let marks = EventCounters::from_slice(history, &unit.scope).marks;
     let is_lost = is_lost_during_cut(unit, &fault_reports(history, &unit.scope), &marks);
-    let is_refused = publications(history).values().any(|status| *status == Publication::Refused);
+    let is_refused =
+        publish_status_by_event(history).values().any(|status| *status == PublishStatus::Refused);
     let planned = history.planned_count();
     let has_unplanned_effect = unit.programs().next().is_some()
-        && history.audit(ReadWhy::Final).any(|row| is_outside_workload(&row.event, planned));
+        && history.audit_rows(ReadKind::Final).any(|row| is_outside_workload(&row.event, planned));
     let rules = [
         (has_unplanned_effect, "a program's effect for an event outside the workload is a failure"),
         (unfinished_work(unit, history).is_some(), "a missed deadline alone is not a failure"),

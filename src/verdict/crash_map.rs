@@ -6,13 +6,13 @@ use std::collections::{BTreeSet, HashSet};
 use serde::{Deserialize, Serialize};
 
 use super::CellReport;
-use super::judged::{Judged, JudgedUnits};
-use crate::checks::deliveries::on_links;
-use crate::checks::observed::settle_step;
+use super::unit::{JudgedUnit, JudgedUnits};
+use crate::checks::deliveries::count_proxied_deliveries;
+use crate::checks::queries::settle_step_done;
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
-use crate::names::{Outcome, Point};
-use crate::plan::{Cell, CrashPoint, Moment};
+use crate::names::{Failpoint, Outcome};
+use crate::plan::{Cell, CrashPoint, FrameSide};
 
 /// What a crash can do to an event, from the worst to the mildest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -35,7 +35,7 @@ pub enum Harm {
 pub struct CrashMap {
     /// In the order of the recorded frames.
     pub rows: Vec<CrashRow>,
-    pub windows: Vec<Window>,
+    pub windows: Vec<CrashWindow>,
 }
 
 /// The result of one crash point.
@@ -53,7 +53,7 @@ pub struct CrashRow {
 /// Consecutive crash points that all have the same harm.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Window {
+pub struct CrashWindow {
     pub harm: Harm,
     /// The first crash point with this harm.
     pub from: CrashPoint,
@@ -65,20 +65,20 @@ pub struct Window {
     pub most_us: u64,
 }
 
-impl Window {
+impl CrashWindow {
     /// Names the frame at which the window starts.
-    pub fn opens(&self) -> String {
+    pub fn describe_start(&self) -> String {
         match self.from.moment {
-            Moment::After => self.from.name(),
-            Moment::Before => format!("just before {}", self.from.name()),
+            FrameSide::After => self.from.name(),
+            FrameSide::Before => format!("just before {}", self.from.name()),
         }
     }
 
     /// Names the frame at which the window ends.
-    pub fn closes(&self) -> String {
+    pub fn describe_end(&self) -> String {
         match self.to.moment {
-            Moment::Before => self.to.name(),
-            Moment::After => format!("just after {}", self.to.name()),
+            FrameSide::Before => self.to.name(),
+            FrameSide::After => format!("just after {}", self.to.name()),
         }
     }
 }
@@ -102,19 +102,19 @@ pub(super) fn build_crash_map(
     (!rows.is_empty()).then_some(CrashMap { rows, windows })
 }
 
-fn observed_harms(subject: &Judged<'_>, report: &CellReport) -> BTreeSet<Harm> {
+fn observed_harms(subject: &JudgedUnit<'_>, report: &CellReport) -> BTreeSet<Harm> {
     let Some(history) = &subject.history else { return BTreeSet::new() };
     let harms = [
         (Harm::Lost, !report.marks.lost.is_empty()),
         (Harm::DuplicateEffect, !report.marks.doubled.is_empty()),
         (Harm::Conflict, report.counts.conflicts.is_some_and(|conflicts| conflicts.value > 0)),
-        (Harm::Stuck, settle_step(history, SettleStep::Expected) == Some(false)),
-        (Harm::DuplicateDelivery, subject.shown.is_redelivered),
+        (Harm::Stuck, settle_step_done(history, SettleStep::Expected) == Some(false)),
+        (Harm::DuplicateDelivery, subject.details.is_redelivered),
     ];
     harms.into_iter().filter_map(|(harm, occurred)| occurred.then_some(harm)).collect()
 }
 
-fn harmful_windows(rows: &[CrashRow]) -> Vec<Window> {
+fn harmful_windows(rows: &[CrashRow]) -> Vec<CrashWindow> {
     let mut windows = Vec::new();
     for harm in [Harm::Lost, Harm::DuplicateEffect, Harm::Conflict, Harm::Stuck] {
         let has_harm = |row: &CrashRow| row.harms.contains(&harm);
@@ -126,7 +126,7 @@ fn harmful_windows(rows: &[CrashRow]) -> Vec<Window> {
                 let last = &rows[end - 1].point;
                 let previous = &rows[start.saturating_sub(1)].point;
                 let next = rows.get(end).map_or(last, |row| &row.point);
-                windows.push(Window {
+                windows.push(CrashWindow {
                     harm,
                     from: first.clone(),
                     to: last.clone(),
@@ -142,10 +142,13 @@ fn harmful_windows(rows: &[CrashRow]) -> Vec<Window> {
 
 pub(super) fn has_redelivery(history: &History) -> bool {
     let mut received = HashSet::new();
-    history.claims_at(Point::Received).any(|hit| !received.insert(&hit.event))
+    history.failpoint_hits(Failpoint::Received).any(|hit| !received.insert(&hit.event))
         || has_redelivery_to_service(history)
 }
 
 pub(super) fn has_redelivery_to_service(history: &History) -> bool {
-    on_links(history).values().any(|deliveries| *deliveries > 1)
+    count_proxied_deliveries(history).values().any(|deliveries| *deliveries > 1)
 }
+
+#[cfg(not(test))]
+pub use crate::compat::verdict::crash_map::*;

@@ -5,19 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use super::FaultReport;
-use super::claims::SlicePositions;
-use super::course::TimelineTotals;
 use super::crash_map::has_redelivery;
 use super::liveness::{Backlog, Progress};
-use super::numbers::Sums;
+use super::metrics::EventCounters;
 use super::receipts::fault_reports;
-use super::validity::{Problem, find_problems};
-use crate::checks::hot_loop::{Deliveries, HotLoop};
-use crate::checks::unavailable::{Unavailable, around_outages};
-use crate::checks::{AlwaysOn, CheckSpec, Finding, merged};
+use super::self_reports::SlicePositions;
+use super::timeline::TimelineTotals;
+use super::validity::{EvidenceProblem, find_problems};
+use crate::checks::hot_loop::{DeliveryStats, HotLoop};
+use crate::checks::outages::{OutageMetrics, measure_outages};
+use crate::checks::{AlwaysOn, CheckSpec, Finding, merge_slice_findings};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::source::Loaded;
+use crate::evidence::source::LoadedHistory;
 use crate::names::EventSet;
 use crate::names::event_id::event_id;
 use crate::plan::Unit;
@@ -47,44 +47,44 @@ pub(super) fn can_slice(unit: &Unit) -> bool {
 }
 
 #[derive(Default)]
-pub(super) struct Facts {
+pub(super) struct UnitFacts {
     pub faults: Vec<FaultReport>,
-    pub problems: Vec<Problem>,
+    pub problems: Vec<EvidenceProblem>,
     pub findings: Vec<Finding>,
-    pub sums: Sums,
-    pub outages: Unavailable,
+    pub counters: EventCounters,
+    pub outages: OutageMetrics,
     pub totals: TimelineTotals,
     pub backlog: Backlog,
     pub is_redelivered: bool,
     /// The events of the requested sets.
     pub sets: BTreeMap<EventSet, BTreeSet<String>>,
-    deliveries: Deliveries,
+    deliveries: DeliveryStats,
     positions: SlicePositions,
 }
 
-impl Facts {
+impl UnitFacts {
     pub(super) fn collect(
         unit: &Unit,
         run_id: &str,
-        loaded: &Loaded<'_>,
+        loaded: &LoadedHistory<'_>,
         event_sets: &BTreeSet<EventSet>,
     ) -> Result<Self, String> {
         let global = loaded.global();
         let excerpt = loaded.excerpt(&events_for_receipts(unit, global))?;
         let faults = fault_reports(&excerpt, &unit.scope);
         let progress = Progress::until_timeout(unit, loaded)?;
-        let slices = loaded.map(|history| Self {
+        let slices = loaded.map_slices(|history| Self {
             problems: find_problems(unit, run_id, history, &faults),
             findings: run_checks(unit, history),
-            sums: Sums::from_slice(history, &unit.scope),
+            counters: EventCounters::from_slice(history, &unit.scope),
             totals: TimelineTotals::from_slice(history, &unit.scope),
             backlog: progress
                 .as_ref()
                 .and_then(|progress| Backlog::from_slice(unit, history, progress))
                 .unwrap_or_default(),
-            sets: event_sets.iter().map(|set| (*set, history.ids(*set))).collect(),
+            sets: event_sets.iter().map(|set| (*set, history.event_ids(*set))).collect(),
             is_redelivered: has_redelivery(history),
-            deliveries: Deliveries::of(history),
+            deliveries: DeliveryStats::from_history(history),
             positions: SlicePositions::from_slice(history),
             ..Self::default()
         })?;
@@ -95,7 +95,7 @@ impl Facts {
             facts.merge(slice);
         }
         facts.problems.extend(mem::take(&mut facts.positions).into_inconsistency());
-        facts.outages = around_outages(global, mem::take(&mut facts.sums.successes));
+        facts.outages = measure_outages(global, mem::take(&mut facts.counters.successes));
         facts.findings = if findings_by_slice.len() == 1 {
             findings_by_slice.remove(0)
         } else {
@@ -120,7 +120,7 @@ impl Facts {
             self.sets.entry(set).or_default().extend(events);
         }
         self.is_redelivered |= slice.is_redelivered;
-        self.sums.merge(slice.sums);
+        self.counters.merge(slice.counters);
         self.totals.merge(slice.totals);
         self.backlog.merge(slice.backlog);
         self.deliveries.merge(slice.deliveries);
@@ -140,11 +140,13 @@ impl Facts {
             let slice_findings: Vec<Finding> =
                 slices.iter_mut().filter_map(Iterator::next).collect();
             findings.push(match unit.checks.get(index) {
-                Some(CheckSpec::Numbers(spec)) => spec.decide(&self.sums.metrics, self.outages),
-                None if global_finding.check == AlwaysOn::HotLoop.name() => {
-                    HotLoop.decide(&self.deliveries, global, &unit.scope)
+                Some(CheckSpec::Numbers(spec)) => {
+                    spec.check_metrics(&self.counters.metrics, self.outages)
                 }
-                _ => merged(global_finding, slice_findings),
+                None if global_finding.check == AlwaysOn::HotLoop.name() => {
+                    HotLoop.examine_stats(&self.deliveries, global, &unit.scope)
+                }
+                _ => merge_slice_findings(global_finding, slice_findings),
             });
         }
         findings
@@ -163,6 +165,6 @@ fn events_for_receipts(unit: &Unit, history: &History) -> Vec<String> {
         Event::Probe(probe) => Some(probe.event.clone()),
         _ => None,
     });
-    let targeted = unit.scope.faults.iter().filter_map(|fault| fault.awaited_frame()?.1.event());
-    history.struck().into_keys().chain(probed).chain(targeted.map(event_id)).collect()
+    let targeted = unit.scope.faults.iter().filter_map(|fault| fault.triggering_frame()?.1.event());
+    history.affected_events().into_keys().chain(probed).chain(targeted.map(event_id)).collect()
 }

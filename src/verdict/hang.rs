@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 
 use super::liveness::is_timeout;
-use super::numbers::Sums;
+use super::metrics::EventCounters;
 use super::slowness::load_average;
-use super::validity::Problem;
+use super::validity::EvidenceProblem;
 use super::{FaultReport, timers};
 use crate::evidence::History;
-use crate::evidence::event::{AttestedSubject, Event, Process};
+use crate::evidence::event::{AttestedComponent, Event, Process};
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
 use crate::spec::FaultSpec;
@@ -23,28 +23,28 @@ const HANG_AFTER_OUTAGE_MS: u64 = 70_000;
 const MAX_LOAD_PER_CPU: f64 = 3.0;
 
 /// The parts of a unit's evidence that can show a hang.
-pub(super) struct Evidence<'a> {
+pub(super) struct HangEvidence<'a> {
     pub unit: &'a Unit,
     pub history: &'a History,
     pub faults: &'a [FaultReport],
-    pub sums: &'a Sums,
+    pub counters: &'a EventCounters,
     /// The time without progress before a deadline that left work unfinished.
     pub quiet_ms: Option<u64>,
     pub cpus: u32,
 }
 
-impl Evidence<'_> {
+impl HangEvidence<'_> {
     /// How a worker hung, or why that cannot be held against it. The servers are known to respond,
     /// because the final reads have to succeed.
-    pub(super) fn find_hang(&self) -> Option<Result<String, Problem>> {
+    pub(super) fn find_hang(&self) -> Option<Result<String, EvidenceProblem>> {
         let symptom = match self.ignored_sigterm() {
-            Some(Err(excuse)) => return Some(Err(Problem::new(Cause::Deadline, excuse))),
+            Some(Err(excuse)) => return Some(Err(EvidenceProblem::new(Cause::Deadline, excuse))),
             Some(Ok(symptom)) => symptom,
             None => self.expired_publishes().or_else(|| self.idle_worker())?,
         };
         // Beside a service, a protocol worker is ackproof's own tool and not the subject.
         if self.unit.programs().next().is_some() {
-            return Some(Err(Problem::new(Cause::RunnerError, symptom)));
+            return Some(Err(EvidenceProblem::new(Cause::RunnerError, symptom)));
         }
         let cpus = self.cpus;
         if let Some(load) = load_average(self.history)
@@ -54,7 +54,7 @@ impl Evidence<'_> {
                 "{symptom}, but the machine was overloaded (load {load:.1} on {cpus} CPUs); lower \
                  `--jobs`"
             );
-            return Some(Err(Problem::new(Cause::Deadline, reason)));
+            return Some(Err(EvidenceProblem::new(Cause::Deadline, reason)));
         }
         Some(Ok(format!("the client hung: {symptom}")))
     }
@@ -81,8 +81,8 @@ impl Evidence<'_> {
     }
 
     fn expired_publishes(&self) -> Option<String> {
-        let expired = self.sums.unanswered_publishes;
-        let have_all_expired = expired > 0 && self.sums.published() == 0;
+        let expired = self.counters.unanswered_publishes;
+        let have_all_expired = expired > 0 && self.counters.published() == 0;
         let is_broker_healthy = !self.triggered_faults().any(affects_broker);
         (have_all_expired && is_broker_healthy && self.accepts_writes())
             .then(|| format!("all {expired} publishes expired although the broker was healthy"))
@@ -118,7 +118,7 @@ impl Evidence<'_> {
     }
 
     fn worker_spec(&self, process: &Process) -> Option<&WorkerSpec> {
-        self.unit.workers.iter().find(|(name, _)| process.is_of(name)).map(|(_, spec)| spec)
+        self.unit.workers.iter().find(|(name, _)| process.belongs_to(name)).map(|(_, spec)| spec)
     }
 
     /// Broker settings, such as a backlog quota, may be meant to block a producer. Under a chaos
@@ -166,7 +166,7 @@ impl<'a> WorkerProcesses<'a> {
         for event in history.global_events().take_while(|event| !is_timeout(event)) {
             match event {
                 Event::Attested(attested) => {
-                    if let AttestedSubject::Client { process, .. } = &attested.subject {
+                    if let AttestedComponent::Client { process, .. } = &attested.subject {
                         workers.running.insert(process);
                     }
                 }

@@ -6,14 +6,16 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::timers;
-use crate::checks::disposition::{Account, Disposition, Fate, shared_accounts};
-use crate::checks::named;
-use crate::checks::observed::{EventAt, Publication, final_cursors, outbox_rows};
+use crate::checks::disposition::{Disposition, EventAccount, EventFate, cached_accounts};
+use crate::checks::format_ids;
+use crate::checks::queries::{
+    EventAndDestination, PublishStatus, final_cursors, outbox_transitions,
+};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{Event, Exit, Process, ReadWhy, Record, SettleStep};
-use crate::evidence::source::Loaded;
-use crate::names::settings::SettingNames;
+use crate::evidence::event::{Event, Exit, Process, ReadKind, Record, SettleStep};
+use crate::evidence::source::LoadedHistory;
+use crate::names::setting_names::SettingNames;
 use crate::names::{CallOutcome, Operation, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
@@ -32,10 +34,10 @@ const UNKNOWN_DELAY_MS: u64 = 70_000;
 
 /// The work that a unit had left when its time ran out.
 #[derive(Debug)]
-pub(super) struct Unfinished {
+pub(super) struct UnfinishedWork {
     pub events: BTreeSet<String>,
     pub state: WorkState,
-    pub why: String,
+    pub reason: String,
     /// The time without progress before the timeout.
     pub quiet_ms: u64,
 }
@@ -51,7 +53,7 @@ pub(super) enum WorkState {
 }
 
 /// The unfinished work in a whole history, if one of its waits timed out.
-pub(super) fn unfinished_work(unit: &Unit, history: &History) -> Option<Unfinished> {
+pub(super) fn unfinished_work(unit: &Unit, history: &History) -> Option<UnfinishedWork> {
     let progress = Progress::from_slice(unit, history)?;
     let backlog = Backlog::from_slice(unit, history, &progress)?;
     backlog.into_unfinished_work(unit, history, SettingNames::KEYS)
@@ -83,17 +85,20 @@ pub(super) struct Progress {
 
 impl Progress {
     /// `None` if no wait of the unit timed out.
-    pub(super) fn until_timeout(unit: &Unit, loaded: &Loaded<'_>) -> Result<Option<Self>, String> {
+    pub(super) fn until_timeout(
+        unit: &Unit,
+        loaded: &LoadedHistory<'_>,
+    ) -> Result<Option<Self>, String> {
         if !loaded.global().global_events().any(is_timeout) {
             return Ok(None);
         }
-        let slices = loaded.map(|history| Self::from_slice(unit, history))?;
+        let slices = loaded.map_slices(|history| Self::from_slice(unit, history))?;
         Ok(slices.into_iter().flatten().reduce(Self::merged))
     }
 
     fn from_slice(unit: &Unit, history: &History) -> Option<Self> {
         let Activity { last_progress_us, step_waits_ms, .. } = Activity::until_timeout(history)?;
-        let accounts = shared_accounts(history, &unit.scope).ok()?;
+        let accounts = cached_accounts(history, &unit.scope).ok()?;
         let last_event = accounts.keys().map(|(event, _)| sort_key(event)).max();
         let mut progress =
             Self { last_progress_us, step_waits_ms, last_done: BTreeMap::new(), last_event };
@@ -142,21 +147,21 @@ pub(super) struct Backlog {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct BacklogEntry {
     state: WorkState,
-    position: Reverse<(u64, EventAt)>,
+    position: Reverse<(u64, EventAndDestination)>,
     reason: String,
 }
 
 impl Backlog {
     pub(super) fn from_slice(unit: &Unit, history: &History, progress: &Progress) -> Option<Self> {
         let activity = Activity::until_timeout(history)?.with_pauses(history, progress);
-        let accounts = shared_accounts(history, &unit.scope).ok()?;
+        let accounts = cached_accounts(history, &unit.scope).ok()?;
         let cursors = final_cursors(history, &unit.scope.destinations).ok()?;
-        let outbox = outbox_rows(history);
+        let outbox = outbox_transitions(history);
         let mut backlog = Self { quiet_ms: activity.quiet_ms, ..Self::default() };
         for (key, account) in accounts.iter() {
             let (event, destination) = key;
             let outbox_row = outbox.get(event.as_str()).and_then(|changes| changes.last());
-            let awaits_relay = outbox_row.is_some_and(|row| row.status.waits());
+            let awaits_relay = outbox_row.is_some_and(|row| row.status.awaits_publish());
             let role =
                 if awaits_relay { Some(Role::Relay) } else { responsible_role(unit, account) };
             let Some(role) = role else { continue };
@@ -184,7 +189,7 @@ impl Backlog {
         unit: &Unit,
         history: &History,
         setting_names: SettingNames,
-    ) -> Option<Unfinished> {
+    ) -> Option<UnfinishedWork> {
         let BacklogEntry { state, reason, .. } = self.worst?;
         // Reaching the delivery cap is a separate finding.
         let is_capped =
@@ -196,7 +201,7 @@ impl Backlog {
         let explanation = match state {
             WorkState::Advancing | WorkState::NotDue => format!(
                 "time ran out with {} unfinished, but {reason}; raise {deadline} (now {})",
-                named(&self.events),
+                format_ids(&self.events),
                 unit.limits.deadline_s
             ),
             WorkState::Stalled => {
@@ -204,30 +209,35 @@ impl Backlog {
             }
             WorkState::CrashLoop => reason,
         };
-        Some(Unfinished { events: self.events, state, why: explanation, quiet_ms: self.quiet_ms })
+        Some(UnfinishedWork {
+            events: self.events,
+            state,
+            reason: explanation,
+            quiet_ms: self.quiet_ms,
+        })
     }
 }
 
 /// The sequence number at which the final read found the event's first unacknowledged message.
 fn first_unacknowledged_seq(history: &History, event: &str, cursor: &Cursor) -> u64 {
-    let unacknowledged = history.about(event).find(|record| {
+    let unacknowledged = history.records_for_event(event).find(|record| {
         let Event::LogEntry(entry) = &record.event else { return false };
-        let is_final_source_read = entry.topic == TopicRole::Source && entry.why == ReadWhy::Final;
+        let is_final_source_read = entry.topic == TopicRole::Source && entry.why == ReadKind::Final;
         is_final_source_read && !entry.aborted && !cursor.acknowledges(&entry.position)
     });
     unacknowledged.map_or(u64::MAX, |record| record.seq)
 }
 
 /// The role that has to act next on an event. `None` if the event is done or lost.
-fn responsible_role(unit: &Unit, account: &Account) -> Option<Role> {
+fn responsible_role(unit: &Unit, account: &EventAccount) -> Option<Role> {
     let has_redriver = || unit.workers.values().any(|spec| spec.role == Role::Redriver);
     if account.dispositions.contains(&Disposition::Backlog) {
         Some(Role::Consumer)
-    } else if account.waits_dead() && has_redriver() {
+    } else if account.is_dead_lettered() && has_redriver() {
         Some(Role::Redriver)
     } else {
         let is_unsent =
-            account.fate == Fate::MayExist && account.publication == Publication::Unknown;
+            account.fate == EventFate::MayExist && account.publication == PublishStatus::Unknown;
         is_unsent.then_some(Role::Producer)
     }
 }
@@ -359,7 +369,7 @@ impl<'a> Activity<'a> {
         }
         let mut first_ready = None;
         for process in &self.ready {
-            let Some((_, spec)) = workers.iter().find(|(name, _)| process.is_of(name)) else {
+            let Some((_, spec)) = workers.iter().find(|(name, _)| process.belongs_to(name)) else {
                 continue;
             };
             if spec.program.is_none() || self.deliveries(process, event) > 0 {
@@ -368,7 +378,7 @@ impl<'a> Activity<'a> {
             first_ready = first_ready.or(Some(process));
         }
         // The runner ends stale sessions for a `state` check, so only a reconnect can be due.
-        let is_due = unit.state().is_some() && self.quiet_ms > UNKNOWN_DELAY_MS;
+        let is_due = unit.state_check().is_some() && self.quiet_ms > UNKNOWN_DELAY_MS;
         if is_due && let Some(process) = first_ready {
             return (
                 WorkState::Stalled,
@@ -416,10 +426,9 @@ impl<'a> Activity<'a> {
     }
 
     fn crash_loop(&self, worker: &str, event: &str) -> Option<String> {
-        let exits = self
-            .exits
-            .iter()
-            .filter(|(process, ..)| process.is_of(worker) && self.deliveries(process, event) > 0);
+        let exits = self.exits.iter().filter(|(process, ..)| {
+            process.belongs_to(worker) && self.deliveries(process, event) > 0
+        });
         let (times, (_, exit, output)) = (1..).zip(exits).last()?;
         (times >= CRASH_LOOP_EXITS).then(|| {
             format!(

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::checks::recovery::{Recovery, recoveries};
-use crate::checks::windows::{Window, windows};
+use crate::checks::fault_windows::{FaultWindow, fault_windows};
+use crate::checks::recovery::{Recovery, measure_recoveries};
 use crate::evidence::HistoryError;
 use crate::evidence::event::{Event, Record, SettleStep};
-use crate::evidence::store::scan;
+use crate::evidence::store::scan_records;
 use crate::names::event_id::ordinal_of;
-use crate::names::{CallOutcome, Operation, Point};
+use crate::names::{CallOutcome, Failpoint, Operation};
 
 /// The most points on a line of a plot.
 const MAX_POINTS: u64 = 240;
@@ -18,30 +18,30 @@ const SAMPLED_EVENTS: u64 = 10_000;
 const SECOND_US: u64 = 1_000_000;
 
 /// One value per interval; `None` where nothing was measured.
-pub(crate) type Values = Vec<Option<u64>>;
+pub(crate) type IntervalValues = Vec<Option<u64>>;
 
 /// The measurements of one unit.
 #[derive(Debug)]
-pub(crate) struct Series {
+pub(crate) struct TimeSeries {
     pub(crate) start_us: u64,
     pub(crate) interval_s: u64,
     /// One in this many events was sampled.
     pub(crate) stride: u64,
-    pub(crate) published_per_s: Values,
-    pub(crate) effects_per_s: Values,
-    pub(crate) backlog: Values,
-    pub(crate) median_ms: Values,
-    pub(crate) max_ms: Values,
-    pub(crate) faults: Vec<Window>,
+    pub(crate) published_per_s: IntervalValues,
+    pub(crate) effects_per_s: IntervalValues,
+    pub(crate) backlog: IntervalValues,
+    pub(crate) median_ms: IntervalValues,
+    pub(crate) max_ms: IntervalValues,
+    pub(crate) faults: Vec<FaultWindow>,
     pub(crate) recoveries: Vec<Recovery>,
 }
 
 /// Reads a history of about this many events. `None` if it is unreadable or has no samples.
-pub(crate) fn read(path: &Path, events: u64) -> Option<Series> {
+pub(crate) fn read(path: &Path, events: u64) -> Option<TimeSeries> {
     // The stride is odd, so that it does not pick one key out of an even number of keys.
     let mut sampler = Sampler { stride: (events / SAMPLED_EVENTS) | 1, ..Sampler::default() };
     // `Err(None)` ends the scan early without an error.
-    let result = scan::<Option<HistoryError>>(path, |line| {
+    let result = scan_records::<Option<HistoryError>>(path, |line| {
         // The final reads follow. They are half of the file, and add nothing to a plot.
         if line.kind == "backends" {
             return Err(None);
@@ -78,7 +78,7 @@ impl Sampler {
             {
                 (&mut self.published_us, &call.event)
             }
-            Event::ClaimAt(hit) if hit.point == Point::Received => {
+            Event::ClaimAt(hit) if hit.point == Failpoint::Received => {
                 (&mut self.delivered_us, &hit.event)
             }
             Event::Delivered { event, .. } => (&mut self.delivered_us, event),
@@ -101,7 +101,7 @@ impl Sampler {
         Some((first_phase.at_us, samples.last()?.at_us))
     }
 
-    fn finish(self) -> Option<Series> {
+    fn finish(self) -> Option<TimeSeries> {
         let (start_us, end_us) = self.time_range_us()?;
         let span_us = end_us.checked_sub(start_us)?;
         let interval_s = span_us / (MAX_POINTS * SECOND_US) + 1;
@@ -121,7 +121,7 @@ impl Sampler {
         latencies_ms.iter_mut().for_each(|samples| samples.sort_unstable());
         let mut new_effects = vec![0; intervals];
         let mut total_effects = 0;
-        let mut backlog: Values = vec![None; intervals];
+        let mut backlog: IntervalValues = vec![None; intervals];
         for record in &self.global {
             let interval = interval_of(record.at_us);
             match record.event {
@@ -135,11 +135,11 @@ impl Sampler {
                 _ => {}
             }
         }
-        let per_second = |counts: Vec<u64>| -> Values {
+        let per_second = |counts: Vec<u64>| -> IntervalValues {
             counts.iter().map(|count| Some(count.div_ceil(interval_s))).collect()
         };
         let medians = latencies_ms.iter().map(|samples| samples.get(samples.len() / 2).copied());
-        Some(Series {
+        Some(TimeSeries {
             start_us,
             interval_s,
             stride: self.stride,
@@ -148,8 +148,8 @@ impl Sampler {
             backlog,
             median_ms: medians.collect(),
             max_ms: latencies_ms.iter().map(|samples| samples.last().copied()).collect(),
-            faults: windows(&self.global),
-            recoveries: recoveries(&self.global),
+            faults: fault_windows(&self.global),
+            recoveries: measure_recoveries(&self.global),
         })
     }
 }

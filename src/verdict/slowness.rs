@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::Marks;
-use super::validity::Problem;
-use crate::checks::{Finding, FindingResult, named};
+use super::EventAnomalies;
+use super::validity::EvidenceProblem;
+use crate::checks::{Finding, FindingResult, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::Cause;
@@ -28,13 +28,14 @@ const AGGREGATE_CHECKS: [&str; 5] = ["agrees", "issued", "numbers", "reconciled"
 /// Removes the late events from the failed findings. One with no event left becomes indeterminate.
 pub(super) fn withdraw_violations(
     unit: &Unit,
-    marks: &Marks,
+    marks: &EventAnomalies,
     late_events: &BTreeSet<String>,
     findings: &mut [Finding],
 ) {
     // Row counts prove nothing about a service that is judged by its final state.
     let is_lost_or_duplicated = |event: &String| {
-        unit.state().is_none() && (marks.lost.contains(event) || marks.doubled.contains(event))
+        unit.state_check().is_none()
+            && (marks.lost.contains(event) || marks.doubled.contains(event))
     };
     for finding in findings {
         let check = finding.check.as_str();
@@ -61,7 +62,7 @@ pub(super) fn delayed_by_overload(
     history: &History,
     cpus: u32,
     findings: &[Finding],
-) -> Option<(BTreeSet<String>, Problem)> {
+) -> Option<(BTreeSet<String>, EvidenceProblem)> {
     let limit_ms = unit.scope.ack_timeout_ms?;
     let load = load_average(history)?;
     let timing_findings = findings.iter().filter(|finding| finding.check == "within_limit");
@@ -74,9 +75,9 @@ pub(super) fn delayed_by_overload(
     let reason = format!(
         "handling {} was not shown to end within the ACK timeout of {limit_ms} ms, but the machine \
          was overloaded (load {load:.1} on {cpus} CPUs); lower `--jobs` or raise the timeout",
-        named(&late_events)
+        format_ids(&late_events)
     );
-    Some((late_events, Problem::new(Cause::Deadline, reason)))
+    Some((late_events, EvidenceProblem::new(Cause::Deadline, reason)))
 }
 
 /// The machine's one-minute load average, as recorded for the unit.

@@ -2,14 +2,14 @@
 
 use std::borrow::Cow;
 
-use super::{Counts, Graded, Marks};
-use crate::checks::state::Attribution;
+use super::{Counts, EventAnomalies, SourcedCount};
+use crate::checks::state::EventAttribution;
 use crate::checks::{AlwaysOn, Finding};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::source::Source;
-use crate::names::settings::SettingNames;
-use crate::names::{Grade, Role};
+use crate::evidence::source::HistorySource;
+use crate::names::setting_names::SettingNames;
+use crate::names::{EvidenceSource, Role};
 use crate::plan::{Unit, UnitKind};
 use crate::suite::model::SubscriptionType;
 
@@ -17,37 +17,44 @@ use crate::suite::model::SubscriptionType;
 pub(super) fn compare(
     unit: &Unit,
     history: &History,
-    source: Source<'_>,
+    source: HistorySource<'_>,
     setting_names: SettingNames,
     findings: &mut Vec<Finding>,
-) -> Option<Attribution> {
-    let spec = unit.state()?;
+) -> Option<EventAttribution> {
+    let spec = unit.state_check()?;
     // A service may rewrite the messages that it publishes, and reports no producer ACKs.
     let is_producer = unit
         .workers
         .values()
         .any(|worker| worker.program.is_some() && worker.role == Role::Producer);
-    if is_producer || unit.topology.dead_letter.is_some() || unit.puts_off().is_some() {
+    if is_producer
+        || unit.topology.dead_letter.is_some()
+        || unit.retry_topic_destination().is_some()
+    {
         findings.retain(|finding| finding.check != AlwaysOn::Published.name());
     }
-    if history.self_managed().next().is_some() {
+    if history.self_managed_destinations().next().is_some() {
         findings.retain(|finding| finding.check != "offsets");
     }
     let reference = |index: usize| match spec.references.get(index) {
-        Some(id) => source.whole(id)?.ok(),
+        Some(id) => source.load_whole(id)?.ok(),
         None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),
     };
     let (Some(first), Some(second)) = (reference(0), reference(1)) else {
-        return Some(Attribution::default());
+        return Some(EventAttribution::default());
     };
-    let (comparison, attribution) =
-        spec.compare(history, [first.as_ref(), second.as_ref()], is_ordered(unit), setting_names);
+    let (comparison, attribution) = spec.compare(
+        history,
+        [first.as_ref(), second.as_ref()],
+        guarantees_order(unit),
+        setting_names,
+    );
     *findings.iter_mut().find(|finding| finding.check == "state")? = comparison;
     Some(attribution)
 }
 
 /// Whether the broker delivers all events of the unit in the order of their publishes.
-pub(crate) fn is_ordered(unit: &Unit) -> bool {
+pub(crate) fn guarantees_order(unit: &Unit) -> bool {
     // Pulsar can give a new active consumer later messages while the previous one still works.
     let may_fail_over =
         unit.chaos().is_some() && unit.programs().any(|program| !program.single_instance);
@@ -64,14 +71,20 @@ pub(crate) fn is_ordered(unit: &Unit) -> bool {
 }
 
 /// An event may write any number of rows, so only the comparison shows losses and duplicates.
-pub(super) fn replace_counts(attribution: &Attribution, marks: &mut Marks, counts: &mut Counts) {
+pub(super) fn replace_counts(
+    attribution: &EventAttribution,
+    marks: &mut EventAnomalies,
+    counts: &mut Counts,
+) {
     marks.lost = attribution.lost.clone();
-    marks.doubled = attribution.doubled.clone();
+    marks.doubled = attribution.duplicated.clone();
     let from_database = |events: usize| {
-        attribution.is_complete.then_some(Graded { value: events as u64, grade: Grade::Ledger })
+        attribution
+            .is_complete
+            .then_some(SourcedCount { value: events as u64, grade: EvidenceSource::Ledger })
     };
     counts.lost = from_database(attribution.lost.len());
-    counts.duplicates = from_database(attribution.doubled.len());
+    counts.duplicates = from_database(attribution.duplicated.len());
     counts.unresolved = None;
 }
 

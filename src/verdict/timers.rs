@@ -2,9 +2,9 @@
 
 use crate::plan::Unit;
 use crate::spec::FaultSpec;
-use crate::suite::handler::Behaviour;
+use crate::suite::handler::HandlerAction;
 use crate::suite::model::WorkerSpec;
-use crate::suite::waits::{limit, option_ms};
+use crate::suite::waits::{option_ms, redelivery_timeout_of};
 
 /// Options that delay a delivery, a retry or an ACK. A value may be a list of milliseconds.
 const DELAY_OPTIONS: [&str; 10] = [
@@ -30,12 +30,12 @@ pub(super) fn longest(unit: &Unit, worker: &WorkerSpec) -> (String, u64) {
     for (name, value) in options.filter(|(name, _)| DELAY_OPTIONS.contains(&name.as_str())) {
         add(name, value.split(',').filter_map(|ms| ms.trim().parse().ok()).max());
     }
-    if let Some((name, ms)) = limit(&unit.topology, worker, unit.broker) {
+    if let Some((name, ms)) = redelivery_timeout_of(&unit.topology, worker, unit.broker) {
         add(name, Some(ms));
     }
     for rule in &worker.handler {
-        if let Behaviour::ReconsumeLater(time) = rule.does {
-            add("reconsume_later", time.ms(unit.scope.ack_timeout_ms));
+        if let HandlerAction::ReconsumeLater(time) = rule.does {
+            add("reconsume_later", time.to_millis(unit.scope.ack_timeout_ms));
         }
     }
     let mut may_crash = worker.may_crash() || unit.chaos().is_some();

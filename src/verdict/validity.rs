@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{FaultReport, chaos, claims};
-use crate::checks::observed::{role_of, settle_step};
+use super::{FaultReport, chaos, self_reports};
+use crate::checks::queries::{role_of, settle_step_done};
 use crate::checks::{Pin, PinSubject};
 use crate::evidence::History;
 use crate::evidence::event::{
-    AttestedSubject, Event, Exit, FaultStage, FaultStep, PlannedEvent, Process, SettleStep,
+    AttestedComponent, Event, Exit, FaultStage, FaultStep, PlannedEvent, Process, SettleStep,
 };
 use crate::names::Cause;
 use crate::plan::Unit;
@@ -16,16 +16,16 @@ use crate::suite::server_pin;
 
 /// A reason why a unit is inconclusive.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Problem {
+pub(super) struct EvidenceProblem {
     pub cause: Cause,
-    pub why: String,
+    pub reason: String,
     /// Nothing went wrong, but something was not observed. A timeout can explain that.
     pub is_missing_evidence: bool,
 }
 
-impl Problem {
+impl EvidenceProblem {
     pub(super) fn new(cause: Cause, reason: impl Into<String>) -> Self {
-        Self { cause, why: reason.into(), is_missing_evidence: false }
+        Self { cause, reason: reason.into(), is_missing_evidence: false }
     }
 
     /// Whether the evidence itself is invalid, so that not even a failed check counts.
@@ -54,7 +54,7 @@ pub(super) fn find_problems(
     run_id: &str,
     history: &History,
     faults: &[FaultReport],
-) -> Vec<Problem> {
+) -> Vec<EvidenceProblem> {
     let mut problems = plan_mismatches(unit, run_id, history);
     problems.extend(wrong_versions(&unit.scope.pins, history));
     problems.extend(history.events().filter_map(out_of_memory));
@@ -62,20 +62,21 @@ pub(super) fn find_problems(
     problems.extend(history.events().filter_map(recorded_error));
     problems.extend(container_failures(history));
     problems.extend(history.events().filter_map(|event| worker_failure(unit, history, event)));
-    problems.extend(claims::inconsistent_reports(unit, history));
+    problems.extend(self_reports::inconsistent_reports(unit, history));
     let mut missing_evidence = unhealed_faults(history, faults);
     missing_evidence.extend(unverified_versions(&unit.scope.pins, history));
     for problem in missing_evidence {
-        problems.push(Problem { is_missing_evidence: true, ..problem });
+        problems.push(EvidenceProblem { is_missing_evidence: true, ..problem });
     }
     problems.extend(incomplete_settle_steps(history));
     problems
 }
 
 /// The history must belong to this unit and run, and have the planned workload.
-fn plan_mismatches(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem> {
+fn plan_mismatches(unit: &Unit, run_id: &str, history: &History) -> Vec<EvidenceProblem> {
     let mut problems = Vec::new();
-    let mut report = |reason: String| problems.push(Problem::new(Cause::RunnerError, reason));
+    let mut report =
+        |reason: String| problems.push(EvidenceProblem::new(Cause::RunnerError, reason));
     if let Some(Event::Unit { unit: unit_id, run, seed, .. }) = history.events().next() {
         if *unit_id != unit.id {
             report(format!("the history belongs to unit {unit_id}"));
@@ -98,7 +99,7 @@ fn plan_mismatches(unit: &Unit, run_id: &str, history: &History) -> Vec<Problem>
         report(format!("the event count is {recorded} in the history but {expected} in the plan"));
     }
     let ordinals = |has_flag: fn(&PlannedEvent) -> bool| -> BTreeSet<u32> {
-        let flagged = history.numbered().filter(|(_, event)| has_flag(event));
+        let flagged = history.numbered_events().filter(|(_, event)| has_flag(event));
         flagged.map(|(ordinal, _)| ordinal).collect()
     };
     let is_in_slice = |ordinal: &u32| *ordinal <= expected && !history.is_in_other_slice(*ordinal);
@@ -133,10 +134,10 @@ fn reported_versions<'a>(
     history.global_events().filter_map(move |event| {
         let Event::Attested(attested) = event else { return None };
         match (&attested.subject, &pin.subject) {
-            (AttestedSubject::Server(kind), PinSubject::Server(pinned)) if kind == pinned => {
+            (AttestedComponent::Server(kind), PinSubject::Server(pinned)) if kind == pinned => {
                 Some((None, attested.version.as_str()))
             }
-            (AttestedSubject::Client { process, library }, subject)
+            (AttestedComponent::Client { process, library }, subject)
                 if subject.library() == Some(library)
                     && client_pin(process, pins, history) == Some(pin) =>
             {
@@ -148,7 +149,7 @@ fn reported_versions<'a>(
 }
 
 fn client_pin<'a>(process: &Process, pins: &'a [Pin], history: &History) -> Option<&'a Pin> {
-    Pin::of_client(pins, process, role_of(history, process))
+    Pin::for_process(pins, process, role_of(history, process))
 }
 
 /// A full version must be equal. A major version such as `17` accepts all of its releases.
@@ -166,7 +167,7 @@ fn component_name(subject: &PinSubject) -> String {
     }
 }
 
-fn wrong_versions(pins: &[Pin], history: &History) -> Vec<Problem> {
+fn wrong_versions(pins: &[Pin], history: &History) -> Vec<EvidenceProblem> {
     let mut problems = Vec::new();
     for pin in pins {
         let name = component_name(&pin.subject);
@@ -179,7 +180,7 @@ fn wrong_versions(pins: &[Pin], history: &History) -> Vec<Problem> {
                 let location = process.map(|process| format!(" in {process}")).unwrap_or_default();
                 let reason =
                     format!("{name}{location} is {version}, but the pin is {}", pin.version);
-                problems.push(Problem::new(Cause::WrongVersion, reason));
+                problems.push(EvidenceProblem::new(Cause::WrongVersion, reason));
             }
         }
     }
@@ -187,11 +188,11 @@ fn wrong_versions(pins: &[Pin], history: &History) -> Vec<Problem> {
 }
 
 /// Each pin needs a reported version, and a client's pin needs one from each of its processes.
-fn unverified_versions(pins: &[Pin], history: &History) -> Vec<Problem> {
+fn unverified_versions(pins: &[Pin], history: &History) -> Vec<EvidenceProblem> {
     let mut problems = Vec::new();
     let mut report = |component: String| {
         let reason = format!("version not verified: {component}");
-        problems.push(Problem::new(Cause::WrongVersion, reason));
+        problems.push(EvidenceProblem::new(Cause::WrongVersion, reason));
     };
     for pin in pins {
         let name = component_name(&pin.subject);
@@ -223,7 +224,7 @@ fn active_processes(history: &History) -> BTreeSet<&Process> {
     processes.collect()
 }
 
-fn out_of_memory(event: &Event) -> Option<Problem> {
+fn out_of_memory(event: &Event) -> Option<EvidenceProblem> {
     let reason = match event {
         Event::Container(state)
         | Event::Fault(FaultStep { stage: FaultStage::ServerDown { then: state, .. }, .. })
@@ -239,11 +240,11 @@ fn out_of_memory(event: &Event) -> Option<Problem> {
         }
         _ => return None,
     };
-    Some(Problem::new(Cause::Oom, reason))
+    Some(EvidenceProblem::new(Cause::Oom, reason))
 }
 
 /// A server whose disk is full fails in many ways, which its first log line about it explains.
-fn full_disks(history: &History) -> Vec<Problem> {
+fn full_disks(history: &History) -> Vec<EvidenceProblem> {
     let mut first_lines = BTreeMap::new();
     for event in history.events() {
         if let Event::DiskFull { server, line } = event {
@@ -252,18 +253,18 @@ fn full_disks(history: &History) -> Vec<Problem> {
     }
     let problems = first_lines.into_iter().map(|(server, line)| {
         let reason = format!("the {server} container ran out of disk space: {line}");
-        Problem::new(Cause::Environment, reason)
+        EvidenceProblem::new(Cause::Environment, reason)
     });
     problems.collect()
 }
 
-fn recorded_error(event: &Event) -> Option<Problem> {
+fn recorded_error(event: &Event) -> Option<EvidenceProblem> {
     let Event::Trouble { cause, place, detail } = event else { return None };
-    Some(Problem::new(*cause, format!("{place}: {detail}")))
+    Some(EvidenceProblem::new(*cause, format!("{place}: {detail}")))
 }
 
 /// Each server must run at every inspection, and may only be restarted by a fault.
-fn container_failures(history: &History) -> Vec<Problem> {
+fn container_failures(history: &History) -> Vec<EvidenceProblem> {
     let mut problems = Vec::new();
     let mut start_times = BTreeMap::new();
     for event in history.events() {
@@ -277,7 +278,7 @@ fn container_failures(history: &History) -> Vec<Problem> {
         };
         let mut report = |failure: &str| {
             let reason = format!("the {} container {failure}", state.server);
-            problems.push(Problem::new(Cause::Environment, reason));
+            problems.push(EvidenceProblem::new(Cause::Environment, reason));
         };
         if !state.running {
             report("was not running");
@@ -293,18 +294,18 @@ fn container_failures(history: &History) -> Vec<Problem> {
 /// Whether a handler rule or a check allows the process to exit with this code.
 fn is_allowed_exit(unit: &Unit, process: &Process, exit: Exit) -> bool {
     let Exit::Code(code) = exit else { return false };
-    unit.workers.keys().any(|name| process.is_of(name) && unit.may_end(name, code))
+    unit.workers.keys().any(|name| process.belongs_to(name) && unit.may_exit_with(name, code))
 }
 
 pub(super) fn is_service(unit: &Unit, process: &Process) -> bool {
-    unit.workers.iter().any(|(name, spec)| process.is_of(name) && spec.program.is_some())
+    unit.workers.iter().any(|(name, spec)| process.belongs_to(name) && spec.program.is_some())
 }
 
-fn worker_failure(unit: &Unit, history: &History, event: &Event) -> Option<Problem> {
+fn worker_failure(unit: &Unit, history: &History, event: &Event) -> Option<EvidenceProblem> {
     match event {
         Event::WorkerMisbehaved { process, what: violation, .. } => {
             let reason = format!("{process} violated the protocol: {violation}");
-            Some(Problem::new(Cause::RunnerError, reason))
+            Some(EvidenceProblem::new(Cause::RunnerError, reason))
         }
         Event::WorkerExited { process, exit, signalled_by_us: None } => {
             // Signal 9 is reported as a lack of memory. A service that exits is restarted, and
@@ -316,19 +317,20 @@ fn worker_failure(unit: &Unit, history: &History, event: &Event) -> Option<Probl
             if is_explained {
                 return None;
             }
-            let reason = match history.byes(process).find_map(|(_, error)| error) {
+            let reason = match history.bye_messages(process).find_map(|(_, error)| error) {
                 Some(error) => format!("{process} exited with an error: {error}"),
                 None => format!("{process} exited unexpectedly with {exit}"),
             };
-            Some(Problem::new(Cause::Environment, reason))
+            Some(EvidenceProblem::new(Cause::Environment, reason))
         }
         _ => None,
     }
 }
 
-fn unhealed_faults(history: &History, faults: &[FaultReport]) -> Vec<Problem> {
+fn unhealed_faults(history: &History, faults: &[FaultReport]) -> Vec<EvidenceProblem> {
     let mut problems = Vec::new();
-    let mut report = |reason: String| problems.push(Problem::new(Cause::HealNotVerified, reason));
+    let mut report =
+        |reason: String| problems.push(EvidenceProblem::new(Cause::HealNotVerified, reason));
     for fault in faults.iter().filter(|fault| fault.healed == Some(false)) {
         report(format!("fault {} was not confirmed healed", fault.id));
     }
@@ -339,7 +341,7 @@ fn unhealed_faults(history: &History, faults: &[FaultReport]) -> Vec<Problem> {
             report(format!("fault {} was not healed: {proof}", step.fault));
         }
     }
-    if settle_step(history, SettleStep::Heal) == Some(false) {
+    if settle_step_done(history, SettleStep::Heal) == Some(false) {
         report(String::from("the runner could not heal the faults"));
     }
     problems
@@ -347,9 +349,9 @@ fn unhealed_faults(history: &History, faults: &[FaultReport]) -> Vec<Problem> {
 
 /// The final reads are only valid after all of these steps. A unit that stopped at its delivery cap
 /// may skip them, because the cap is a finding.
-fn incomplete_settle_steps(history: &History) -> Vec<Problem> {
+fn incomplete_settle_steps(history: &History) -> Vec<EvidenceProblem> {
     let is_capped = history.events().any(|event| matches!(event, Event::CapReached { .. }));
-    let missed_deadline = settle_step(history, SettleStep::Expected) == Some(false);
+    let missed_deadline = settle_step_done(history, SettleStep::Expected) == Some(false);
     let steps = [
         (SettleStep::Heal, Cause::HealNotVerified, "heal the faults"),
         (SettleStep::Expected, Cause::RunnerError, "wait for the expected state"),
@@ -359,18 +361,19 @@ fn incomplete_settle_steps(history: &History) -> Vec<Problem> {
     ];
     let mut problems = Vec::new();
     for (step, cause, action) in steps {
-        match settle_step(history, step) {
+        match settle_step_done(history, step) {
             None if !is_capped => {
-                problems.push(Problem::new(cause, format!("the runner did not {action}")));
+                problems.push(EvidenceProblem::new(cause, format!("the runner did not {action}")));
             }
             // Whatever delayed a worker may also keep it from stopping.
             Some(false) if step == SettleStep::StopWorkers && missed_deadline => {
                 let reason = "the scenario missed its deadline, and the workers did not stop";
-                problems.push(Problem::new(Cause::Deadline, reason));
+                problems.push(EvidenceProblem::new(Cause::Deadline, reason));
             }
             // `unhealed_faults` reports a failed heal. A missed expected state is a finding.
             Some(false) if !matches!(step, SettleStep::Heal | SettleStep::Expected) => {
-                problems.push(Problem::new(cause, format!("the runner could not {action}")));
+                problems
+                    .push(EvidenceProblem::new(cause, format!("the runner could not {action}")));
             }
             _ => {}
         }

@@ -74,7 +74,7 @@ impl BrokerError {
     }
 
     /// The request kinds that can fail with this error.
-    pub fn requests(self) -> &'static [&'static str] {
+    pub fn request_kinds(self) -> &'static [&'static str] {
         match self {
             Self::NotLeader => &["ProduceRequest", "FetchRequest"],
             Self::NotEnoughReplicas | Self::RequestTimedOut => &["ProduceRequest"],
@@ -94,12 +94,12 @@ impl BrokerError {
     }
 
     /// Whether a real broker could return this error for the request.
-    pub fn fits(self, request: &Frame) -> bool {
+    pub fn is_possible_for(self, request: &Frame) -> bool {
         self.response(request).is_some()
     }
 
     pub(super) fn response(self, request: &Frame) -> Option<Vec<u8>> {
-        if !self.requests().contains(&request.kind.as_str()) {
+        if !self.request_kinds().contains(&request.kind.as_str()) {
             return None;
         }
         match self.server() {
@@ -118,7 +118,7 @@ impl fmt::Display for BrokerError {
 
 /// The bytes that the proxy sends to make a request fail.
 #[derive(Debug)]
-pub(crate) enum Failing {
+pub(crate) enum ErrorInjection {
     /// A request for the server, whose response will be replaced with the error.
     Request(Vec<u8>),
     /// The error, for the client.

@@ -1,25 +1,25 @@
 //! Splits Kafka, Pulsar and PostgreSQL traffic into frames, and finds the events in each frame.
 //! The proxy uses this to inject a fault at a particular frame.
 
+mod classify;
+mod compression;
 mod error;
-mod exchange;
-mod fields;
-mod handling;
+mod event_filter;
+mod event_index;
 mod kafka;
-mod known;
-mod packed;
 mod postgres;
+mod primitives;
 pub(crate) mod pulsar;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt;
 
+pub(crate) use classify::{is_acknowledgment, is_delivery};
+pub use classify::{is_background, response_kind_for};
 pub use error::BrokerError;
-pub(crate) use error::Failing;
-pub use exchange::{answer_to, is_background};
-pub(crate) use exchange::{is_acknowledgment, is_delivery};
-pub(crate) use handling::Handling;
-pub use known::Known;
+pub(crate) use error::ErrorInjection;
+pub(crate) use event_filter::EventFrameFilter;
+pub use event_index::EventIndex;
 #[cfg(feature = "servers")]
 pub(crate) use postgres::changes_schema;
 pub use pulsar::batch;
@@ -33,19 +33,19 @@ use crate::names::ServerKind;
 pub const FRAME_MAX: usize = 64 << 20;
 
 /// The Kafka header or Pulsar property that holds a message's event id.
-pub const EVENT_ID: &str = "ce_id";
+pub const EVENT_ID_HEADER: &str = "ce_id";
 
 /// The frame kind of encrypted bytes, which are forwarded as they arrive.
-pub const TLS: &str = "TLS";
+pub const TLS_KIND: &str = "TLS";
 
 /// The kind of a frame that cannot be parsed. It is still forwarded unchanged.
-pub const OTHER: &str = "other";
+pub const UNKNOWN_KIND: &str = "other";
 
 /// Bounds the queues of summaries and resources, which many callers never drain.
 const QUEUE_MAX: usize = 1 << 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Way {
+pub enum Direction {
     ToServer,
     ToWorker,
 }
@@ -65,7 +65,7 @@ pub struct Frame {
 
 /// Describes a frame that has events, whether or not the frame was forwarded.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Glimpse {
+pub struct FrameSummary {
     pub kind: String,
     pub events: Vec<String>,
     /// The length of the frame.
@@ -83,7 +83,7 @@ pub enum Resource {
 /// A frame exceeds `FRAME_MAX`, so the rest of its connection cannot be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("frame size of {length} bytes exceeds the limit of {FRAME_MAX}")]
-pub struct TooLong {
+pub struct FrameTooLong {
     pub length: usize,
 }
 
@@ -126,23 +126,28 @@ impl ParsedFrame {
 trait Dissector: Send {
     /// The length of the frame that starts at `bytes`. The default reads the four-byte prefix that
     /// Kafka and Pulsar use.
-    fn frame_length(&self, _direction: Way, mut bytes: &[u8]) -> FrameLength {
+    fn frame_length(&self, _direction: Direction, mut bytes: &[u8]) -> FrameLength {
         if is_tls_handshake(bytes) {
             return FrameLength::Encrypted;
         }
-        match fields::size(&mut bytes) {
+        match primitives::take_length(&mut bytes) {
             Some(length) => FrameLength::Bytes(length.saturating_add(4)),
             None => FrameLength::NeedsMoreBytes,
         }
     }
 
     /// The kind that `parse` will return, if the start of the frame is enough to know it.
-    fn peek_kind(&self, _direction: Way, _frame_start: &[u8]) -> Option<String> {
+    fn peek_kind(&self, _direction: Direction, _frame_start: &[u8]) -> Option<String> {
         None
     }
 
     /// Parses a complete frame. Returns `None` if it is malformed or unknown.
-    fn parse(&mut self, direction: Way, frame: &[u8], index: &mut Known) -> Option<ParsedFrame>;
+    fn parse(
+        &mut self,
+        direction: Direction,
+        frame: &[u8],
+        index: &mut EventIndex,
+    ) -> Option<ParsedFrame>;
 
     /// See `ConnectionParser::success_response`.
     fn success_response(&self, _request: &[u8]) -> Option<Vec<u8>> {
@@ -151,7 +156,7 @@ trait Dissector: Send {
 }
 
 /// Every frame kind that a suite can name for this server.
-pub fn kinds(server: ServerKind) -> Vec<String> {
+pub fn frame_kinds(server: ServerKind) -> Vec<String> {
     match server {
         ServerKind::Kafka => kafka::frame_kinds().collect(),
         ServerKind::Pulsar => pulsar::frame_kinds().collect(),
@@ -160,7 +165,7 @@ pub fn kinds(server: ServerKind) -> Vec<String> {
 }
 
 /// The request kinds that `ConnectionParser::success_response` supports.
-pub fn answered(server: ServerKind) -> Vec<String> {
+pub fn fakeable_kinds(server: ServerKind) -> Vec<String> {
     match server {
         ServerKind::Kafka => kafka::fakeable_kinds().collect(),
         ServerKind::Pulsar => pulsar::fakeable_kinds().collect(),
@@ -172,18 +177,18 @@ pub fn answered(server: ServerKind) -> Vec<String> {
 enum ParserState {
     Parsing,
     Encrypted,
-    Oversized(TooLong),
+    Oversized(FrameTooLong),
 }
 
 /// Splits both directions of one connection into frames. Input may be split at any byte.
-pub struct Conversation {
+pub struct ConnectionParser {
     server: ServerKind,
     dissector: Box<dyn Dissector>,
     /// Frames of these kinds are not forwarded until the caller has seen them.
     held_kinds: BTreeSet<String>,
     /// One for each direction.
     buffers: [ReadBuffer; 2],
-    summaries: Vec<Glimpse>,
+    summaries: Vec<FrameSummary>,
     resources: Vec<Resource>,
     /// Error responses that will replace Kafka's own, by correlation id.
     injected_errors: BTreeMap<u32, Vec<u8>>,
@@ -198,14 +203,14 @@ struct ReadBuffer {
     forwarded: usize,
 }
 
-impl fmt::Debug for Conversation {
+impl fmt::Debug for ConnectionParser {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ConnectionParser").field("state", &self.state).finish_non_exhaustive()
     }
 }
 
-impl Conversation {
-    pub fn with(server: ServerKind, held_kinds: BTreeSet<String>) -> Self {
+impl ConnectionParser {
+    pub fn new(server: ServerKind, held_kinds: BTreeSet<String>) -> Self {
         let dissector: Box<dyn Dissector> = match server {
             ServerKind::Kafka => Box::<kafka::KafkaDissector>::default(),
             ServerKind::Pulsar => Box::<pulsar::PulsarDissector>::default(),
@@ -225,7 +230,7 @@ impl Conversation {
 
     /// Buffers `bytes` and returns those that can be forwarded at once. Call `parse_frames` before
     /// feeding more in either direction, or responses cannot be matched to their requests.
-    pub fn hear(&mut self, direction: Way, bytes: &[u8]) -> &[u8] {
+    pub fn feed(&mut self, direction: Direction, bytes: &[u8]) -> &[u8] {
         self.buffers[direction as usize].bytes.extend_from_slice(bytes);
         let mut end = 0;
         while let Some(rest) = self.buffers[direction as usize].bytes.get(end..)
@@ -240,7 +245,7 @@ impl Conversation {
     }
 
     /// The length of the frame that starts at `rest`, if it is known not to be held or replaced.
-    fn forwardable_length(&self, direction: Way, rest: &[u8]) -> Option<usize> {
+    fn forwardable_length(&self, direction: Direction, rest: &[u8]) -> Option<usize> {
         if self.state != ParserState::Parsing || rest.is_empty() {
             return None;
         }
@@ -250,20 +255,21 @@ impl Conversation {
             return None;
         };
         let kind = self.dissector.peek_kind(direction, &rest[..length.min(rest.len())])?;
-        let is_replaced = direction == Way::ToWorker
+        let is_replaced = direction == Direction::ToWorker
             && kafka::response_id(rest).is_some_and(|id| self.injected_errors.contains_key(&id));
         (!self.held_kinds.contains(&kind) && !is_replaced).then_some(length)
     }
 
     /// Parses all complete frames, and returns in order those that have not been forwarded. After a
     /// TLS handshake or an oversized frame, each chunk of input is returned as one frame.
-    pub fn frames(&mut self, direction: Way, index: &mut Known) -> Vec<Frame> {
+    pub fn parse_frames(&mut self, direction: Direction, index: &mut EventIndex) -> Vec<Frame> {
         let mut buffer = std::mem::take(&mut self.buffers[direction as usize]);
         let mut frames = Vec::new();
         let mut start = 0;
         while let Some(length) = self.next_frame_length(direction, &buffer.bytes[start..]) {
             let Some(frame) = buffer.bytes.get(start..start + length) else { break };
-            let response_id = kafka::response_id(frame).filter(|_| direction == Way::ToWorker);
+            let response_id =
+                kafka::response_id(frame).filter(|_| direction == Direction::ToWorker);
             let injected_error = response_id.and_then(|id| self.injected_errors.remove(&id));
             let frame = injected_error.as_deref().unwrap_or(frame);
             let mut parsed = self.parse(direction, frame, index);
@@ -271,7 +277,11 @@ impl Conversation {
             self.resources.truncate(QUEUE_MAX);
             if !parsed.events.is_empty() && self.summaries.len() < QUEUE_MAX {
                 let events = parsed.events.clone();
-                self.summaries.push(Glimpse { kind: parsed.kind.clone(), events, bytes: length });
+                self.summaries.push(FrameSummary {
+                    kind: parsed.kind.clone(),
+                    events,
+                    bytes: length,
+                });
             }
             let forwarded = buffer.forwarded.saturating_sub(start);
             if forwarded < frame.len() {
@@ -286,50 +296,54 @@ impl Conversation {
     }
 
     /// Summaries of the frames with events that were parsed since the last call.
-    pub fn glimpses(&mut self) -> Vec<Glimpse> {
+    pub fn take_summaries(&mut self) -> Vec<FrameSummary> {
         std::mem::take(&mut self.summaries)
     }
 
     /// The topics and groups in the frames that were parsed since the last call.
-    pub(crate) fn resources(&mut self) -> Vec<Resource> {
+    pub(crate) fn take_resources(&mut self) -> Vec<Resource> {
         std::mem::take(&mut self.resources)
     }
 
     /// Whether a frame is partly forwarded, so that no other bytes may be inserted.
-    pub fn is_midway(&self, direction: Way) -> bool {
+    pub fn is_mid_frame(&self, direction: Direction) -> bool {
         self.buffers[direction as usize].forwarded > 0
     }
 
     /// Fakes the server's success response to a request that it will never receive. The response is
     /// empty if the client expects none, and `None` if the request is not supported.
-    pub fn answer(&self, request: &Frame) -> Option<Vec<u8>> {
-        if !answered(self.server).contains(&request.kind) {
+    pub fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {
+        if !fakeable_kinds(self.server).contains(&request.kind) {
             return None;
         }
         self.dissector.success_response(&request.bytes)
     }
 
     /// Makes a request fail, unless a real broker could not return this error for it.
-    pub(crate) fn fail(&mut self, request: &Frame, error: BrokerError) -> Option<Failing> {
+    pub(crate) fn inject_error(
+        &mut self,
+        request: &Frame,
+        error: BrokerError,
+    ) -> Option<ErrorInjection> {
         let response = error.response(request)?;
         if self.server != ServerKind::Kafka {
-            return Some(Failing::Response(response));
+            return Some(ErrorInjection::Response(response));
         }
         // Kafka clients require responses in the order of their requests.
         let id = kafka::response_id(&response)?;
         self.injected_errors.insert(id, response);
         let bytes = if error.is_applied() { request.bytes.clone() } else { kafka::placeholder(id) };
-        Some(Failing::Request(bytes))
+        Some(ErrorInjection::Request(bytes))
     }
 
     /// The unforwarded bytes of an incomplete frame, for when the connection closes.
-    pub fn rest(&mut self, direction: Way) -> Vec<u8> {
+    pub fn take_unforwarded(&mut self, direction: Direction) -> Vec<u8> {
         let buffer = std::mem::take(&mut self.buffers[direction as usize]);
         buffer.bytes[buffer.forwarded..].to_vec()
     }
 
     /// The oversized frame that ended parsing, if any.
-    pub fn lost(&self) -> Option<&TooLong> {
+    pub fn oversized_frame(&self) -> Option<&FrameTooLong> {
         match &self.state {
             ParserState::Oversized(error) => Some(error),
             ParserState::Parsing | ParserState::Encrypted => None,
@@ -337,7 +351,7 @@ impl Conversation {
     }
 
     /// Returns `None` until enough bytes have arrived.
-    fn next_frame_length(&mut self, direction: Way, rest: &[u8]) -> Option<usize> {
+    fn next_frame_length(&mut self, direction: Direction, rest: &[u8]) -> Option<usize> {
         if rest.is_empty() {
             return None;
         }
@@ -345,20 +359,20 @@ impl Conversation {
             self.state = match self.dissector.frame_length(direction, rest) {
                 FrameLength::NeedsMoreBytes => return None,
                 FrameLength::Bytes(length) if length <= FRAME_MAX => return Some(length),
-                FrameLength::Bytes(length) => ParserState::Oversized(TooLong { length }),
+                FrameLength::Bytes(length) => ParserState::Oversized(FrameTooLong { length }),
                 FrameLength::Encrypted => ParserState::Encrypted,
             };
         }
         Some(rest.len())
     }
 
-    fn parse(&mut self, direction: Way, frame: &[u8], index: &mut Known) -> ParsedFrame {
+    fn parse(&mut self, direction: Direction, frame: &[u8], index: &mut EventIndex) -> ParsedFrame {
         let parsed = match self.state {
             ParserState::Parsing => self.dissector.parse(direction, frame, index),
-            ParserState::Encrypted => Some(ParsedFrame::of_kind(TLS)),
+            ParserState::Encrypted => Some(ParsedFrame::of_kind(TLS_KIND)),
             ParserState::Oversized(_) => None,
         };
-        parsed.unwrap_or_else(|| ParsedFrame::of_kind(OTHER))
+        parsed.unwrap_or_else(|| ParsedFrame::of_kind(UNKNOWN_KIND))
     }
 }
 
@@ -366,3 +380,6 @@ impl Conversation {
 fn is_tls_handshake(bytes: &[u8]) -> bool {
     bytes.starts_with(&[0x16, 0x03])
 }
+
+#[cfg(not(test))]
+pub use crate::compat::wire::*;

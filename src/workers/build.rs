@@ -7,18 +7,18 @@ use std::time::{Duration, Instant};
 
 use nix::fcntl::Flock;
 
-use super::cache::{Cache, installed};
-use super::contents;
-use super::releases::Unobtainable;
-use super::resolve::resolve;
+use super::cache::{BuildCache, installed};
+use super::content_hash;
+use super::releases::WorkerBuildError;
+use super::resolve::resolve_client_version;
+use crate::containers::engine::DockerEngine;
+use crate::containers::image;
 use crate::env::EnvError;
-use crate::env::engine::Engine;
-use crate::env::image;
-use crate::env::process::Program;
-use crate::env::tool;
-use crate::evidence::seal::sha256_of;
-use crate::suite::manifest::{Build, Manifest, Toolchain};
-use crate::wait::{self, Seen};
+use crate::evidence::hashing::sha256_of;
+use crate::process::spawner::ProcessSpec;
+use crate::process::tool;
+use crate::suite::manifest::{BuildSpec, Toolchain, WorkerManifest};
+use crate::wait::{self, PollOutcome};
 
 /// After this long, another run that is building the same worker is considered stuck.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(1800);
@@ -27,23 +27,23 @@ const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A worker that is ready to be started.
 #[derive(Debug, Clone)]
 pub struct BuiltWorker {
-    pub program: Program,
+    pub program: ProcessSpec,
     /// SHA-256 of the inputs it was built from, or the digest of its image.
     pub inputs_sha256: String,
 }
 
 /// Builds the worker of a manifest, unless it is installed or cached. The error of a failed build
 /// includes its last lines of output.
-pub async fn build(manifest: &Manifest, folder: &Path) -> Result<BuiltWorker, EnvError> {
-    try_build(manifest, folder).await.map_err(Unobtainable::into_error)
+pub async fn build(manifest: &WorkerManifest, folder: &Path) -> Result<BuiltWorker, EnvError> {
+    try_build(manifest, folder).await.map_err(WorkerBuildError::into_error)
 }
 
 /// Like `build`, but the error identifies the step that failed.
 pub(super) async fn try_build(
-    manifest: &Manifest,
+    manifest: &WorkerManifest,
     folder: &Path,
-) -> Result<BuiltWorker, Unobtainable> {
-    let (manifest, folder) = resolve(manifest, folder).await?;
+) -> Result<BuiltWorker, WorkerBuildError> {
+    let (manifest, folder) = resolve_client_version(manifest, folder).await?;
     if let Some(image) = &manifest.image {
         return Ok(image_worker(&manifest, &folder, image).await?);
     }
@@ -53,8 +53,8 @@ pub(super) async fn try_build(
     };
     let error = |e: std::io::Error| EnvError::new(&context, e);
     let hash = inputs_hash(&manifest.inputs, recipe, &folder).map_err(error)?;
-    let cache = Cache::of(&manifest.name);
-    let paths = Placeholders { target: cache.target(), folder: folder.clone(), artifact: None };
+    let cache = BuildCache::for_worker(&manifest.name);
+    let paths = Placeholders { target: cache.target_dir(), folder: folder.clone(), artifact: None };
     let _lock = wait_for_lock(&cache, &context).await?;
     let installed = installed::find(&manifest, &folder).await;
     let existing = match &installed {
@@ -69,22 +69,25 @@ pub(super) async fn try_build(
             }
             probe_toolchain(toolchain, &manifest.name).await?;
             let built = build_into_cache(&manifest, recipe, &paths, &cache, &hash).await;
-            built.map_err(Unobtainable::Build)?
+            built.map_err(WorkerBuildError::Build)?
         }
     };
     let command = paths.with_artifact(artifact).expand_command(&manifest.run);
-    let program = Program { command, folder, env: Default::default(), image: None };
+    let program = ProcessSpec { command, folder, env: Default::default(), image: None };
     Ok(BuiltWorker { program, inputs_sha256: hash })
 }
 
 /// Waits until no other run is building this worker, and takes the lock.
-pub(super) async fn wait_for_lock(cache: &Cache, context: &str) -> Result<Flock<File>, EnvError> {
+pub(super) async fn wait_for_lock(
+    cache: &BuildCache,
+    context: &str,
+) -> Result<Flock<File>, EnvError> {
     let deadline = Instant::now() + LOCK_TIMEOUT;
     wait::until(context, deadline, LOCK_POLL_INTERVAL, || async {
         match cache.try_lock() {
-            Ok(Some(lock)) => Seen::Done(Ok(lock)),
-            Ok(None) => Seen::NotYet(String::from("another run is building this worker")),
-            Err(error) => Seen::Done(Err(EnvError::new(context, error))),
+            Ok(Some(lock)) => PollOutcome::Done(Ok(lock)),
+            Ok(None) => PollOutcome::NotYet(String::from("another run is building this worker")),
+            Err(error) => PollOutcome::Done(Err(EnvError::new(context, error))),
         }
     })
     .await
@@ -93,10 +96,10 @@ pub(super) async fn wait_for_lock(cache: &Cache, context: &str) -> Result<Flock<
 
 /// The entry is sealed last, so that a failed warm-up leaves no valid entry in the cache.
 async fn build_into_cache(
-    manifest: &Manifest,
-    recipe: &Build,
+    manifest: &WorkerManifest,
+    recipe: &BuildSpec,
     paths: &Placeholders,
-    cache: &Cache,
+    cache: &BuildCache,
     hash: &str,
 ) -> Result<PathBuf, EnvError> {
     let worker = manifest.name.as_str();
@@ -108,9 +111,9 @@ async fn build_into_cache(
     };
     let built = PathBuf::from(paths.expand(&recipe.artifact));
     let cache_error = |e| EnvError::new(&context, format!("cannot cache {}: {e}", built.display()));
-    cache.clear(&built).map_err(cache_error)?;
+    cache.remove_stale_output(&built).map_err(cache_error)?;
     run_build_command(&context, worker, &recipe.command, recipe, paths).await?;
-    let artifact = cache.place(hash, &built).map_err(cache_error)?;
+    let artifact = cache.store(hash, &built).map_err(cache_error)?;
     if !recipe.warm_up.is_empty() {
         let paths = paths.with_artifact(artifact.clone());
         run_build_command(&context, worker, &recipe.warm_up, recipe, &paths).await?;
@@ -121,12 +124,12 @@ async fn build_into_cache(
 
 /// A worker in a container image needs no build. The image's digest identifies it.
 async fn image_worker(
-    manifest: &Manifest,
+    manifest: &WorkerManifest,
     folder: &Path,
     image: &str,
 ) -> Result<BuiltWorker, EnvError> {
-    let resolved = image::of_worker(&Engine::connect().await?, image).await?;
-    let program = Program {
+    let resolved = image::resolve_for_worker(&DockerEngine::connect().await?, image).await?;
+    let program = ProcessSpec {
         command: manifest.run.clone(),
         folder: folder.to_owned(),
         env: Default::default(),
@@ -145,7 +148,7 @@ pub async fn probe_toolchain(toolchain: &Toolchain, worker: &str) -> Result<Stri
         .ok_or_else(|| error(String::from("the manifest's probe command is empty")))?;
     let mut probe = tokio::process::Command::new(program);
     probe.args(arguments);
-    let output = tool::output(tool::mark(&format!("probe/{worker}")), probe)
+    let output = tool::output(tool::process_tag(&format!("probe/{worker}")), probe)
         .await
         .map_err(|e| error(format!("cannot run {program}: {e}; install it")))?;
     if !output.status.success() {
@@ -191,7 +194,7 @@ async fn run_build_command(
     context: &str,
     worker: &str,
     command: &[String],
-    recipe: &Build,
+    recipe: &BuildSpec,
     paths: &Placeholders,
 ) -> Result<(), EnvError> {
     let command = paths.expand_command(command);
@@ -203,24 +206,24 @@ async fn run_build_command(
     for (name, value) in &recipe.env {
         build.env(name, paths.expand(value));
     }
-    let tag = tool::mark(&format!("build/{worker}"));
+    let tag = tool::process_tag(&format!("build/{worker}"));
     tool::run(context, tag, build).await
 }
 
 /// The cache key: a SHA-256 of the input files and the build settings.
 pub(super) fn inputs_hash(
     inputs: &[String],
-    recipe: &Build,
+    recipe: &BuildSpec,
     folder: &Path,
 ) -> std::io::Result<String> {
     let files_hash = hash_files(inputs, folder)?;
-    let Build { command, env, artifact, warm_up } = recipe;
+    let BuildSpec { command, env, artifact, warm_up } = recipe;
     let key = format!("{files_hash} {command:?} {env:?} {artifact} {warm_up:?}");
     Ok(sha256_of(key.as_bytes()))
 }
 
 /// A SHA-256 of the files that pin the worker's libraries: its lock files, or else all its inputs.
-pub fn lock_hash(manifest: &Manifest, folder: &Path) -> std::io::Result<String> {
+pub fn lock_files_hash(manifest: &WorkerManifest, folder: &Path) -> std::io::Result<String> {
     let files =
         if manifest.lock_files.is_empty() { &manifest.inputs } else { &manifest.lock_files };
     hash_files(files, folder)
@@ -228,5 +231,8 @@ pub fn lock_hash(manifest: &Manifest, folder: &Path) -> std::io::Result<String> 
 
 fn hash_files(paths: &[String], folder: &Path) -> std::io::Result<String> {
     let paths: Vec<PathBuf> = paths.iter().map(|path| folder.join(path)).collect();
-    contents::hash_below(&paths, folder)
+    content_hash::hash_paths(&paths, folder)
 }
+
+#[cfg(not(test))]
+pub use crate::compat::workers::build::*;

@@ -3,26 +3,25 @@
 
 pub(crate) mod installed;
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 
-use super::contents;
+use super::content_hash;
 use crate::env::checkout;
 
 const CHECKSUM_FILE: &str = "artifact.sha256";
 
 /// The build cache of one worker.
 #[derive(Debug, Clone)]
-pub struct Cache {
+pub struct BuildCache {
     folder: PathBuf,
 }
 
-impl Cache {
-    pub fn of(worker: &str) -> Self {
+impl BuildCache {
+    pub fn for_worker(worker: &str) -> Self {
         Self::at(root().join("workers").join(worker))
     }
 
@@ -31,13 +30,13 @@ impl Cache {
     }
 
     /// The directory for the output of the worker's build tools: `{target}` in its manifest.
-    pub fn target(&self) -> PathBuf {
+    pub fn target_dir(&self) -> PathBuf {
         self.folder.join("target")
     }
 
     /// Takes the lock for building this worker. Returns `None` if another run holds it.
     pub fn try_lock(&self) -> io::Result<Option<Flock<fs::File>>> {
-        fs::create_dir_all(self.target())?;
+        fs::create_dir_all(self.target_dir())?;
         let file = fs::File::create(self.folder.join("lock"))?;
         match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
             Ok(lock) => Ok(Some(lock)),
@@ -55,7 +54,7 @@ impl Cache {
         let checksum = fs::read_to_string(entry.join(CHECKSUM_FILE)).unwrap_or_default();
         // An unreadable entry counts as damaged too.
         if let Ok(Some(artifact)) = artifact_in(&entry)
-            && contents::hash(&artifact).is_ok_and(|hash| hash == checksum)
+            && content_hash::hash_path(&artifact).is_ok_and(|hash| hash == checksum)
         {
             return Ok(Some(artifact));
         }
@@ -65,18 +64,20 @@ impl Cache {
 
     /// Removes the output of an earlier build, which could be mistaken for that of the next one.
     /// Leaves a path outside the target directory alone.
-    pub fn clear(&self, built: &Path) -> io::Result<()> {
+    pub fn remove_stale_output(&self, built: &Path) -> io::Result<()> {
         if self.is_inside_target(built) { remove_if_exists(built) } else { Ok(()) }
     }
 
     fn is_inside_target(&self, path: &Path) -> bool {
         let Ok(path) = path.canonicalize() else { return false };
-        self.target().canonicalize().is_ok_and(|target| path != target && path.starts_with(&target))
+        self.target_dir()
+            .canonicalize()
+            .is_ok_and(|target| path != target && path.starts_with(&target))
     }
 
     /// Moves a built directory, or copies a built file, into the entry for this key. The entry is
     /// not valid until it is sealed.
-    pub fn place(&self, key: &str, built: &Path) -> io::Result<PathBuf> {
+    pub fn store(&self, key: &str, built: &Path) -> io::Result<PathBuf> {
         if built.is_dir() && !self.is_inside_target(built) {
             return Err(io::Error::other(
                 "a directory artifact is moved to the cache, so it must be inside `{target}`",
@@ -97,7 +98,7 @@ impl Cache {
 
     /// Makes an entry valid by writing the checksum of its artifact.
     pub fn seal(&self, key: &str, artifact: &Path) -> io::Result<()> {
-        fs::write(self.entry_dir(key).join(CHECKSUM_FILE), contents::hash(artifact)?)
+        fs::write(self.entry_dir(key).join(CHECKSUM_FILE), content_hash::hash_path(artifact)?)
     }
 
     fn entry_dir(&self, key: &str) -> PathBuf {
@@ -130,21 +131,24 @@ pub fn root() -> PathBuf {
     checkout::cache_folder()
 }
 
+#[cfg(not(test))]
+pub use crate::compat::workers::cache::*;
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    fn cache() -> (tempfile::TempDir, Cache) {
+    fn cache() -> (tempfile::TempDir, BuildCache) {
         let folder = tempfile::tempdir().unwrap();
-        let cache = Cache { folder: folder.path().join("worker") };
+        let cache = BuildCache { folder: folder.path().join("worker") };
         let lock = cache.try_lock().unwrap();
         assert!(lock.is_some() && cache.try_lock().unwrap().is_none(), "the lock is exclusive");
         (folder, cache)
     }
 
-    fn store_and_seal(cache: &Cache, key: &str, built: &Path) -> PathBuf {
-        let artifact = cache.place(key, built).unwrap();
+    fn store_and_seal(cache: &BuildCache, key: &str, built: &Path) -> PathBuf {
+        let artifact = cache.store(key, built).unwrap();
         cache.seal(key, &artifact).unwrap();
         artifact
     }
@@ -152,7 +156,7 @@ mod tests {
     #[test]
     fn a_cached_file_is_found_until_it_is_modified() {
         let (_folder, cache) = cache();
-        let file = cache.target().join("program");
+        let file = cache.target_dir().join("program");
         fs::write(&file, "one").unwrap();
         assert_eq!(cache.find("aa").unwrap(), None);
         let cached = store_and_seal(&cache, "aa", &file);
@@ -166,7 +170,7 @@ mod tests {
     #[test]
     fn the_checksum_of_a_directory_covers_all_its_files() {
         let (_folder, cache) = cache();
-        let site = cache.target().join("site");
+        let site = cache.target_dir().join("site");
         fs::create_dir_all(site.join("inside")).unwrap();
         fs::write(site.join("inside/a.py"), "a").unwrap();
         let cached = store_and_seal(&cache, "aa", &site);
@@ -182,23 +186,23 @@ mod tests {
         let (folder, cache) = cache();
         let sources = folder.path().join("sources");
         fs::create_dir_all(&sources).unwrap();
-        cache.clear(&sources).unwrap();
-        assert!(cache.place("aa", &sources).is_err() && sources.exists());
-        let stale = cache.target().join("made");
+        cache.remove_stale_output(&sources).unwrap();
+        assert!(cache.store("aa", &sources).is_err() && sources.exists());
+        let stale = cache.target_dir().join("made");
         fs::write(&stale, "earlier").unwrap();
-        cache.clear(&stale).unwrap();
-        assert!(!stale.exists() && cache.clear(&stale).is_ok());
+        cache.remove_stale_output(&stale).unwrap();
+        assert!(!stale.exists() && cache.remove_stale_output(&stale).is_ok());
     }
 
     #[test]
     fn an_entry_without_its_checksum_is_removed() {
         let (_folder, cache) = cache();
-        let file = cache.target().join("program");
+        let file = cache.target_dir().join("program");
         fs::write(&file, "one").unwrap();
-        let unsealed = cache.place("aa", &file).unwrap();
+        let unsealed = cache.store("aa", &file).unwrap();
         assert_eq!(cache.find("aa").unwrap(), None);
         assert!(!unsealed.exists());
-        assert!(cache.place("bb", &cache.target().join("nothing")).is_err());
+        assert!(cache.store("bb", &cache.target_dir().join("nothing")).is_err());
         assert_eq!(cache.find("bb").unwrap(), None);
     }
 }

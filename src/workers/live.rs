@@ -16,14 +16,14 @@ use tokio::sync::oneshot;
 
 pub use self::credit::Credit;
 use self::credit::CreditPool;
-use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse};
+use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse_message};
 use crate::env::EnvError;
-use crate::env::family;
-use crate::env::mark::MarkedGroup;
-use crate::env::process::{Program, SignalHandle, Spawner};
-use crate::env::sockets::Holder;
 use crate::evidence::event::{Exit, Process};
-use crate::evidence::secrets::hide;
+use crate::evidence::secrets::redact;
+use crate::process::sockets::SocketOwner;
+use crate::process::spawner::{ProcessSpec, SignalHandle, Spawner};
+use crate::process::tag::TaggedGroup;
+use crate::process::tree;
 
 /// How long to wait for the end of a worker's output after it has exited.
 const PIPE_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -38,7 +38,7 @@ const MESSAGES_PER_CREDIT: u64 = 2048;
 
 /// An item of a worker's output channel. Items arrive in the order in which they happened.
 #[derive(Debug)]
-pub enum Said {
+pub enum WorkerMessage {
     Message(Process, FromWorker),
     /// The worker wrote an invalid line, with the error. Its further output is discarded.
     Garbage(Process, String),
@@ -52,9 +52,9 @@ pub enum Said {
 
 /// Where a worker's output goes.
 #[derive(Debug)]
-pub struct Hearing<'a> {
+pub struct OutputConfig<'a> {
     /// The channel for its messages and its exit.
-    pub said: UnboundedSender<Said>,
+    pub said: UnboundedSender<WorkerMessage>,
     /// The most messages that it may send. `None` for an unmodified service, whose stdout is
     /// written to a file next to its log.
     pub claims_max: Option<u64>,
@@ -71,7 +71,7 @@ pub struct LiveWorker {
     peak_memory_kib: OnceLock<u64>,
     /// Identifies the process tree. Descendants inherit it in an environment variable.
     tag: String,
-    _group: MarkedGroup,
+    _group: TaggedGroup,
     /// Lines for the thread that writes to stdin. `None` once the input is closed.
     stdin: Option<std::sync::mpsc::Sender<String>>,
     tail: Arc<Mutex<VecDeque<String>>>,
@@ -81,25 +81,25 @@ impl LiveWorker {
     /// Starts a worker. `on_started` gets its pid before any of its messages can arrive.
     pub async fn start(
         spawner: &Spawner,
-        mut program: Program,
+        mut program: ProcessSpec,
         process: Process,
         tag_prefix: &str,
-        output: Hearing<'_>,
+        output: OutputConfig<'_>,
         on_started: impl FnOnce(u32) + Send,
     ) -> Result<Self, EnvError> {
         let context = format!("worker {process}");
         let error = |e: &dyn std::fmt::Display| EnvError::new(&context, e);
-        let Hearing { said: sender, claims_max: limit, log } = output;
+        let OutputConfig { said: sender, claims_max: limit, log } = output;
         let stdout_log = match limit {
             Some(_) => None,
             None => Some(File::create(log.with_extension("stdout")).map_err(|e| error(&e))?),
         };
         let stderr_log = File::create(log).map_err(|e| error(&e))?;
         let tag = format!("{tag_prefix}/{process}");
-        program.env.insert(family::MARK.to_owned(), tag.clone());
+        program.env.insert(tree::TAG_VARIABLE.to_owned(), tag.clone());
         let started = spawner.spawn(program).await?;
         let pid = started.process.pid();
-        let _group = MarkedGroup::new(pid, &tag);
+        let _group = TaggedGroup::new(pid, &tag);
         let signals = started.process.signal_handle().map_err(|e| error(&e))?;
         on_started(pid);
 
@@ -132,7 +132,7 @@ impl LiveWorker {
             // wait is limited. That descendant is killed with the worker.
             let pipes_drained = async { (stdout_done.await, stderr_done.await) };
             let _ = tokio::time::timeout(PIPE_DRAIN_TIMEOUT, pipes_drained).await;
-            let _ = sender.send(Said::Ended(child_id, exit));
+            let _ = sender.send(WorkerMessage::Ended(child_id, exit));
         });
         let peak_memory_kib = OnceLock::new();
         Ok(Self { process, pid, signals, peak_memory_kib, tag, _group, stdin: Some(stdin), tail })
@@ -141,13 +141,13 @@ impl LiveWorker {
     /// Sends a message. It is not an error if the worker is gone, because its exit is reported.
     pub fn send(&self, message: &ToWorker) {
         match serde_json::to_string(message) {
-            Ok(line) => self.say(line),
+            Ok(line) => self.write_line(line),
             Err(error) => tracing::error!(%error, "cannot encode a worker message as JSON"),
         }
     }
 
     /// Queues a raw line for its stdin.
-    pub fn say(&self, line: String) {
+    pub fn write_line(&self, line: String) {
         if let Some(stdin) = &self.stdin {
             let _ = stdin.send(line);
         }
@@ -162,58 +162,58 @@ impl LiveWorker {
     pub fn kill(&self) -> std::io::Result<()> {
         self.record_peak_memory();
         let result = self.signals.kill();
-        self.end_family();
+        self.kill_process_tree();
         result
     }
 
     /// Kills the remaining processes of its tree, and returns the number of signals sent.
-    pub fn end_family(&self) -> usize {
-        family::end(&self.tag)
+    pub fn kill_process_tree(&self) -> usize {
+        tree::kill(&self.tag)
     }
 
     /// The pids of the living processes of its tree.
-    pub fn family(&self) -> Vec<u32> {
-        family::members(&self.tag)
+    pub fn process_tree(&self) -> Vec<u32> {
+        tree::members(&self.tag)
     }
 
     /// Like `process_tree`, but always includes the worker's own pid.
     pub fn pids(&self) -> BTreeSet<u32> {
-        self.family().into_iter().chain([self.pid]).collect()
+        self.process_tree().into_iter().chain([self.pid]).collect()
     }
 
     /// Whether the socket's owner is this process or one of its descendants.
-    pub fn has(&self, owner: &Holder) -> bool {
+    pub fn owns_socket(&self, owner: &SocketOwner) -> bool {
         // An owner without a tag can still be the process itself, if it cleared its environment.
-        owner.mark.as_ref().map_or_else(|| owner.is(self.pid), |tag| *tag == self.tag)
+        owner.mark.as_ref().map_or_else(|| owner.is_process(self.pid), |tag| *tag == self.tag)
     }
 
     /// Sends SIGSTOP to its process tree, and returns the number of signals sent.
     pub fn freeze(&self) -> usize {
-        family::freeze(&self.tag)
+        tree::freeze(&self.tag)
     }
 
     /// Sends SIGCONT to its process tree, and returns the number of signals sent.
     pub fn thaw(&self) -> usize {
-        family::thaw(&self.tag)
+        tree::thaw(&self.tag)
     }
 
     /// The pid and the kernel's state code of each process of its tree. `T` means stopped.
-    pub fn states(&self) -> Vec<(u32, char)> {
-        family::states(&self.tag)
+    pub fn process_states(&self) -> Vec<(u32, char)> {
+        tree::states(&self.tag)
     }
 
     /// Sends SIGTERM to its process tree. Fails if it was already reaped and has no descendants.
     pub fn terminate(&self) -> std::io::Result<()> {
         self.record_peak_memory();
-        if self.family().iter().any(|pid| *pid != self.pid) {
-            family::terminate(&self.tag);
+        if self.process_tree().iter().any(|pid| *pid != self.pid) {
+            tree::terminate(&self.tag);
             return Ok(());
         }
         self.signals.terminate()
     }
 
     /// Its peak resident memory in KiB, if it was alive when it was killed or terminated.
-    pub fn peak_kib(&self) -> Option<u64> {
+    pub fn peak_rss_kib(&self) -> Option<u64> {
         self.peak_memory_kib.get().copied()
     }
 
@@ -258,7 +258,7 @@ fn write_lines(mut stdin: impl Write, lines: &std::sync::mpsc::Receiver<String>)
 /// Parses a worker's stdout, and forwards its messages to a channel.
 struct MessageReader {
     process: Process,
-    sender: UnboundedSender<Said>,
+    sender: UnboundedSender<WorkerMessage>,
     limit: u64,
     credits: CreditPool,
 }
@@ -272,7 +272,7 @@ impl MessageReader {
         loop {
             if count - count_at_last_credit >= MESSAGES_PER_CREDIT {
                 count_at_last_credit = count;
-                let _ = self.sender.send(Said::Credit(self.credits.acquire()));
+                let _ = self.sender.send(WorkerMessage::Credit(self.credits.acquire()));
             }
             line.clear();
             match reader.by_ref().take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut line) {
@@ -281,11 +281,13 @@ impl MessageReader {
             }
             count += 1 + line.len() as u64 / BYTES_PER_MESSAGE;
             let item = match parse_line(&line) {
-                Ok(_) if count > self.limit => Said::TooMuch(self.process.clone(), self.limit),
-                Ok(message) => Said::Message(self.process.clone(), message),
-                Err(error) => Said::Garbage(self.process.clone(), error),
+                Ok(_) if count > self.limit => {
+                    WorkerMessage::TooMuch(self.process.clone(), self.limit)
+                }
+                Ok(message) => WorkerMessage::Message(self.process.clone(), message),
+                Err(error) => WorkerMessage::Garbage(self.process.clone(), error),
             };
-            let is_last = !matches!(item, Said::Message(..));
+            let is_last = !matches!(item, WorkerMessage::Message(..));
             if self.sender.send(item).is_err() {
                 return;
             }
@@ -303,7 +305,7 @@ fn parse_line(line: &[u8]) -> Result<FromWorker, String> {
         return Err(format!("stdout line is longer than {LINE_BYTES_MAX} bytes"));
     }
     let text = std::str::from_utf8(line).map_err(|e| format!("stdout line is not UTF-8: {e}"))?;
-    parse(text.trim_end_matches(['\n', '\r']))
+    parse_message(text.trim_end_matches(['\n', '\r']))
 }
 
 /// Copies a pipe to a log file with secrets redacted, and keeps its last lines in `tail`.
@@ -324,7 +326,7 @@ fn copy_log(pipe: impl Read, mut log: File, tail: &Mutex<VecDeque<String>>) {
             remainder = line.split_off(separator + 1);
         }
         let text = String::from_utf8_lossy(&line);
-        let redacted = hide(&text);
+        let redacted = redact(&text);
         if written < LOG_BYTES_MAX {
             // A line without secrets keeps its original bytes, even if they are not UTF-8.
             let bytes = if matches!(redacted, Cow::Owned(_)) { redacted.as_bytes() } else { &line };
@@ -354,11 +356,14 @@ fn shorten(line: &str) -> String {
     format!("{head} … {end}")
 }
 
+#[cfg(not(test))]
+pub use crate::compat::workers::live::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn read_all(stdout: &str, limit: u64) -> Vec<Said> {
+    fn read_all(stdout: &str, limit: u64) -> Vec<WorkerMessage> {
         let process = Process { worker: String::from("consumer"), incarnation: 1 };
         let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
         let reader = MessageReader { process, sender, limit, credits: CreditPool::default() };
@@ -382,10 +387,13 @@ mod tests {
         let line = "{\"type\":\"rebalance\",\"kind\":\"lost\",\"partitions\":[]}\n";
         let at_limit = read_all(&line.repeat(5), 5);
         assert_eq!(at_limit.len(), 5, "{at_limit:?}");
-        assert!(at_limit.iter().all(|item| matches!(item, Said::Message(..))), "{at_limit:?}");
+        assert!(
+            at_limit.iter().all(|item| matches!(item, WorkerMessage::Message(..))),
+            "{at_limit:?}"
+        );
         let over_limit = read_all(&line.repeat(1000), 5);
         assert_eq!(over_limit.len(), 6, "{over_limit:?}");
-        assert!(matches!(over_limit[5], Said::TooMuch(_, 5)), "{over_limit:?}");
+        assert!(matches!(over_limit[5], WorkerMessage::TooMuch(_, 5)), "{over_limit:?}");
     }
 
     #[test]
@@ -394,14 +402,18 @@ mod tests {
         let line = format!(r#"{{"type":"rebalance","kind":"lost","partitions":[{partition}]}}"#);
         // Each counts as four.
         let items = read_all(&format!("{line}\n").repeat(3), 7);
-        assert!(matches!(items[..], [Said::Message(..), Said::TooMuch(_, 7)]), "{}", items.len());
+        assert!(
+            matches!(items[..], [WorkerMessage::Message(..), WorkerMessage::TooMuch(_, 7)]),
+            "{}",
+            items.len()
+        );
     }
 
     #[test]
     fn an_invalid_line_is_reported_regardless_of_the_limit() {
         for limit in [0, 9] {
             let items = read_all("no message\n{\"type\":\"ready\"}\n", limit);
-            assert!(matches!(items.as_slice(), [Said::Garbage(..)]), "{items:?}");
+            assert!(matches!(items.as_slice(), [WorkerMessage::Garbage(..)]), "{items:?}");
         }
     }
 }

@@ -3,7 +3,7 @@
 
 pub mod build;
 pub mod cache;
-mod contents;
+mod content_hash;
 pub mod live;
 pub mod probe;
 pub mod protocol;

@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::{BrokerKind, CallOutcome, Operation, Place, Point, Position, Properties, Role};
-use crate::suite::handler::{Behaviour, HandlerRule};
+use crate::names::{
+    BrokerKind, CallOutcome, Failpoint, LogCoordinates, Operation, Position, Properties, Role,
+};
+use crate::suite::handler::{HandlerAction, HandlerRule};
 use crate::suite::model::{Limits, OnDeadLetterFailure, SubscriptionType};
-use crate::suite::workload::Attribute;
-use crate::wait::SLOWEST;
+use crate::suite::workload::PublishAttribute;
+use crate::wait::MAX_DEADLINE_FACTOR;
 
 pub const PROTOCOL_VERSION: u32 = 1;
 /// The longest line that a worker may write.
@@ -25,9 +27,9 @@ const MESSAGES_PER_SECOND: u64 = 100;
 const LIFECYCLE_MESSAGES: u64 = 1000;
 
 /// The most messages that one worker process may send in a scenario with these limits.
-pub fn claims_max(limits: &Limits) -> u64 {
+pub fn message_limit(limits: &Limits) -> u64 {
     let for_deliveries = limits.deliveries.saturating_mul(MESSAGES_PER_DELIVERY);
-    let for_retries = u64::from(limits.deadline_s * SLOWEST) * MESSAGES_PER_SECOND;
+    let for_retries = u64::from(limits.deadline_s * MAX_DEADLINE_FACTOR) * MESSAGES_PER_SECOND;
     for_deliveries.saturating_add(for_retries).saturating_add(LIFECYCLE_MESSAGES)
 }
 
@@ -36,18 +38,18 @@ pub fn claims_max(limits: &Limits) -> u64 {
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum ToWorker {
     /// Configures the worker, after its `hello`.
-    Start(Box<Start>),
+    Start(Box<StartMessage>),
     /// Releases a handler that is paused at a failpoint.
-    Proceed { point: Point, event: String, delivery: u32 },
+    Proceed { point: Failpoint, event: String, delivery: u32 },
     /// `Start` for a producer whose workload continues in `Work` messages.
-    StartStreamed(Box<Start>),
+    StartStreamed(Box<StartMessage>),
     /// The next part of a streamed workload.
     Work { items: Vec<WorkItem>, last: bool },
 }
 
 /// A worker's whole configuration. Sections that its role does not use are null or empty.
 #[derive(Debug, Clone, Serialize)]
-pub struct Start {
+pub struct StartMessage {
     pub worker: String,
     pub incarnation: u32,
     pub role: Role,
@@ -57,17 +59,17 @@ pub struct Start {
     /// The mock payment provider, if the scenario has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub provider: Option<ProviderAddress>,
-    pub source: Option<Source>,
-    pub target: Option<Target>,
-    pub dead_letter: Option<DeadLetter>,
+    pub source: Option<SourceConfig>,
+    pub target: Option<TargetConfig>,
+    pub dead_letter: Option<DeadLetterConfig>,
     pub options: Properties,
     pub behaviour: BehaviourTable,
-    pub armed: Vec<Armed>,
+    pub armed: Vec<ArmedFailpoint>,
     pub workload: Vec<WorkItem>,
-    pub redrive: Option<Redrive>,
+    pub redrive: Option<RedriveConfig>,
     /// Omitted unless used, because few workers support it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub outbox: Option<Outbox>,
+    pub outbox: Option<OutboxConfig>,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -90,7 +92,7 @@ pub struct ProviderAddress {
 
 /// The topic that a worker consumes.
 #[derive(Debug, Clone, Serialize)]
-pub struct Source {
+pub struct SourceConfig {
     pub topic: String,
     pub subscription: String,
     pub subscription_type: Option<SubscriptionType>,
@@ -100,12 +102,12 @@ pub struct Source {
 
 /// The topic that a worker publishes to.
 #[derive(Debug, Clone, Serialize)]
-pub struct Target {
+pub struct TargetConfig {
     pub topic: String,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct DeadLetter {
+pub struct DeadLetterConfig {
     pub topic: String,
     pub mode: crate::suite::model::DeadLetterMode,
     pub max_deliveries: u32,
@@ -127,23 +129,23 @@ pub struct BehaviourRule {
 
 impl BehaviourRule {
     /// Relative durations must already be resolved.
-    pub fn of(rule: &HandlerRule) -> Self {
+    pub fn from_handler_rule(rule: &HandlerRule) -> Self {
         let does = match rule.does {
-            Behaviour::Ok => "ok",
-            Behaviour::Fail => "fail",
-            Behaviour::FailForGood => "fail_for_good",
-            Behaviour::Undecodable => "undecodable",
-            Behaviour::Decode => "decode",
-            Behaviour::Slow(_) => "slow",
-            Behaviour::Hang => "hang",
-            Behaviour::ForgetAck => "forget_ack",
-            Behaviour::AckCumulative => "ack_cumulative",
-            Behaviour::Nack => "nack",
-            Behaviour::NackFirst => "nack_first",
-            Behaviour::ReconsumeLater(_) => "reconsume_later",
-            Behaviour::Crash => "crash",
+            HandlerAction::Ok => "ok",
+            HandlerAction::Fail => "fail",
+            HandlerAction::FailForGood => "fail_for_good",
+            HandlerAction::Undecodable => "undecodable",
+            HandlerAction::Decode => "decode",
+            HandlerAction::Slow(_) => "slow",
+            HandlerAction::Hang => "hang",
+            HandlerAction::ForgetAck => "forget_ack",
+            HandlerAction::AckCumulative => "ack_cumulative",
+            HandlerAction::Nack => "nack",
+            HandlerAction::NackFirst => "nack_first",
+            HandlerAction::ReconsumeLater(_) => "reconsume_later",
+            HandlerAction::Crash => "crash",
         };
-        let ms = rule.does.time().and_then(|time| time.ms(None));
+        let ms = rule.does.duration().and_then(|time| time.to_millis(None));
         Self { does, ms, times: rule.times }
     }
 }
@@ -156,8 +158,8 @@ pub struct BehaviourTable {
 
 /// A failpoint at which the worker must pause. `None` matches any event or delivery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Armed {
-    pub point: Point,
+pub struct ArmedFailpoint {
+    pub point: Failpoint,
     pub event: Option<String>,
     pub delivery: Option<u32>,
 }
@@ -187,14 +189,16 @@ pub struct ItemAttributes {
 
 impl ItemAttributes {
     /// The attributes that concern the worker, if any do. The last delay applies.
-    pub(crate) fn of(attributes: impl Iterator<Item = Attribute>) -> Option<Self> {
+    pub(crate) fn from_attributes(
+        attributes: impl Iterator<Item = PublishAttribute>,
+    ) -> Option<Self> {
         let mut item = Self::default();
         for attribute in attributes {
             match attribute {
-                Attribute::NullValue => item.null_value = true,
-                Attribute::PayloadBytes(_) => {}
-                Attribute::DeliverAfterMs(ms) => item.deliver_after_ms = Some(ms),
-                Attribute::AbortedCopy => item.aborted_copy = true,
+                PublishAttribute::NullValue => item.null_value = true,
+                PublishAttribute::PayloadBytes(_) => {}
+                PublishAttribute::DeliverAfterMs(ms) => item.deliver_after_ms = Some(ms),
+                PublishAttribute::AbortedCopy => item.aborted_copy = true,
             }
         }
         (item != Self::default()).then_some(item)
@@ -203,12 +207,12 @@ impl ItemAttributes {
 
 /// The outbox table that an application writes to and a relay publishes from.
 #[derive(Debug, Clone, Serialize)]
-pub struct Outbox {
+pub struct OutboxConfig {
     pub table: String,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct Redrive {
+pub struct RedriveConfig {
     pub id: String,
     /// The size of the canary batch.
     pub pilot: u32,
@@ -235,7 +239,7 @@ pub enum FromWorker {
     },
     /// The worker reached a failpoint. If `held`, the handler waits for `Proceed`.
     At {
-        point: Point,
+        point: Failpoint,
         event: String,
         delivery: u32,
         redelivery_count: Option<u32>,
@@ -274,7 +278,7 @@ pub struct LoadedClient {
 }
 
 /// Parses one line of a worker's stdout.
-pub fn parse(line: &str) -> Result<FromWorker, String> {
+pub fn parse_message(line: &str) -> Result<FromWorker, String> {
     serde_json::from_str(line).map(without_unknown_offset).map_err(|error| {
         let excerpt: String = line.chars().take(200).flat_map(char::escape_default).collect();
         format!(
@@ -288,10 +292,15 @@ pub fn parse(line: &str) -> Result<FromWorker, String> {
 /// example after a timeout, when only a later batch of an idempotent producer got a response.
 fn without_unknown_offset(mut message: FromWorker) -> FromWorker {
     if let FromWorker::Result { position, .. } = &mut message {
-        position.take_if(|position| matches!(position.place, Place::Offset { offset: ..0, .. }));
+        position.take_if(|position| {
+            matches!(position.place, LogCoordinates::Offset { offset: ..0, .. })
+        });
     }
     message
 }
+
+#[cfg(not(test))]
+pub use crate::compat::workers::protocol::*;
 
 #[cfg(test)]
 mod tests {
@@ -299,8 +308,11 @@ mod tests {
 
     #[test]
     fn only_attributes_in_use_are_sent() {
-        assert_eq!(ItemAttributes::of([Attribute::PayloadBytes(9)].into_iter()), None);
-        let null = ItemAttributes::of([Attribute::NullValue].into_iter());
+        assert_eq!(
+            ItemAttributes::from_attributes([PublishAttribute::PayloadBytes(9)].into_iter()),
+            None
+        );
+        let null = ItemAttributes::from_attributes([PublishAttribute::NullValue].into_iter());
         assert_eq!(serde_json::to_string(&null).expect("JSON"), r#"{"null_value":true}"#);
     }
 
@@ -308,8 +320,8 @@ mod tests {
     fn a_failpoint_message_is_parsed() {
         let line = r#"{"type":"at","point":"before_ack","event":"e-0007","delivery":1,
             "redelivery_count":null,"position":"u-orders/0@6","held":true}"#;
-        let message = parse(&line.replace('\n', "")).expect("a message");
-        assert!(matches!(message, FromWorker::At { point: Point::BeforeAck, held: true, .. }));
+        let message = parse_message(&line.replace('\n', "")).expect("a message");
+        assert!(matches!(message, FromWorker::At { point: Failpoint::BeforeAck, held: true, .. }));
     }
 
     #[test]
@@ -319,27 +331,28 @@ mod tests {
                 "type": "result", "operation": "publish", "event": "e-0001", "outcome": "ok",
                 "position": format!("orders/0@{offset}"),
             });
-            let message = parse(&line.to_string()).expect("a message");
+            let message = parse_message(&line.to_string()).expect("a message");
             assert_eq!(matches!(message, FromWorker::Result { position: Some(_), .. }), is_known);
         }
     }
 
     #[test]
     fn the_message_limit_follows_from_the_scenario_limits() {
-        let cap = |deliveries, deadline_s| claims_max(&Limits { deadline_s, deliveries });
+        let cap = |deliveries, deadline_s| message_limit(&Limits { deadline_s, deliveries });
         assert_eq!(cap(200, 60), 16 * 200 + 100 * 180 + 1000);
         assert_eq!(cap(u64::MAX, 1), u64::MAX);
     }
 
     #[test]
     fn an_invalid_line_is_escaped_and_truncated_in_the_error() {
-        let error = parse(&format!("\u{7}hello{}", "x".repeat(100_000))).expect_err("garbage");
+        let error =
+            parse_message(&format!("\u{7}hello{}", "x".repeat(100_000))).expect_err("garbage");
         assert!(error.contains("\\u{7}hello") && error.len() < 1000, "{error}");
         assert!(error.contains("stderr"));
     }
 
     #[test]
     fn an_unknown_field_is_rejected() {
-        assert!(parse(r#"{"type":"ready","colour":"red"}"#).is_err());
+        assert!(parse_message(r#"{"type":"ready","colour":"red"}"#).is_err());
     }
 }

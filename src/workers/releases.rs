@@ -7,12 +7,13 @@ use std::process::Stdio;
 use tokio::process::Command;
 
 use super::build::try_build;
-use crate::env::{EnvError, tool};
-use crate::suite::manifest::{self, Manifest};
+use crate::env::EnvError;
+use crate::process::tool;
+use crate::suite::manifest::{self, WorkerManifest};
 
 /// The step that failed when a worker was fetched and built for a client version.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Unobtainable {
+pub(crate) enum WorkerBuildError {
     #[error(transparent)]
     Fetch(EnvError),
     #[error(transparent)]
@@ -22,7 +23,7 @@ pub(crate) enum Unobtainable {
     Other(#[from] EnvError),
 }
 
-impl Unobtainable {
+impl WorkerBuildError {
     pub(crate) fn into_error(self) -> EnvError {
         let (Self::Fetch(error) | Self::Build(error) | Self::Other(error)) = self;
         error
@@ -30,8 +31,8 @@ impl Unobtainable {
 }
 
 /// The supported releases, oldest first and without pre-releases. Some may fail to build.
-pub(crate) async fn published(
-    manifest: &Manifest,
+pub(crate) async fn list_versions(
+    manifest: &WorkerManifest,
     folder: &Path,
     library: &str,
 ) -> Result<Vec<String>, EnvError> {
@@ -42,7 +43,7 @@ pub(crate) async fn published(
     let mut versions: Vec<String> = Vec::new();
     if let Some(releases) = client.releases.as_ref().filter(|releases| !releases.list.is_empty()) {
         let line = releases.list.join(" ");
-        let tag = tool::mark(&format!("versions/{library}"));
+        let tag = tool::process_tag(&format!("versions/{library}"));
         let output = tool::output(tag, command_in(&releases.list, folder)).await;
         let output = output.map_err(|e| error(format!("cannot run `{line}`: {e}")))?;
         let text = String::from_utf8_lossy(&output.stdout);
@@ -68,18 +69,18 @@ fn sort_key(version: &str) -> Option<Vec<u64>> {
 }
 
 /// Fetches and builds the worker with this version, so that a run finds it in the cache.
-pub(crate) async fn obtain(
-    manifest: &Manifest,
+pub(crate) async fn fetch_and_build(
+    manifest: &WorkerManifest,
     folder: &Path,
     library: &str,
     version: &str,
-) -> Result<(), Unobtainable> {
+) -> Result<(), WorkerBuildError> {
     let error = |e: String| EnvError::new(format!("worker {}", manifest.name), e);
     let folder = folder.canonicalize().map_err(|e| error(e.to_string()))?;
     let template = manifest::load(&folder.join("worker.yaml"))
         .map_err(|problems| error(problems.iter().map(ToString::to_string).collect()))?;
     let variant = template
-        .pinned(library, version, None)
+        .pinned_variant(library, version, None)
         .ok_or_else(|| error(format!("{library} {version} is not a supported version")))?;
     try_build(&variant, &folder).await.map(drop)
 }

@@ -4,12 +4,13 @@ use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
 use super::build::{probe_toolchain, wait_for_lock};
-use super::cache::{self, Cache};
-use super::contents;
-use super::releases::{Unobtainable, command_in};
-use crate::env::{EnvError, tool};
-use crate::evidence::seal::sha256_of;
-use crate::suite::manifest::{Manifest, Releases};
+use super::cache::{self, BuildCache};
+use super::content_hash;
+use super::releases::{WorkerBuildError, command_in};
+use crate::env::EnvError;
+use crate::evidence::hashing::sha256_of;
+use crate::process::tool;
+use crate::suite::manifest::{ClientReleases, WorkerManifest};
 
 /// The directories of the copy that hold downloads and a local build. The lock hash covers both.
 const RESOLVED: &str = "resolved";
@@ -17,26 +18,26 @@ const LOCAL: &str = "local";
 const NOT_COPIED: [&str; 5] = [".git", "__pycache__", "ackproof-out", "node_modules", "target"];
 
 /// The manifest and directory to build from. A worker with listed versions is returned unchanged.
-pub(crate) async fn resolve(
-    manifest: &Manifest,
+pub(crate) async fn resolve_client_version(
+    manifest: &WorkerManifest,
     folder: &Path,
-) -> Result<(Manifest, PathBuf), Unobtainable> {
-    resolve_in(&Cache::of(&manifest.name), manifest, folder).await
+) -> Result<(WorkerManifest, PathBuf), WorkerBuildError> {
+    resolve_in(&BuildCache::for_worker(&manifest.name), manifest, folder).await
 }
 
 pub(super) async fn resolve_in(
-    cache: &Cache,
-    manifest: &Manifest,
+    cache: &BuildCache,
+    manifest: &WorkerManifest,
     folder: &Path,
-) -> Result<(Manifest, PathBuf), Unobtainable> {
-    let Some((client, releases)) = manifest.unresolved() else {
+) -> Result<(WorkerManifest, PathBuf), WorkerBuildError> {
+    let Some((client, releases)) = manifest.unresolved_client() else {
         return Ok((manifest.clone(), folder.to_owned()));
     };
     let context = format!("sources of worker {}", manifest.name);
     let error = |e: io::Error| EnvError::new(&context, e);
     let _lock = wait_for_lock(cache, &context).await?;
-    let draft = cache.target().join("source");
-    cache.clear(&draft).map_err(error)?;
+    let draft = cache.target_dir().join("source");
+    cache.remove_stale_output(&draft).map_err(error)?;
     let key = copy_sources(releases, folder, &draft).map_err(error)?;
     let source = match cache.find(&key).map_err(error)? {
         Some(source) => source,
@@ -49,15 +50,15 @@ pub(super) async fn resolve_in(
                 Some(path) => format!("{pin} cannot be built from {}", path.display()),
                 None => format!("{pin} cannot be fetched (check the version and your mirror)"),
             };
-            let tag = tool::mark(&format!("resolve/{}", manifest.name));
+            let tag = tool::process_tag(&format!("resolve/{}", manifest.name));
             let result = tool::run(&failure, tag, command_in(&releases.resolve, &draft)).await;
-            result.map_err(Unobtainable::Fetch)?;
-            let source = cache.place(&key, &draft).map_err(error)?;
+            result.map_err(WorkerBuildError::Fetch)?;
+            let source = cache.store(&key, &draft).map_err(error)?;
             cache.seal(&key, &source).map_err(error)?;
             source
         }
     };
-    let mut resolved = Manifest { inputs: vec![String::from(".")], ..manifest.clone() };
+    let mut resolved = WorkerManifest { inputs: vec![String::from(".")], ..manifest.clone() };
     if !resolved.lock_files.is_empty() {
         let added = [RESOLVED, LOCAL].into_iter().filter(|name| source.join(name).exists());
         resolved.lock_files.extend(added.map(String::from));
@@ -66,7 +67,7 @@ pub(super) async fn resolve_in(
 }
 
 /// Copies the worker and the local build, and returns the cache key.
-fn copy_sources(releases: &Releases, folder: &Path, draft: &Path) -> io::Result<String> {
+fn copy_sources(releases: &ClientReleases, folder: &Path, draft: &Path) -> io::Result<String> {
     fs::create_dir_all(draft.join(RESOLVED))?;
     for name in releases.sources.iter().flatten() {
         let mut parts = Path::new(name).components();
@@ -79,7 +80,7 @@ fn copy_sources(releases: &Releases, folder: &Path, draft: &Path) -> io::Result<
     if let Some(path) = &releases.local {
         copy(path, &draft.join(LOCAL).join(path.file_name().unwrap_or_default()), &[])?;
     }
-    Ok(sha256_of(format!("{} {:?}", contents::hash(draft)?, releases.resolve).as_bytes()))
+    Ok(sha256_of(format!("{} {:?}", content_hash::hash_path(draft)?, releases.resolve).as_bytes()))
 }
 
 /// Follows symlinks, except those that dangle or lead back to one of `parents`.

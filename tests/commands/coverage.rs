@@ -5,7 +5,7 @@ use std::fs;
 use ackproof::cli::report::shown;
 use ackproof::names::{Level, Outcome};
 use ackproof::reports::conformance::LevelResult;
-use ackproof::suite::change::Defect;
+use ackproof::suite::control_spec::Defect;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use ackproof::evidence::event::Event;
-use ackproof::evidence::seal::sha256_of;
+use ackproof::evidence::hashing::sha256_of;
 use serde_json::Value;
 use tempfile::TempDir;
 

@@ -25,11 +25,11 @@ fn the_first_failure_ends_the_start_of_units() {
         let id = plan.cells[0].id.clone();
         write(world, dir.path());
         // What `--fail-fast` asks after each unit.
-        let watch = FirstFailure::of(&plan, dir.path(), record);
+        let watch = FirstFailure::new(&plan, dir.path(), record);
         assert_eq!(watch.unit_ended(order[0]), Onward::Continue);
-        assert_eq!(watch.cell(), None);
+        assert_eq!(watch.failed_cell(), None);
         assert_eq!(watch.unit_ended(order[1]), Onward::StartNoMore);
-        assert_eq!(watch.cell(), Some(id));
+        assert_eq!(watch.failed_cell(), Some(id));
         assert_eq!(watch.unit_ended(CONTROL), Onward::StartNoMore);
     }
 }
@@ -44,11 +44,11 @@ fn what_passes_or_cannot_be_decided_ends_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let (plan, record) = (world.plan.clone(), world.run.clone());
         write(world, dir.path());
-        let watch = FirstFailure::of(&plan, dir.path(), record);
+        let watch = FirstFailure::new(&plan, dir.path(), record);
         for unit in [SUBJECT, BASELINE, CONTROL] {
             assert_eq!(watch.unit_ended(unit), Onward::Continue);
         }
-        assert_eq!(watch.cell(), None);
+        assert_eq!(watch.failed_cell(), None);
     }
 }
 

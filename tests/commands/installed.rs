@@ -171,7 +171,7 @@ fn the_shipped_lock_matches_every_built_in_worker() {
             ackproof::drivers::planning::worker_dirs::manifests(&user.path(name), "--workers")
                 .unwrap();
         let (manifest, folder) = &manifests[0];
-        let hash = ackproof::workers::build::lock_hash(manifest, folder).unwrap();
+        let hash = ackproof::workers::build::lock_files_hash(manifest, folder).unwrap();
         assert_eq!(hash, lock.workers[name].lock_files, "{name}");
     }
 }

@@ -247,7 +247,7 @@ fn the_rerun_of_merged_shards_plans_what_an_unsharded_run_does() {
     let (again, unsharded) = (tempfile::tempdir().unwrap(), part("1/1"));
     without_engine(&["rerun", text(whole.path()), "--out", text(again.path())]).expect_code(3);
     let [actual, expected] = [&again, &unsharded].map(|dir| {
-        let mut plan = ackproof::saved::plan(dir.path()).unwrap();
+        let mut plan = ackproof::saved::read_plan(dir.path()).unwrap();
         plan.cells.sort_by_key(|cell| cell.id.clone());
         plan.units.sort_by_key(|unit| unit.id.clone());
         plan

@@ -2,7 +2,7 @@
 //! Output directories go in; the plan of the second run and what it says are compared.
 //! It must never need a server: a run in vain plans and records like any other.
 
-use ackproof::evidence::seal::sha256_of;
+use ackproof::evidence::hashing::sha256_of;
 use serde_json::Value;
 use tempfile::TempDir;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use ackproof::evidence::event::{Event, FaultStage, ReadWhy, SettleStep};
-use ackproof::evidence::seal::sha256_of;
+use ackproof::evidence::event::{Event, FaultStage, ReadKind, SettleStep};
+use ackproof::evidence::hashing::sha256_of;
 use ackproof::names::{CallOutcome, Cause, Outcome, ServerKind, TopicRole};
 use ackproof::saved;
 use ackproof::verdict::{self, CellReport};
@@ -36,7 +36,7 @@ fn both(world: World, slices: u32) -> [CellReport; 2] {
     let dir = tempfile::tempdir().unwrap();
     write(world, dir.path());
     compress(dir.path(), slices);
-    let all = saved::gather(dir.path()).unwrap();
+    let all = saved::read_evidence(dir.path()).unwrap();
     let whole = verdict::judge(&all.plan, &all.run, &all.histories, &all.root_hash);
     [whole, saved::judge(dir.path()).unwrap()].map(|mut report| report.cells.remove(0))
 }
@@ -175,7 +175,7 @@ fn a_check_across_keys_gets_the_whole_history() {
 #[test]
 fn a_late_plan_or_a_dead_letter_with_a_new_id_gets_the_whole_history() {
     for (topic, ordinal) in [(TopicRole::Source, 2), (TopicRole::DeadLetter, 99)] {
-        let early = keyed(read(topic, ReadWhy::During, &[(ordinal, "0@1")]));
+        let early = keyed(read(topic, ReadKind::During, &[(ordinal, "0@1")]));
         let world = world(9, 2, |event| match event {
             Event::Unit { .. } => [vec![event], early.clone()].concat(),
             other => vec![other],

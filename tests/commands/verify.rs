@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use ackproof::evidence::seal::sha256_of;
+use ackproof::evidence::hashing::sha256_of;
 use tempfile::TempDir;
 
 use super::evidence::judged;

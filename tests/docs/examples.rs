@@ -62,7 +62,7 @@ fn add(directory: &Path, block: &Block) -> Result<(), String> {
         ("from", path) => check_quotation(&block.text, path),
         ("implementation", "") => serde_saphyr::from_str::<Implementation>(&block.text)
             .map_err(|error| error.to_string())?
-            .check(),
+            .validate(),
         _ => Err(format!("unknown tag `{tag}`: see docs/contributing.md")),
     }
 }

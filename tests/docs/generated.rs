@@ -5,7 +5,7 @@ use std::path::Path;
 
 use ackproof::cli::command::definition;
 use ackproof::suite;
-use ackproof::suite::meanings::CLAUSES;
+use ackproof::suite::descriptions::CLAUSES;
 
 use crate::execute;
 use crate::reference::{suite_reference, table};

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use ackproof::suite::rule::Rule;
-use ackproof::suite::schema::{FileKind, filled};
+use ackproof::suite::schema::{FileKind, expanded_schema};
 use serde_json::{Value, json};
 
 /// Keys that still parse but have no implementation.
@@ -18,9 +18,9 @@ pub(crate) fn table(header: [&str; 3], rows: impl Iterator<Item = [String; 3]>) 
 pub(crate) fn suite_reference() -> String {
     let mut reference = Reference::default();
     for kind in FileKind::ALL {
-        reference.add_file(kind.name(), &filled(kind));
+        reference.add_file(kind.name(), &expanded_schema(kind));
     }
-    let rules = Rule::ALL.iter().filter(|rule| !rule.is_of_request()).map(|rule| {
+    let rules = Rule::ALL.iter().filter(|rule| !rule.is_command_line_rule()).map(|rule| {
         let name = format!("`{}` ({})", rule.name(), rule.severity());
         [name, rule.about().to_owned(), rule.help().to_owned()]
     });

@@ -2,8 +2,10 @@
 //! Nothing comes in; groups of cases come out.
 //! It must never hold a story longer than a screen.
 
-use ackproof::evidence::event::{At, CallResult, Event, Probe, ProbeWhen, ReadWhy};
-use ackproof::names::{CallOutcome, Grade, Operation, Point, Role, TopicRole};
+use ackproof::evidence::event::{
+    CallResult, Event, FailpointHit, FaultProbe, ProbeTiming, ReadKind,
+};
+use ackproof::names::{CallOutcome, EvidenceSource, Failpoint, Operation, Role, TopicRole};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -21,7 +23,7 @@ const REDRIVER: &str = "redriver/1";
 /// Handed over with this count.
 fn count(who: &str, n: u32, count: u32) -> Event {
     let Event::ClaimAt(at) = received(who, n) else { unreachable!() };
-    Event::ClaimAt(At { redelivery_count: Some(count), ..at })
+    Event::ClaimAt(FailpointHit { redelivery_count: Some(count), ..at })
 }
 
 /// One poison event, handed over with these counts.
@@ -38,7 +40,7 @@ fn sequence() -> Group {
     let spec = r#"{"redelivery_counts": {"of": "poison", "sequence": [0, 1, 2]}}"#;
     Group::check("redelivery_counts", spec, scope())
         .holds("as-expected", counts(&[0, 1, 2]))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("by-two-processes", counts(&[0, 1]).and(count(B, 2, 2)))
         .holds("started-as-a-consumer", counts(&[0, 1, 2]).and(started(A, Role::Consumer)))
         .holds("a-letter-is-no-handing-over", counts(&[0, 1, 2]).all(letter(0)))
@@ -94,7 +96,7 @@ fn least_gap() -> Group {
                    "at_most_ms": 2000}}"#;
     Group::check("gaps", spec, scope())
         .holds("between-the-two", again(&[1500, 1200]).and(health(5)))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("just-long-enough", again(&[1000]).and(health(0)))
         .holds("just-short-enough", again(&[2000]).and(health(0)))
         .holds("the-margin-is-as-large-as-the-absence", {
@@ -140,7 +142,7 @@ fn first_gap() -> Group {
 fn received_at(who: &str, n: u32, place: &str) -> Event {
     let Event::ClaimAt(at) = received(who, n) else { unreachable!() };
     let position = Some(format!("orders/{place}").parse().expect("a position"));
-    Event::ClaimAt(At { position, ..at })
+    Event::ClaimAt(FailpointHit { position, ..at })
 }
 
 fn acked(who: &str, n: u32) -> Event {
@@ -150,7 +152,7 @@ fn acked(who: &str, n: u32) -> Event {
 /// The same, said of the nth handing-over in its process.
 fn nth(event: Event, nth: u32) -> Event {
     match event {
-        Event::ClaimAt(at) => Event::ClaimAt(At { delivery: nth, ..at }),
+        Event::ClaimAt(at) => Event::ClaimAt(FailpointHit { delivery: nth, ..at }),
         Event::ClaimResult(result) => {
             Event::ClaimResult(CallResult { delivery: Some(nth), ..result })
         }
@@ -168,9 +170,9 @@ fn not_reported() -> Group {
     let spec = r#"{"not_redelivered": {"of": "all", "since": "reported"}}"#;
     Group::check("not_redelivered", spec, scope())
         .holds("never-again", done())
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("never-again-and-counted", done().and(source_counts(1)))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("came-again-before", two().all([received_at(A, 1, "7:0"), again(), acked(A, 1)]))
         .holds("a-redriven-copy-is-another-message", done().and(received_at(A, 1, "7:9")))
         .holds("a-letter-is-no-handing-over", {
@@ -193,7 +195,7 @@ fn not_reported() -> Group {
             two().all([received_at(A, 1, "7:0"), copy.clone(), nth(acked(A, 1), 1), copy])
         })
         .violated("again-after-the-ack", &[1], done().and(again()))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("another-message-of-the-same-batch-entry", &[1], {
             let first = [received_at(A, 1, "7:0:0"), acked(A, 1)];
             two().all(first).and(received_at(B, 1, "7:0:1"))
@@ -224,26 +226,26 @@ fn not_reported() -> Group {
 
 fn not_visible() -> Group {
     let look = |acked, place: &str| {
-        let Event::Probe(probe) = probe("kill", ProbeWhen::Before, 1, 1, acked) else {
+        let Event::Probe(probe) = probe("kill", ProbeTiming::Before, 1, 1, acked) else {
             unreachable!()
         };
         let position = Some(format!("orders/{place}").parse().expect("a position"));
-        Event::Probe(Probe { position, ..probe })
+        Event::Probe(FaultProbe { position, ..probe })
     };
     let struck = || {
         let story = two().and(received_at(A, 1, "7:0"));
-        story.and(triggered("kill", A, Point::AckVisible, 1))
+        story.and(triggered("kill", A, Failpoint::AckVisible, 1))
     };
     let shown = || struck().and(look(true, "7:0"));
-    let during = |next| stands_at(TopicRole::Source, SHOP, ReadWhy::During, mark((7, next)));
+    let during = |next| stands_at(TopicRole::Source, SHOP, ReadKind::During, mark((7, next)));
     let spec = r#"{"not_redelivered": {"of": "struck", "since": "visible"}}"#;
     Group::check("not_redelivered.visible", spec, scope())
         .holds("never-again", shown())
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("never-again-and-counted", shown().and(source_counts(1)))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("counted-more-than-handed-over", shown().and(source_counts(2)))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("in-a-batch", struck().and(look(true, "7:0:3")))
         .holds("by-its-position", struck().and(during(0)))
         .holds("came-again-before", {
@@ -253,7 +255,7 @@ fn not_visible() -> Group {
         .violated("again-and-counted", &[1], {
             shown().and(received_at(B, 1, "7:0")).and(source_counts(2))
         })
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .violated("again-behind-the-position", &[1], {
             struck().and(during(0)).and(received_at(B, 1, "7:0"))
         })
@@ -267,7 +269,7 @@ fn not_visible() -> Group {
             struck().and(received_at(B, 1, "7:0")).and(stands(mark((7, 0))))
         })
         .indeterminate("the-position-of-another-destination", {
-            let other = stands_at(TopicRole::Source, "other", ReadWhy::During, mark((7, 0)));
+            let other = stands_at(TopicRole::Source, "other", ReadKind::During, mark((7, 0)));
             struck().and(other).and(received_at(B, 1, "7:0"))
         })
         .indeterminate("only-the-worker-says-so", {

@@ -3,8 +3,8 @@
 //! It must never hold a story longer than a screen.
 
 use ackproof::checks::AlwaysOn;
-use ackproof::evidence::event::{Event, Exit, LogEntry, PlannedEvent, ReadWhy, SettleStep};
-use ackproof::names::{CallOutcome, Grade, Point, Role, TopicRole};
+use ackproof::evidence::event::{Event, Exit, LogEntry, PlannedEvent, ReadKind, SettleStep};
+use ackproof::names::{CallOutcome, EvidenceSource, Failpoint, Role, TopicRole};
 
 use super::{Group, scope};
 use crate::Rule;
@@ -23,11 +23,11 @@ fn published() -> Group {
     let source = |messages: &[(u32, &str)]| keyed(log(TopicRole::Source, messages));
     as_published(as_compacted(Group::of("published", Rule::Always(AlwaysOn::Published), scope())))
         .holds("all-readable", two().all(source(&[(1, "0@0"), (2, "0@1")])))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("in-a-batch", pulsar().all(source(&[(1, "7:0:0")])))
         .holds("acknowledged-and-trimmed", pulsar().all(source(&[])).and(stands(mark((7, 0)))))
         .holds("read-in-time-and-trimmed-later", {
-            let during = keyed(read(TopicRole::Source, ReadWhy::During, &[(1, "7:0")]));
+            let during = keyed(read(TopicRole::Source, ReadKind::During, &[(1, "7:0")]));
             pulsar().all(during).all(source(&[]))
         })
         .holds("confirmed-without-a-place-and-readable", {
@@ -52,7 +52,7 @@ fn published() -> Group {
         })
         .indeterminate("gone-and-no-position-was-read", pulsar().all(source(&[])))
         .indeterminate("not-read-to-its-end", {
-            two().and(entry(TopicRole::Source, ReadWhy::Final, 1, "0@0"))
+            two().and(entry(TopicRole::Source, ReadKind::Final, 1, "0@0"))
         })
         .indeterminate("nothing-confirmed", {
             let story = Story::new().and(planned(1)).and(publish(1, CallOutcome::Unknown, None));
@@ -127,10 +127,10 @@ fn as_published(group: Group) -> Group {
 fn settled() -> Group {
     let again = |seq, who, n| {
         let Event::AuditRow(mut row) = effect(seq, who, n) else { unreachable!() };
-        row.why = ReadWhy::Teardown;
+        row.why = ReadKind::Teardown;
         Event::AuditRow(row)
     };
-    let torn = |next| stands_at(TopicRole::Source, SHOP, ReadWhy::Teardown, committed(next));
+    let torn = |next| stands_at(TopicRole::Source, SHOP, ReadKind::Teardown, committed(next));
     let done = || {
         let story = Story::new().all([planned(1), confirmed(1, "0@0"), effect(1, A, 1)]);
         story.and(stands(committed(1))).and(settle(SettleStep::Expected)).and(reads_done())
@@ -144,12 +144,12 @@ fn settled() -> Group {
     let empty_ledger = |why| stands_at(TopicRole::Source, SHOP, why, mark((7, 0)));
     Group::of("settled", Rule::Always(AlwaysOn::Settled), scope())
         .holds("nothing-changed", done().and(again(1, A, 1)).and(torn(1)).and(waited(true)))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("the-mark-moved-past-no-message", {
             let story = Story::new().all([planned(1), confirmed(1, "7:0")]);
             let story = story.and(settle(SettleStep::Expected)).and(reads_done());
-            let moved = stands_at(TopicRole::Source, SHOP, ReadWhy::Teardown, mark((8, -1)));
-            story.and(empty_ledger(ReadWhy::Final)).and(moved)
+            let moved = stands_at(TopicRole::Source, SHOP, ReadKind::Teardown, mark((8, -1)));
+            story.and(empty_ledger(ReadKind::Final)).and(moved)
         })
         .violated("a-late-effect", &[1], {
             done().and(again(1, A, 1)).and(again(2, A, 1)).and(torn(1))
@@ -189,7 +189,7 @@ fn links_only() -> Group {
     let stopped = |story: Story| story.and(stop.clone()).and(exited(A, Some(15)));
     Group::of("links_only", Rule::Always(AlwaysOn::LinksOnly), scope())
         .holds("through-links", stopped(begun().and(sockets(A, 2, &[]))))
-        .graded(Grade::Wire)
+        .graded(EvidenceSource::Wire)
         .holds("ended-by-itself-between-two-looks", {
             let story = begun().and(started("redriver/1", Role::Redriver));
             let story = stopped(story.and(sockets(A, 2, &[])));
@@ -208,7 +208,7 @@ fn links_only() -> Group {
         .indeterminate("no-sample", stopped(begun()))
         .indeterminate("samples-without-a-connection", stopped(begun().and(sockets(A, 0, &[]))))
         .indeterminate("one-held-and-not-sampled", {
-            let trigger = triggered("kill", "consumer/2", Point::BeforeAck, 1);
+            let trigger = triggered("kill", "consumer/2", Failpoint::BeforeAck, 1);
             let story = begun().and(sockets(A, 2, &[])).and(started("consumer/2", Role::Consumer));
             stopped(story.and(trigger).and(exited("consumer/2", Some(9))))
         })
@@ -227,7 +227,7 @@ fn hot_loop() -> Group {
     let cap = Event::CapReached { deliveries: 20, cap: 20 };
     Group::of("hot_loop", Rule::Always(AlwaysOn::HotLoop), scope())
         .holds("once-each", once())
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("at-the-cap", times(18))
         .violated("stopped-at-the-cap", &[2], times(1).and(cap.clone()))
         .violated("above-the-cap-and-not-stopped", &[2], times(19))

@@ -2,8 +2,8 @@
 //! Nothing comes in; groups of cases come out.
 //! It must never take a read of one moment for a read of another.
 
-use ackproof::evidence::event::{Event, ReadWhy};
-use ackproof::names::{CallOutcome, Grade, Operation, TopicRole};
+use ackproof::evidence::event::{Event, ReadKind};
+use ackproof::names::{CallOutcome, EvidenceSource, Operation, TopicRole};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -26,7 +26,7 @@ fn acknowledged() -> Group {
     let once = r#"{"acknowledged": {"of": "all", "count": {"exactly": 1}}}"#;
     Group::check("acknowledged", once, scope())
         .holds("both", behind(2).and(reads_done()))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("both-and-trimmed", {
             let story = Story::new().all([planned(1), confirmed(1, "7:0")]);
             story.all(log(TopicRole::Source, &[])).and(stands(mark((7, 0)))).and(reads_done())
@@ -59,7 +59,7 @@ fn answers() -> Group {
     let done = |n| row(n, Some("effect 1"));
     Group::check("answers", r#"{"answers": {"of": "all"}}"#, scope())
         .holds("both", two().all([done(1), done(2)]).and(reads_done()))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("one-that-may-not-exist", unknown().and(done(1)).and(reads_done()))
         .violated("one-never-handled", &[2], two().and(done(1)).and(reads_done()))
         .violated("a-row-that-nobody-finished", &[2], {
@@ -75,7 +75,7 @@ fn answers() -> Group {
 fn read_after(phase: &str, effects: &[u32]) -> Vec<Event> {
     let rows = effects.iter().map(|n| {
         let Event::AuditRow(mut row) = effect(i64::from(*n), A, *n) else { unreachable!() };
-        row.why = ReadWhy::During;
+        row.why = ReadKind::During;
         Event::AuditRow(row)
     });
     let end = Event::AuditRead { after: phase.to_owned(), rows: effects.len() as u64 };
@@ -108,7 +108,7 @@ fn balance() -> Group {
     let done = |rows: Vec<Event>| Story::new().all(rows).and(reads_done());
     Group::check("balance", r#"{"balance": {"never_below": 0}}"#, scope())
         .holds("like-then-unlike", done(vec![adds(1, 1, 1), adds(2, 2, -1)]))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("an-amount-that-is-corrected", {
             let corrected = amounts(change(2, "UPDATE", 2, A, 1), 1, 2);
             done(vec![adds(1, 1, 1), corrected, adds(3, 2, -2)])
@@ -141,7 +141,7 @@ fn numbers() -> Group {
     let letters = |story: Story| story.all(log(TopicRole::DeadLetter, &[]));
     Group::check("numbers", all, scope())
         .holds("each-another-one", letters(in_flight()).and(reads_done()))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("both-are-missing", &[1, 2], {
             let none = |event: &Event| matches!(event, Event::AuditRow(_));
             letters(in_flight().without(none).and(reads_done()))

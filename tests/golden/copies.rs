@@ -4,8 +4,8 @@
 
 use ackproof::checks::Scope;
 use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{Event, FaultStage, LogEntry, ReadWhy, TopicCounts};
-use ackproof::names::{CallOutcome, Grade, Operation, Point, Role, TopicRole};
+use ackproof::evidence::event::{Event, FaultStage, LogEntry, ReadKind, TopicCounts};
+use ackproof::names::{CallOutcome, EvidenceSource, Failpoint, Operation, Role, TopicRole};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -46,7 +46,7 @@ fn retained(retained: u64, messages: u64) -> Event {
 }
 
 fn nameless(place: &str) -> Event {
-    let Event::LogEntry(entry) = entry(TopicRole::Source, ReadWhy::Final, 9, place) else {
+    let Event::LogEntry(entry) = entry(TopicRole::Source, ReadKind::Final, 9, place) else {
         unreachable!()
     };
     Event::LogEntry(LogEntry { event: None, ..entry })
@@ -59,7 +59,7 @@ fn messages() -> Group {
     let read = |number| pulsar().all(source(&[(1, "7:0"), (2, "7:1")])).and(came_in(number));
     let group = Group::check("messages", spec, scope())
         .holds("one-each-where-logs-keep", both())
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("all-are-retained", both().and(retained(2, 2)))
         .holds("all-are-retained-and-loaded-anew", {
             both().and(administered("unload")).and(retained(2, 2))
@@ -70,7 +70,7 @@ fn messages() -> Group {
         .indeterminate("deleted-and-position-unread", kafka().all(source(&[])).and(retained(0, 2)))
         .holds("the-same-in-two-reads", both().all(during(&[(1, "0@0"), (2, "0@1")])))
         .holds("trimmed-and-counted", trimmed(2))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("read-and-counted", read(2))
         .holds("one-read-and-one-trimmed", {
             pulsar().all(source(&[(2, "7:1")])).and(stands(mark((7, 1)))).and(came_in(2))
@@ -80,7 +80,7 @@ fn messages() -> Group {
             story.all(source(&[(1, "7:0:0"), (2, "7:0:1")])).and(came_in(2))
         })
         .holds("faults-of-workers-load-no-topic-anew", {
-            let kill = [triggered("kill", A, Point::BeforeAck, 1), killed("kill", A)];
+            let kill = [triggered("kill", A, Failpoint::BeforeAck, 1), killed("kill", A)];
             let (process, proof) = (process(A), String::from("T (stopped)"));
             let frozen = FaultStage::Frozen { process, proof, stopped: true };
             let freeze = [fault("freeze", frozen), healed("freeze")];
@@ -124,7 +124,7 @@ fn messages() -> Group {
 }
 
 fn during(messages: &[(u32, &str)]) -> Vec<Event> {
-    read(TopicRole::Source, ReadWhy::During, messages)
+    read(TopicRole::Source, ReadKind::During, messages)
 }
 
 fn broken_messages(group: Group) -> Group {
@@ -160,21 +160,21 @@ fn letters() -> Group {
     let start = || Story::new().all([planned(1), poison(2), confirmed(1, "7:0")]);
     let letter = call(A, Operation::DeadLetter, 2, CallOutcome::Ok, Some("letters/8:0"));
     let start = || start().and(confirmed(2, "7:1")).and(letter.clone());
-    let count = |number| letter_counts(ReadWhy::Final, number, &["redriver"]);
-    let passed = |next| stands_at(LETTERS, "redriver", ReadWhy::Final, mark((8, next)));
+    let count = |number| letter_counts(ReadKind::Final, number, &["redriver"]);
+    let passed = |next| stands_at(LETTERS, "redriver", ReadKind::Final, mark((8, next)));
     Group::check("messages.letters", spec, redriven_scope())
         .holds("one", start().all(log(LETTERS, &[(2, "8:0")])).and(count(1)))
         .holds("trimmed-behind-the-redriver", {
             start().all(log(LETTERS, &[])).and(passed(0)).and(count(1))
         })
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .violated("two", &[2], {
             let two = log(LETTERS, &[(2, "8:0"), (2, "8:1")]);
             start().all(two).and(count(2))
         })
         .violated("one-and-an-aborted-one", &[2], {
             let one = log(LETTERS, &[(2, "8:0")]);
-            start().all(one).and(aborted(entry(LETTERS, ReadWhy::Final, 2, "8:1"))).and(count(2))
+            start().all(one).and(aborted(entry(LETTERS, ReadKind::Final, 2, "8:1"))).and(count(2))
         })
         .violated("counted-and-another-event-is-there", &[2], {
             let other = log(LETTERS, &[(1, "8:0")]);
@@ -196,25 +196,25 @@ fn confirmed_once() -> Group {
     let read_back = source(&[(1, "0@0"), (2, "0@1")]);
     Group::check("confirmed", spec, scope())
         .holds("each-and-read-back", kafka().all(read_back.clone()))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("each-by-the-producers-word", kafka())
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("one-of-them-read-back", kafka().all(source(&[(1, "0@0")])))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("another-event-is-at-that-place", kafka().all(source(&[(1, "0@0"), (1, "0@1")])))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("the-same-place-reported-twice", {
             kafka().and(confirmed(2, "0@1")).all(read_back.clone())
         })
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("without-a-place", {
             one().and(publish(2, CallOutcome::Ok, None)).all(read_back.clone())
         })
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("one-refused", &[2], {
             one().and(publish(2, CallOutcome::Error, None)).all(read_back.clone())
         })
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("one-never-reported", &[2], one())
         .violated("at-two-places", &[2], kafka().and(confirmed(2, "0@2")))
         .violated("twice-without-a-place", &[2], {
@@ -240,11 +240,11 @@ fn confirmed_never() -> Group {
     let spec = r#"{"confirmed": {"of": "struck", "count": {"at_most": 0}}}"#;
     let died = || {
         let story = Story::new().all([planned(1), planned(2), confirmed(1, "0@0")]);
-        story.and(triggered("kill", "producer/1", Point::Received, 2))
+        story.and(triggered("kill", "producer/1", Failpoint::Received, 2))
     };
     Group::check("confirmed.never", spec, scope())
         .holds("no-report-of-it", died())
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("refused", died().and(publish(2, CallOutcome::Error, None)))
         .violated("counted-as-published", &[2], died().and(publish(2, CallOutcome::Ok, None)))
         .indeterminate("unknown", died().and(publish(2, CallOutcome::Unknown, None)))
@@ -282,7 +282,7 @@ fn by_effect() -> Group {
     };
     Group::check("order", r#"{"order": {"by": "effect"}}"#, scope())
         .holds("as-published", effects(&[1, 2, 3, 4]))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("keys-do-not-wait-for-each-other", effects(&[2, 4, 1, 3]))
         .holds("one-left-out", effects(&[1, 4, 3]))
         .holds("recorded-in-another-order-than-made", {
@@ -328,7 +328,7 @@ fn by_delivery() -> Group {
     let handed = |order: &[u32]| four().all(order.iter().map(|n| received(A, *n)));
     Group::check("order.delivery", r#"{"order": {"by": "delivery"}}"#, scope())
         .holds("as-published", handed(&[1, 2, 3, 4]))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("redelivered-later", handed(&[1, 3, 1]))
         .holds("letters-are-no-handings-over", {
             let redriver = "redriver/1";

@@ -3,7 +3,7 @@
 //! It must never hold a story longer than a screen.
 
 use ackproof::evidence::event::{Event, PlannedEvent};
-use ackproof::names::{CallOutcome, Grade, Role};
+use ackproof::names::{CallOutcome, EvidenceSource, Role};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -25,7 +25,7 @@ fn three(rows: impl IntoIterator<Item = Event>) -> Story {
 fn issued() -> Group {
     Group::check("issued", r#"{"issued": {"stock": 2}}"#, scope())
         .holds("two-of-three", three([effect(1, A, 1), effect(2, B, 5), rejected(3)]))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("nobody-else-asked", {
             let two = Story::new().all([planned(1), planned(3), confirmed(1, "0@0")]);
             two.and(confirmed(3, "0@1")).all([effect(1, A, 1), effect(2, A, 3), reads_done()])
@@ -68,7 +68,7 @@ fn charges() -> Group {
     let once = || [1, 3, 5].map(|n| asked(n, true));
     Group::check("charges", spec, scope())
         .holds("once-each", three(once()))
-        .graded(Grade::Wire)
+        .graded(EvidenceSource::Wire)
         .holds("asked-again-under-the-same-key", three(once()).and(asked(3, false)))
         .holds("an-unknown-publication-without-a-charge", {
             let unknown = [planned(2), publish(2, CallOutcome::Unknown, None)];
@@ -108,7 +108,7 @@ fn sums() -> Group {
     };
     Group::check("sums", r#"{"sums": {}}"#, scope())
         .holds("three-likes-and-an-unlike", likes().and(total("k1", 2)))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("an-unknown-publication-adds-nothing", {
             let unknown = [adds(2, 1), publish(2, CallOutcome::Unknown, None)];
             likes().and(total("k1", 2)).all(unknown)
@@ -133,7 +133,7 @@ fn statements() -> Group {
     let spec = r#"{"statements": {"count": {"at_most": 8}}}"#;
     Group::check("statements", spec, scope())
         .holds("of-two-processes", three([sent(A, 5), sent(B, 3)]))
-        .graded(Grade::Wire)
+        .graded(EvidenceSource::Wire)
         .holds("a-redriver-does-not-count", {
             let redriver = [started("redriver/1", Role::Redriver), sent("redriver/1", 90)];
             three([sent(A, 5)]).all(redriver)
@@ -151,7 +151,7 @@ fn lookups() -> Group {
     let short = || Story::new().all([asked(1, 2, 4), asked(3, 2, 4)]);
     Group::check("lookups", r#"{"lookups": {}}"#, scope())
         .holds("as-many-as-before", short().all([asked(1, 2, 90), asked(3, 2, 90)]))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("fewer-than-before", short().all([asked(1, 1, 90), asked(3, 2, 90)]))
         .violated("one-has-become-dearer", &[1], short().all([asked(1, 9, 90), asked(3, 2, 90)]))
         .indeterminate("asked-once", short())

@@ -2,9 +2,9 @@
 //! Nothing comes in; groups of cases come out.
 //! It must never hold a story longer than a screen.
 
-use ackproof::evidence::cursor::{Cursor, Done};
-use ackproof::evidence::event::{Event, FaultStage, LogEntry, ProbeWhen, ReadWhy, SettleStep};
-use ackproof::names::{CallOutcome, Grade, Point, Role, TopicRole};
+use ackproof::evidence::cursor::{Cursor, SharePartitionState};
+use ackproof::evidence::event::{Event, FaultStage, LogEntry, ProbeTiming, ReadKind, SettleStep};
+use ackproof::names::{CallOutcome, EvidenceSource, Failpoint, Role, TopicRole};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -45,7 +45,7 @@ fn effects() -> Group {
         .all([effect(1, A, 1), reads_done()]);
     Group::check("effects", r#"{"effects": {"of": "all", "count": {"exactly": 1}}}"#, scope())
         .holds("one-each", one_each.clone().and(reads_done()))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("corrected-in-its-own-transaction", {
             one_each.clone().and(change(3, "UPDATE", 2, A, 2)).and(reads_done())
         })
@@ -61,7 +61,7 @@ fn effects() -> Group {
         })
         .violated("none", &[2], two().and(effect(1, A, 1)).and(reads_done()))
         .violated("found-in-the-log-without-effect", &[2], {
-            let found = entry(TopicRole::Source, ReadWhy::Final, 2, "0@1");
+            let found = entry(TopicRole::Source, ReadKind::Final, 2, "0@1");
             unknown.clone().and(found)
         })
         .violated("unknown-publication-doubled", &[2], {
@@ -71,7 +71,8 @@ fn effects() -> Group {
             one_each.clone().and(effect(3, A, 7)).and(reads_done())
         })
         .violated("worker-says-so-and-the-trail-does-not", &[1, 2], {
-            let claims = [at(A, Point::EffectCommitted, 1), at(A, Point::EffectCommitted, 2)];
+            let claims =
+                [at(A, Failpoint::EffectCommitted, 1), at(A, Failpoint::EffectCommitted, 2)];
             two().all(claims).and(reads_done())
         })
         .indeterminate("trail-not-read", one_each.clone())
@@ -81,7 +82,7 @@ fn effects() -> Group {
         .indeterminate("only-another-read", {
             let during = |event: &mut Event| {
                 if let Event::AuditRow(row) = event {
-                    row.why = ReadWhy::During;
+                    row.why = ReadKind::During;
                 }
             };
             one_each.with(during)
@@ -98,7 +99,7 @@ fn effects() -> Group {
 }
 
 fn effects_at_most() -> Group {
-    let struck = two().and(triggered("kill", A, Point::BeforeEffect, 2));
+    let struck = two().and(triggered("kill", A, Failpoint::BeforeEffect, 2));
     let spec = r#"{"effects": {"of": "struck", "count": {"at_most": 0}}}"#;
     Group::check("effects.struck-at-most", spec, scope())
         .holds("none-of-the-struck", struck.clone().and(effect(1, A, 1)).and(reads_done()))
@@ -112,64 +113,64 @@ fn effects_at_most() -> Group {
 
 fn deliveries() -> Group {
     let spec = r#"{"deliveries": {"of": "struck", "count": {"at_least": 2}}}"#;
-    let held = two().all([received(A, 1), triggered("kill", A, Point::BeforeAck, 1)]);
-    let open = held.clone().and(probe("kill", ProbeWhen::Before, 1, 1, false));
+    let held = two().all([received(A, 1), triggered("kill", A, Failpoint::BeforeAck, 1)]);
+    let open = held.clone().and(probe("kill", ProbeTiming::Before, 1, 1, false));
     let dead =
-        open.clone().and(killed("kill", A)).and(probe("kill", ProbeWhen::After, 1, 1, false));
+        open.clone().and(killed("kill", A)).and(probe("kill", ProbeTiming::After, 1, 1, false));
     let again = dead.clone().and(received(B, 1));
     let redriver = [started(B, Role::Redriver), received(B, 1)];
     Group::check("deliveries", spec, scope())
         .holds("dead-unacked-and-acknowledged-after-all", again.clone().and(stands(committed(1))))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("dead-unacked-and-received-by-the-next", again.clone())
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("held-unacked-and-received-by-another", {
             open.clone().and(received(B, 1)).and(stands(committed(1)))
         })
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("the-same-fault-struck-another-event-before", {
-            let other = [received(A, 2), triggered("kill", A, Point::BeforeAck, 2)];
-            let this = [received(B, 1), triggered("kill", B, Point::BeforeAck, 1)];
-            let look = probe("kill", ProbeWhen::Before, 1, 1, false);
+            let other = [received(A, 2), triggered("kill", A, Failpoint::BeforeAck, 2)];
+            let this = [received(B, 1), triggered("kill", B, Failpoint::BeforeAck, 1)];
+            let look = probe("kill", ProbeTiming::Before, 1, 1, false);
             let story = two().all(other).all(this).and(look).and(received(A, 1));
             story.all([effect(1, A, 2), effect(2, B, 2)])
         })
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("a-wait-in-the-database", {
             let (waiter, blocker) = (process(B), process(A));
             let blocked = Event::Blocked { event: id(1), waiter, blocker };
             held.clone().and(received(B, 1)).and(blocked)
         })
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("effects-by-two-processes", held.clone().all([effect(1, A, 1), effect(2, B, 1)]))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("the-broker-counted-them", {
             held.clone().and(received(B, 1)).and(source_counts(2))
         })
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("seen-on-the-links-of-a-program", {
             let seen = |who| Event::Delivered { process: process(who), event: id(1) };
-            two().and(seen(A)).and(triggered("kill", A, Point::BeforeAck, 1)).and(seen(B))
+            two().and(seen(A)).and(triggered("kill", A, Failpoint::BeforeAck, 1)).and(seen(B))
         })
-        .graded(Grade::Wire)
+        .graded(EvidenceSource::Wire)
         .violated("once", &[1], open.clone())
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("acknowledged-before-it-died", &[1], {
-            let after = probe("kill", ProbeWhen::After, 1, 1, true);
+            let after = probe("kill", ProbeTiming::After, 1, 1, true);
             open.clone().and(killed("kill", A)).and(after).and(stands(committed(1)))
         })
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("the-redriver-received-a-letter", &[1], open.clone().all(redriver))
         .indeterminate("claims-alone", held.clone().and(received(B, 1)))
         .indeterminate("twice-in-one-process", open.clone().and(received(A, 1)))
         .indeterminate("received-before-anybody-looked", {
-            held.clone().and(received(B, 1)).and(probe("kill", ProbeWhen::Before, 1, 1, false))
+            held.clone().and(received(B, 1)).and(probe("kill", ProbeTiming::Before, 1, 1, false))
         })
         .indeterminate("acknowledged-when-the-runner-looked", {
-            held.clone().and(probe("kill", ProbeWhen::Before, 1, 1, true)).and(received(B, 1))
+            held.clone().and(probe("kill", ProbeTiming::Before, 1, 1, true)).and(received(B, 1))
         })
         .indeterminate("nobody-looked-before-the-death", {
-            let after = probe("kill", ProbeWhen::After, 1, 1, false);
+            let after = probe("kill", ProbeTiming::After, 1, 1, false);
             held.clone().and(killed("kill", A)).and(after).and(received(B, 1))
         })
         .indeterminate("the-broker-counted-another-number", {
@@ -181,13 +182,13 @@ fn deliveries() -> Group {
 /// An offset is past all that lies before it; a share group is done with single records.
 fn deliveries_that_nobody_claimed() -> Group {
     let spec = r#"{"deliveries": {"of": "struck", "count": {"at_least": 2}}}"#;
-    let held = two().all([received(A, 1), triggered("kill", A, Point::BeforeAck, 1)]);
-    let open = held.and(probe("kill", ProbeWhen::Before, 1, 1, false));
-    let dead = open.and(killed("kill", A)).and(probe("kill", ProbeWhen::After, 1, 1, false));
-    let done = Done { partition: 0, below: 1, ranges: Vec::new() };
+    let held = two().all([received(A, 1), triggered("kill", A, Failpoint::BeforeAck, 1)]);
+    let open = held.and(probe("kill", ProbeTiming::Before, 1, 1, false));
+    let dead = open.and(killed("kill", A)).and(probe("kill", ProbeTiming::After, 1, 1, false));
+    let done = SharePartitionState { partition: 0, below: 1, ranges: Vec::new() };
     Group::check("deliveries.unclaimed", spec, scope())
         .holds("acknowledged-by-itself", dead.clone().and(stands(Cursor::Shared(vec![done]))))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .violated("passed-over", &[1], dead.and(stands(committed(2))))
 }
 
@@ -196,9 +197,9 @@ fn retries(name: &'static str, spec: &str) -> Group {
     let times = |n| two().all((0..n).flat_map(|_| [received(A, 1), received(A, 2)]));
     Group::check(name, spec, scope())
         .holds("self-reported", times(3))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("too-few", &[1, 2], times(2))
-        .indeterminate("after-a-fault", times(3).and(triggered("kill", A, Point::BeforeAck, 1)))
+        .indeterminate("after-a-fault", times(3).and(triggered("kill", A, Failpoint::BeforeAck, 1)))
 }
 
 fn deliveries_exactly() -> Group {
@@ -206,9 +207,9 @@ fn deliveries_exactly() -> Group {
     let once = two().all([received(A, 1), received(A, 2)]);
     Group::check("deliveries.exactly", spec, scope())
         .holds("once-each", once.clone())
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("once-each-and-counted", once.clone().and(source_counts(2)))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("letters-are-no-handings-over", {
             once.clone().and(started("redriver/1", Role::Redriver)).and(received("redriver/1", 2))
         })
@@ -229,34 +230,34 @@ fn deliveries_exactly() -> Group {
             once.clone().and(confirmed(1, "0@2")).all(read).and(stands(committed(3)))
         })
         .violated("a-redelivery-that-nobody-claimed", &[1], {
-            let died = once.clone().and(triggered("kill", A, Point::BeforeAck, 1));
-            let died = died.and(probe("kill", ProbeWhen::Before, 1, 1, false));
+            let died = once.clone().and(triggered("kill", A, Failpoint::BeforeAck, 1));
+            let died = died.and(probe("kill", ProbeTiming::Before, 1, 1, false));
             let died = died.and(killed("kill", A));
-            died.and(probe("kill", ProbeWhen::After, 1, 1, false)).and(stands(committed(2)))
+            died.and(probe("kill", ProbeTiming::After, 1, 1, false)).and(stands(committed(2)))
         })
         .holds("an-ack-that-came-after-the-death-of-its-sender", {
-            let held = once.clone().and(probe("ack", ProbeWhen::Before, 1, 1, false));
-            let dead = held.all([killed("ack", A), probe("ack", ProbeWhen::After, 1, 1, false)]);
+            let held = once.clone().and(probe("ack", ProbeTiming::Before, 1, 1, false));
+            let dead = held.all([killed("ack", A), probe("ack", ProbeTiming::After, 1, 1, false)]);
             let (process, frame) = (process(A), String::from("Ack"));
             let events = vec![id(1)];
             let arrived =
                 FaultStage::FrameStruck { process, frame, id: None, bytes: 9, events, passed: 1 };
-            let struck = [triggered("ack", A, Point::AckReturned, 1), fault("ack", arrived)];
+            let struck = [triggered("ack", A, Failpoint::AckReturned, 1), fault("ack", arrived)];
             dead.all(struck).and(stands(committed(2)))
         })
         .holds("held-twice-in-one-handing-over", {
             let held = |fault, point| {
-                [triggered(fault, A, point, 1), probe(fault, ProbeWhen::Before, 1, 0, false)]
+                [triggered(fault, A, point, 1), probe(fault, ProbeTiming::Before, 1, 0, false)]
             };
-            let twice = once.all(held("work", Point::BeforeEffect));
-            twice.all(held("ack", Point::BeforeAck)).and(stands(committed(2)))
+            let twice = once.all(held("work", Failpoint::BeforeEffect));
+            twice.all(held("ack", Failpoint::BeforeAck)).and(stands(committed(2)))
         })
         .violated("never", &[2], two().and(received(A, 1)))
         .violated("passed-over-by-the-offset", &[2], {
             two().and(received(A, 1)).and(stands(committed(2)))
         })
         .indeterminate("given-up-by-a-share-group", {
-            let done = Done { partition: 0, below: 2, ranges: Vec::new() };
+            let done = SharePartitionState { partition: 0, below: 2, ranges: Vec::new() };
             two().and(received(A, 1)).and(stands(Cursor::Shared(vec![done])))
         })
         .indeterminate("nothing-published", Story::new().and(planned(1)))
@@ -289,7 +290,7 @@ fn drained() -> Group {
     };
     Group::check("drained", r#"{"drained": {}}"#, scope())
         .holds("all-acknowledged", done(read(two())))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("acknowledged-and-trimmed", {
             let story = Story::new().all([planned(1), confirmed(1, "7:0:3")]);
             let story = story.all(log(TopicRole::Source, &[]));
@@ -311,10 +312,10 @@ fn drained() -> Group {
             .and(reads_done()),
         ))
         .indeterminate("log-not-read-to-its-end", {
-            done(two().and(entry(TopicRole::Source, ReadWhy::Final, 1, "0@0")))
+            done(two().and(entry(TopicRole::Source, ReadKind::Final, 1, "0@0")))
         })
         .indeterminate("log-read-at-another-time", {
-            let during = read_at(ReadWhy::During);
+            let during = read_at(ReadKind::During);
             done(two().all(during))
         })
         .indeterminate("position-not-read", read(two()).and(reads_done()))
@@ -325,7 +326,7 @@ fn drained() -> Group {
         })
 }
 
-fn read_at(why: ReadWhy) -> Vec<Event> {
+fn read_at(why: ReadKind) -> Vec<Event> {
     read(TopicRole::Source, why, &[(1, "0@0"), (2, "0@1")])
 }
 

@@ -4,8 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use ackproof::evidence::event::{At, CallResult, Event, HISTORY_VERSION, LogEntry, ReadWhy};
-use ackproof::names::{CallOutcome, Grade, Operation, Role, TopicRole};
+use ackproof::evidence::event::{
+    CallResult, Event, FailpointHit, HISTORY_VERSION, LogEntry, ReadKind,
+};
+use ackproof::names::{CallOutcome, EvidenceSource, Operation, Role, TopicRole};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -69,11 +71,11 @@ fn told() -> Group {
                 entry.payload_sha256 = String::from("payload-other");
             }
         });
-        story.and(entry(TopicRole::Source, ReadWhy::Final, 2, "7:2"))
+        story.and(entry(TopicRole::Source, ReadKind::Final, 2, "7:2"))
     };
     Group::check("dead_letters.carries", &spec, scope())
         .holds("all", letter(&right))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("of-a-conflicting-copy", conflict("payload-other"))
         .violated("of-the-first-copy-on-the-letter-of-a-conflicting-one", &[2], {
             conflict("payload-2")
@@ -87,7 +89,7 @@ fn told() -> Group {
         .violated("no-error", &[2], without("error"))
         .violated("no-owner", &[2], without("owner"))
         .violated("the-second-letter-carries-nothing", &[2], {
-            letter(&right).and(entry(LETTERS, ReadWhy::Final, 2, "8:1"))
+            letter(&right).and(entry(LETTERS, ReadKind::Final, 2, "8:1"))
         })
         .violated("no-letter", &[2], start().all(log(LETTERS, &[])))
         .indeterminate("not-read", start().all(source("7:1")))
@@ -112,7 +114,7 @@ fn times() -> Group {
     let a_day_later = r#"{"due": {"seconds_after": 86400}}"#;
     Group::check("dead_letters.seconds_after", &spec(a_day_later), scope())
         .holds("a-day-later", letter(Some(0), "1970-01-02T00:00:00.002Z"))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .violated("at-once", &[2], letter(Some(0), "1970-01-01T00:00:00Z"))
         .violated("of-another-zone", &[2], letter(Some(0), "1970-01-02T01:00:00Z"))
         .violated("a-number", &[2], letter(Some(0), "86400000"))
@@ -127,7 +129,7 @@ fn kept() -> Group {
         |key: &str, time| published("k0", Some(1000)).all(stamped(LETTERS, "8:0", key, time));
     Group::check("dead_letters.keeps", spec, scope())
         .holds("both", says("k0", Some(1000)))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("the-key-of-a-second-publication", {
             published("k-9", Some(1000)).all(stamped(LETTERS, "8:0", "k-9", Some(1000)))
         })
@@ -151,11 +153,11 @@ fn origin() -> Group {
     let says = |topic: &str| letter(&[("REAL_TOPIC", topic)]);
     Group::check("dead_letters.source-topic", &spec, scope())
         .holds("by-name", says("orders"))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("with-its-scheme", says("persistent://orders"))
         .holds("with-its-partition", says("persistent://orders-partition-3"))
         .holds("by-the-producers-word", start().all(one("8:0", &[("REAL_TOPIC", "orders")])))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("an-empty-name", &[2], says(""))
         .violated("the-retry-topic", &[2], says("persistent://orders-RETRY"))
         .violated("a-name-that-only-ends-like-a-partition", &[2], says("orders-partition-x"))
@@ -169,7 +171,7 @@ fn origin() -> Group {
 fn handed_over(who: &str, delivery: u32, position: &str) -> Event {
     let Event::ClaimAt(at) = received(who, 2) else { unreachable!() };
     let position = Some(position.parse().expect("a position"));
-    Event::ClaimAt(At { delivery, position, ..at })
+    Event::ClaimAt(FailpointHit { delivery, position, ..at })
 }
 
 fn position() -> Group {
@@ -182,13 +184,13 @@ fn position() -> Group {
     };
     Group::check("dead_letters.source-position", &spec, scope())
         .holds("as-pulsar-clients-write-it", says("7:1:-1"))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("in-a-batch", says("7:1:-1:4"))
         .holds("as-the-runner-writes-it", says("orders/7:1"))
         .holds("with-its-scheme", says("persistent://orders/7:1:4"))
         .holds("by-offset", kafka("orders/1@5"))
         .holds("by-the-producers-word", start().all(at("7:1:-1")))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("of-a-redriven-copy", {
             let copy =
                 call("redriver/1", Operation::Redrive, 2, CallOutcome::Ok, Some("orders/7:9"));
@@ -227,9 +229,9 @@ fn subscription() -> Group {
     };
     Group::check("dead_letters.source-subscription", &spec, scope())
         .holds("listed-by-the-broker", start().and(source_counts(1)).all(says(SHOP)))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("named-by-the-consumer", start().and(group(A, "g")).all(says("g")))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("another", &[2], start().and(source_counts(1)).all(says("other")))
         .violated("listed-and-another-is-named", &[2], {
             start().and(source_counts(1)).and(group(A, "g")).all(says("g"))
@@ -270,7 +272,7 @@ fn attempts() -> Group {
     let killed = || start().and(handed_over(A, 1, "orders/7:1")).all(failed(B, 1, "poison"));
     let group = Group::check("dead_letters.attempts", &spec, scope())
         .holds("each-failure", wrote("2"))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("a-death-is-no-failure", says(killed().and(written.clone()), "1"))
         .holds("a-death-is-an-attempt", says(killed().and(written.clone()), "2"))
         .violated("a-conflict-is-a-failure", &[2], {
@@ -344,5 +346,5 @@ fn untold_attempts(group: Group) -> Group {
             says(twice().and(lost), "1")
         })
         .indeterminate("no-handler-had-it", says(start(), "2"))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
 }

@@ -4,39 +4,39 @@
 
 use ackproof::checks::Scope;
 use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{ContainerState, Event, FaultStage, ReadWhy};
-use ackproof::names::{Grade, Properties, ServerKind, TopicRole};
+use ackproof::evidence::event::{ContainerState, Event, FaultStage, ReadKind};
+use ackproof::names::{EvidenceSource, Properties, ServerKind, TopicRole};
 use ackproof::spec::FaultSpec;
-use ackproof::spec::cut::Server;
-use ackproof::spec::restart::HowDown;
-use ackproof::spec::swap::{End, Ending, PathSpec, SwapSpec};
-use ackproof::suite::time::Time;
+use ackproof::spec::cut::ServerRole;
+use ackproof::spec::restart::ShutdownMode;
+use ackproof::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeSide};
+use ackproof::suite::duration::DurationSpec;
 
 use super::{Group, scope};
 use crate::story::*;
 
 pub fn groups() -> Vec<Group> {
-    vec![takes_over(Ending::TakesOver), takes_over(Ending::Refuses), survives()]
+    vec![takes_over(UpgradeOutcome::TakesOver), takes_over(UpgradeOutcome::Refuses), survives()]
 }
 
 /// The first way of the path is the one that is taken.
-fn on_path(forth: Ending) -> Scope {
+fn on_path(forth: UpgradeOutcome) -> Scope {
     let swap = SwapSpec {
         id: String::from("upgrade"),
-        target: Server::Broker,
-        to: End::New,
-        how: HowDown::Stopped,
+        target: ServerRole::Broker,
+        to: UpgradeSide::New,
+        how: ShutdownMode::Stopped,
         in_phase: String::from("flow"),
         at: None,
-        down_for: Time::Ms(1),
+        down_for: DurationSpec::Ms(1),
         expects: None,
     };
-    let path = PathSpec {
+    let path = ServerUpgradePath {
         server: ServerKind::Kafka,
         from: String::from("4.1.2"),
         to: String::from("4.3.1"),
         forth,
-        back: Ending::TakesOver,
+        back: UpgradeOutcome::TakesOver,
     };
     Scope { faults: vec![FaultSpec::Swap(swap)], path: Some(path), ..scope() }
 }
@@ -63,15 +63,15 @@ fn never_ready() -> Event {
     fault("upgrade", FaultStage::Healed { proof: String::from("no answer"), verified: false })
 }
 
-fn takes_over(forth: Ending) -> Group {
+fn takes_over(forth: UpgradeOutcome) -> Group {
     let begun = || Story::new().and(begins());
     let (taken, refusal) =
         (begun().and(healed("upgrade")), begun().all([refused(), healed("upgrade")]));
     let (folder, spec) = ("takes_over", r#"{"takes_over": {}}"#);
     let group = match forth {
-        Ending::TakesOver => Group::check(folder, spec, on_path(forth))
+        UpgradeOutcome::TakesOver => Group::check(folder, spec, on_path(forth))
             .holds("goes-on-with-the-data", taken)
-            .graded(Grade::Broker)
+            .graded(EvidenceSource::Broker)
             .holds(
                 "one-broker-after-the-other",
                 begun().all([healed("upgrade"), healed("upgrade")]),
@@ -80,7 +80,7 @@ fn takes_over(forth: Ending) -> Group {
             .violated("the-second-broker-ended-by-itself", &[], {
                 begun().all([healed("upgrade"), refused(), healed("upgrade")])
             }),
-        Ending::Refuses => Group::check("takes_over.refused", spec, on_path(forth))
+        UpgradeOutcome::Refuses => Group::check("takes_over.refused", spec, on_path(forth))
             .holds("refused-as-expected", refusal)
             .violated("took-them-all-the-same", &[], taken),
     };
@@ -92,8 +92,8 @@ fn takes_over(forth: Ending) -> Group {
 /// Nobody has begun with it, so that no message tells.
 fn forgotten() -> Story {
     let read = |cursor: Cursor| {
-        let stands = stands_at(TopicRole::Source, SHOP, ReadWhy::During, cursor);
-        [stands].into_iter().chain(read(TopicRole::Source, ReadWhy::During, &[(1, "7:0")]))
+        let stands = stands_at(TopicRole::Source, SHOP, ReadKind::During, cursor);
+        [stands].into_iter().chain(read(TopicRole::Source, ReadKind::During, &[(1, "7:0")]))
     };
     let before = Story::new().and(planned(1)).all(read(mark((7, -1)))).and(begins());
     before.and(healed("upgrade")).all(read(Cursor::Absent))
@@ -103,11 +103,12 @@ fn forgotten() -> Story {
 fn survives() -> Group {
     let spec = r#"{"survives": {"during": "upgrade"}}"#;
     let source = |next: i64, messages: &[(u32, &str)]| {
-        let stands = stands_at(TopicRole::Source, SHOP, ReadWhy::During, committed(next));
-        let read = read(TopicRole::Source, ReadWhy::During, messages);
+        let stands = stands_at(TopicRole::Source, SHOP, ReadKind::During, committed(next));
+        let read = read(TopicRole::Source, ReadKind::During, messages);
         std::iter::once(stands).chain(read).collect::<Vec<_>>()
     };
-    let letters = |messages: &[(u32, &str)]| read(TopicRole::DeadLetter, ReadWhy::During, messages);
+    let letters =
+        |messages: &[(u32, &str)]| read(TopicRole::DeadLetter, ReadKind::During, messages);
     let both: &[(u32, &str)] = &[(1, "0@0"), (2, "0@1")];
     let before = || {
         let story = Story::new().all([planned(1), planned(2), poison(3)]);
@@ -135,7 +136,7 @@ fn survives() -> Group {
     };
     Group::check("survives", spec, scope())
         .holds("everything-is-as-it-was", after(1, both))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("what-is-done-may-go", after(1, &[(2, "0@1")]))
         .holds("what-comes-later-is-another-story", {
             after(1, both).and(received("consumer/2", 2)).all(source(2, both))

@@ -2,8 +2,8 @@
 //! Nothing comes in; groups of cases come out.
 //! It must never call something lost here that a position would bring back.
 
-use ackproof::evidence::cursor::{Cursor, Done};
-use ackproof::evidence::event::{Event, ReadWhy};
+use ackproof::evidence::cursor::{Cursor, SharePartitionState};
+use ackproof::evidence::event::{Event, ReadKind};
 use ackproof::names::{CallOutcome, Operation, TopicRole};
 
 use super::{Group, scope};
@@ -59,7 +59,7 @@ fn drained() -> Group {
         .holds("effect", acked(one()).and(effect(1, A, 1)))
         .holds("dead-letter-that-nobody-has-read", letter(acked(one()), "0@0"))
         .holds("dead-letter-with-a-subscription", {
-            letter(trimmed(), "8:0").and(letter_counts(ReadWhy::Final, 1, &["somebody"]))
+            letter(trimmed(), "8:0").and(letter_counts(ReadKind::Final, 1, &["somebody"]))
         })
         .holds("rejected", acked(one()).and(rejected(1)))
         .violated("effect-and-rejected", &[1], acked(one()).all([effect(1, A, 1), rejected(1)]))
@@ -87,7 +87,7 @@ fn drained() -> Group {
         .violated("acknowledged-and-trimmed-without-effect", &[1], trimmed())
         .violated("neither-on-the-dead-letter-topic", &[1], nowhere(acked(one())))
         .violated("letter-that-nobody-subscribes-to", &[1], {
-            letter(trimmed(), "8:0").and(letter_counts(ReadWhy::Final, 1, &[]))
+            letter(trimmed(), "8:0").and(letter_counts(ReadKind::Final, 1, &[]))
         })
         .violated("doubled", &[1], acked(one()).all([effect(1, A, 1), effect(2, A, 1)]))
         .violated("effect-taken-back", &[1], {
@@ -115,7 +115,8 @@ fn drained() -> Group {
 
 /// The loss that a hazard scenario expects; a share group may be done with one record alone.
 fn lost() -> Group {
-    let done = |below, ranges| Cursor::Shared(vec![Done { partition: 0, below, ranges }]);
+    let done =
+        |below, ranges| Cursor::Shared(vec![SharePartitionState { partition: 0, below, ranges }]);
     let given_up = |ranges| one().and(stands(done(0, ranges)));
     Group::check("lost", r#"{"lost": {"of": "all"}}"#, scope())
         .holds("behind-the-beginning-of-a-share-group", one().and(stands(done(1, vec![]))))
@@ -137,17 +138,17 @@ fn undecided(group: Group) -> Group {
             acked(one()).and(call)
         })
         .indeterminate("dead-letter-topic-read-in-part", {
-            acked(one()).and(letter_counts(ReadWhy::Final, 1, &[]))
+            acked(one()).and(letter_counts(ReadKind::Final, 1, &[]))
         })
         .indeterminate("dead-letter-seen-and-the-topic-not-read-to-its-end", {
-            acked(one()).and(entry(TopicRole::DeadLetter, ReadWhy::Final, 1, "0@0"))
+            acked(one()).and(entry(TopicRole::DeadLetter, ReadKind::Final, 1, "0@0"))
         })
         .indeterminate("dead-letter-topic-read-at-another-time", {
-            acked(one()).all(read(TopicRole::DeadLetter, ReadWhy::During, &[]))
+            acked(one()).all(read(TopicRole::DeadLetter, ReadKind::During, &[]))
         })
         .indeterminate("somebody-stands-on-the-dead-letter-topic", {
             let cursor = committed(0);
-            acked(one()).and(stands_at(TopicRole::DeadLetter, "it", ReadWhy::Final, cursor))
+            acked(one()).and(stands_at(TopicRole::DeadLetter, "it", ReadKind::Final, cursor))
         })
         .indeterminate("final-reads-not-done", {
             acked(one()).without(|event| matches!(event, Event::Settle { .. }))
@@ -188,7 +189,7 @@ fn open() -> Group {
 fn redriven_letters() -> Group {
     let mut scope = scope();
     scope.redriver = Some(String::from("redriver"));
-    let stood = |cursor| stands_at(TopicRole::DeadLetter, "redriver", ReadWhy::Final, cursor);
+    let stood = |cursor| stands_at(TopicRole::DeadLetter, "redriver", ReadKind::Final, cursor);
     Group::check("conserved.redriven", r#"{"conserved": {}}"#, scope)
         .holds("letter-waits-for-the-redriver", {
             letter(acked(one()), "0@0").and(stood(committed(0)))
@@ -241,7 +242,7 @@ fn two_destinations() -> Group {
     let mut scope = scope();
     scope.destinations.insert(String::from("warehouse"));
     let both = |story: Story, next| {
-        let other = stands_at(TopicRole::Source, "warehouse", ReadWhy::Final, committed(next));
+        let other = stands_at(TopicRole::Source, "warehouse", ReadKind::Final, committed(next));
         acked(story).and(other).and(effect(1, A, 1))
     };
     let other = |story: Story| {

@@ -2,8 +2,8 @@
 //! Nothing comes in; groups of cases come out.
 //! It must never hold a story longer than a screen.
 
-use ackproof::evidence::event::{Event, FaultStage, LogEntry, ProbeWhen, ReadWhy};
-use ackproof::names::{Grade, Point, Role, TopicRole};
+use ackproof::evidence::event::{Event, FaultStage, LogEntry, ProbeTiming, ReadKind};
+use ackproof::names::{EvidenceSource, Failpoint, Role, TopicRole};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -35,7 +35,7 @@ fn dead_letters() -> Group {
     let pulsar = |letters: &[(u32, &str)]| three().all(log(LETTERS, letters));
     Group::check("dead_letters", spec, scope())
         .holds("both", both())
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("one-twice", three().all(log(LETTERS, &[(2, "0@0"), (3, "0@1"), (3, "0@2")])))
         .holds("more-properties", {
             changed(both(), |entry| {
@@ -43,19 +43,19 @@ fn dead_letters() -> Group {
             })
         })
         .holds("redriven-and-trimmed-later", {
-            let during = read(LETTERS, ReadWhy::During, &[(2, "8:0"), (3, "8:1")]);
+            let during = read(LETTERS, ReadKind::During, &[(2, "8:0"), (3, "8:1")]);
             three().all(during).and(redriven(2)).all(log(LETTERS, &[(3, "8:1")]))
         })
         .holds("a-third-copy-was-aborted", {
             let copies = three().all(log(LETTERS, &[(2, "0@0"), (3, "0@1"), (3, "0@2")]));
-            copies.and(aborted(entry(LETTERS, ReadWhy::Final, 3, "0@3")))
+            copies.and(aborted(entry(LETTERS, ReadKind::Final, 3, "0@3")))
         })
         .violated("one-was-aborted", &[3], {
-            let other = aborted(entry(LETTERS, ReadWhy::Final, 3, "0@1"));
+            let other = aborted(entry(LETTERS, ReadKind::Final, 3, "0@1"));
             three().all(log(LETTERS, &[(2, "0@0")])).and(other)
         })
         .violated("gone-without-a-redrive", &[2], {
-            let during = read(LETTERS, ReadWhy::During, &[(2, "8:0"), (3, "8:1")]);
+            let during = read(LETTERS, ReadKind::During, &[(2, "8:0"), (3, "8:1")]);
             three().all(during).all(log(LETTERS, &[(3, "8:1")]))
         })
         .violated("one-missing", &[3], three().all(log(LETTERS, &[(2, "0@0")])))
@@ -63,7 +63,7 @@ fn dead_letters() -> Group {
             let copies = [(2, "0@0"), (3, "0@1"), (3, "0@2"), (3, "0@3")];
             three().all(log(LETTERS, &copies))
         })
-        .violated("a-healthy-one", &[1], both().and(entry(LETTERS, ReadWhy::Final, 1, "0@2")))
+        .violated("a-healthy-one", &[1], both().and(entry(LETTERS, ReadKind::Final, 1, "0@2")))
         .violated("another-payload", &[3], {
             changed(both(), |entry| {
                 if entry.event == Some(id(3)) {
@@ -101,7 +101,7 @@ fn no_letters() -> Group {
 
 fn unretained() -> Group {
     let counted = |number, subscriptions: &[&str]| {
-        three().and(letter_counts(ReadWhy::During, number, subscriptions))
+        three().and(letter_counts(ReadKind::During, number, subscriptions))
     };
     let trim = |story: Story| story.and(administered("trim"));
     let gone = |story: Story| trim(story).all(log(LETTERS, &[]));
@@ -112,7 +112,7 @@ fn unretained() -> Group {
     };
     Group::check("unretained", r#"{"unretained": {"of": "poison"}}"#, scope())
         .holds("counted-and-gone", gone(counted(2, &[])))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("and-acknowledged-in-the-source", source(2))
         .holds("the-source-was-counted-and-read-between-them", {
             let source = log(TopicRole::Source, &[(2, "7:1"), (3, "7:2")]);
@@ -125,7 +125,7 @@ fn unretained() -> Group {
         .indeterminate("never-counted", gone(three()))
         .indeterminate("counted-too-few", gone(counted(1, &[])))
         .indeterminate("counted-only-afterwards", {
-            gone(three()).and(letter_counts(ReadWhy::Final, 2, &[]))
+            gone(three()).and(letter_counts(ReadKind::Final, 2, &[]))
         })
         .indeterminate("somebody-subscribed", gone(counted(2, &["somebody"])))
         .indeterminate("never-administered", counted(2, &[]).all(log(LETTERS, &[])))
@@ -143,14 +143,14 @@ fn unretained() -> Group {
 }
 
 fn not_advanced() -> Group {
-    let during = |next| stands_at(TopicRole::Source, SHOP, ReadWhy::During, committed(next));
+    let during = |next| stands_at(TopicRole::Source, SHOP, ReadKind::During, committed(next));
     let at_source = [(1, "0@0"), (2, "0@1"), (3, "0@2")];
     let start = || three().all(log(TopicRole::Source, &at_source)).and(withheld("no-topic"));
     let tried = || start().and(received(A, 2));
     let spec = r#"{"not_advanced": {"of": "poison", "during": "no-topic"}}"#;
     Group::check("not_advanced", spec, scope())
         .holds("stays", tried().and(during(1)).and(healed("no-topic")))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .holds("passes-once-it-is-healed", {
             tried().and(during(1)).and(healed("no-topic")).and(during(3))
         })
@@ -176,7 +176,7 @@ fn not_advanced() -> Group {
             three().and(withheld("no-topic")).and(received(A, 2)).and(during(1))
         })
         .indeterminate("another-destination", {
-            let other = stands_at(TopicRole::Source, "other", ReadWhy::During, committed(1));
+            let other = stands_at(TopicRole::Source, "other", ReadKind::During, committed(1));
             tried().and(other)
         })
 }
@@ -185,9 +185,9 @@ fn redrive_known() -> Group {
     let killed_at = |before, after| {
         three()
             .all([started("redriver/1", Role::Redriver)])
-            .and(triggered("kill", "redriver/1", Point::Redriven, 2))
-            .and(probe_redriven("kill", ProbeWhen::Before, 2, before))
-            .and(probe_redriven("kill", ProbeWhen::After, 2, after))
+            .and(triggered("kill", "redriver/1", Failpoint::Redriven, 2))
+            .and(probe_redriven("kill", ProbeTiming::Before, 2, before))
+            .and(probe_redriven("kill", ProbeTiming::After, 2, after))
     };
     let rows = |story: Story| story.all([redriven(2), redriven(3)]);
     let copies = |story: Story| {
@@ -195,12 +195,12 @@ fn redrive_known() -> Group {
         story.all(log(TopicRole::Source, &copies))
     };
     let no_after =
-        |event: &Event| matches!(event, Event::Probe(probe) if probe.when == ProbeWhen::After);
+        |event: &Event| matches!(event, Event::Probe(probe) if probe.when == ProbeTiming::After);
     let probes = |event: &Event| matches!(event, Event::Probe(_));
     let spec = r#"{"redrive_known": {"of": "poison"}}"#;
     Group::check("redrive_known", spec, scope())
         .holds("recorded-and-copied", copies(rows(killed_at(1, 1))))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("recorded-and-effective", {
             rows(killed_at(1, 1)).all([effect(1, A, 2), effect(2, A, 3)])
         })
@@ -252,14 +252,14 @@ fn growth() -> Group {
             .and(started("redriver/1", Role::Redriver))
             .all(asked)
             .all(effects)
-            .and(triggered("kill", "redriver/1", Point::Redriven, 3))
-            .and(probe_redriven("kill", ProbeWhen::Before, 3, 2))
-            .and(probe_redriven("kill", ProbeWhen::After, 3, 2))
+            .and(triggered("kill", "redriver/1", Failpoint::Redriven, 3))
+            .and(probe_redriven("kill", ProbeTiming::Before, 3, 2))
+            .and(probe_redriven("kill", ProbeTiming::After, 3, 2))
     };
     let spec = r#"{"redrive_known": {"of": "poison", "growth": {"pilot": 1, "at_most_per_s": 4}}}"#;
     Group::check("redrive_known.growth", spec, scope())
         .holds("as-fast-as-allowed", letters(250, 5))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("slower", letters(900, 5))
         .violated("too-fast", &[2, 3, 4, 5, 6], letters(249, 5))
         .violated("all-at-once", &[2, 3, 4, 5, 6], letters(0, 5))

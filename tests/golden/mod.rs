@@ -22,8 +22,7 @@ pub mod summary;
 use std::collections::BTreeSet;
 
 use ackproof::checks::{CheckSpec, FindingResult, Scope};
-use ackproof::names::Grade;
-
+use ackproof::names::EvidenceSource;
 pub use sentences::SENTENCES;
 
 use crate::story::{SHOP, Story};
@@ -38,7 +37,7 @@ pub struct Case {
     pub story: Story,
     /// The events that the finding must name, by ordinal.
     pub events: Option<Vec<u32>>,
-    pub grade: Option<Grade>,
+    pub grade: Option<EvidenceSource>,
 }
 
 pub fn cases() -> Vec<Case> {
@@ -99,7 +98,7 @@ impl Group {
     }
 
     /// The grade that the finding of the last case must have.
-    pub fn graded(mut self, grade: Grade) -> Self {
+    pub fn graded(mut self, grade: EvidenceSource) -> Self {
         self.cases.last_mut().expect("a case").grade = Some(grade);
         self
     }

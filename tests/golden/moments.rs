@@ -3,8 +3,8 @@
 //! Nothing comes in; groups of cases come out.
 //! It must never hold a story longer than a screen.
 
-use ackproof::evidence::event::{Event, Exit, FaultStage, ProbeWhen, ReadWhy};
-use ackproof::names::{Grade, Point, Role};
+use ackproof::evidence::event::{Event, Exit, FaultStage, ProbeTiming, ReadKind};
+use ackproof::names::{EvidenceSource, Failpoint, Role};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -19,17 +19,17 @@ const B: &str = "consumer-2/1";
 /// A row of the trail as the runner read it while the story went on.
 fn during(event: Event) -> Event {
     let Event::AuditRow(mut row) = event else { unreachable!() };
-    row.why = ReadWhy::During;
+    row.why = ReadKind::During;
     Event::AuditRow(row)
 }
 
 /// The first consumer is held at a point with the event.
-fn overlap_begins(point: Point) -> Story {
+fn overlap_begins(point: Failpoint) -> Story {
     Story::new().all([planned(1), received(A, 1), triggered("stall", A, point, 1)])
 }
 
 /// And the second one has received the same event.
-fn both(point: Point) -> Story {
+fn both(point: Failpoint) -> Story {
     overlap_begins(point).and(received(B, 1))
 }
 
@@ -39,11 +39,11 @@ fn blocked(waiter: &str, blocker: &str) -> Event {
 
 /// What the runner saw of the event when the hold began and when it ended.
 fn unseen() -> Event {
-    probe("stall", ProbeWhen::Before, 1, 0, false)
+    probe("stall", ProbeTiming::Before, 1, 0, false)
 }
 
 fn seen() -> Event {
-    probe("stall", ProbeWhen::After, 1, 1, false)
+    probe("stall", ProbeTiming::After, 1, 1, false)
 }
 
 fn release() -> Event {
@@ -55,29 +55,29 @@ fn both_made() -> [Event; 2] {
 }
 
 fn overlap() -> Group {
-    let before = || both(Point::BeforeEffect);
+    let before = || both(Failpoint::BeforeEffect);
     let group = Group::check("overlap", r#"{"overlap": {"of": "struck"}}"#, scope())
         .holds("the-second-waits-for-the-first", {
-            both(Point::InTransaction).and(blocked(B, A)).and(release())
+            both(Failpoint::InTransaction).and(blocked(B, A)).and(release())
         })
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("an-effect-while-the-other-is-held", {
             before().all([unseen(), seen(), release()]).all(both_made())
         })
         .holds("the-trail-while-the-other-is-held", {
             before().all([unseen(), during(effect(1, B, 1)), release()]).all(both_made())
         })
-        .graded(Grade::Ledger)
-        .violated("nobody-else", &[1], overlap_begins(Point::InTransaction).and(release()))
+        .graded(EvidenceSource::Ledger)
+        .violated("nobody-else", &[1], overlap_begins(Failpoint::InTransaction).and(release()))
         .violated("a-redriver-received-the-letter", &[1], {
             let redriver = [started(B, Role::Redriver), received(B, 1)];
-            overlap_begins(Point::InTransaction).all(redriver).and(release())
+            overlap_begins(Failpoint::InTransaction).all(redriver).and(release())
         })
-        .indeterminate("claims-alone", both(Point::InTransaction).and(release()))
-        .indeterminate("waits-for-itself", both(Point::InTransaction).and(blocked(A, A)))
+        .indeterminate("claims-alone", both(Failpoint::InTransaction).and(release()))
+        .indeterminate("waits-for-itself", both(Failpoint::InTransaction).and(blocked(A, A)))
         .indeterminate("waits-in-another-event", {
             let other = Event::Blocked { event: id(2), waiter: process(A), blocker: process(B) };
-            both(Point::InTransaction).and(other)
+            both(Failpoint::InTransaction).and(other)
         })
         .indeterminate("nothing-struck", Story::new().all([planned(1), received(A, 1)]));
     overlap_by_effects(group)
@@ -85,10 +85,10 @@ fn overlap() -> Group {
 
 /// Effects alone, which say nothing of when they were made.
 fn overlap_by_effects(group: Group) -> Group {
-    let before = || both(Point::BeforeEffect);
+    let before = || both(Failpoint::BeforeEffect);
     group
         .indeterminate("an-effect-from-before-the-hold", {
-            let earlier = probe("stall", ProbeWhen::Before, 1, 1, false);
+            let earlier = probe("stall", ProbeTiming::Before, 1, 1, false);
             before().all([earlier, seen(), release()]).all(both_made())
         })
         .indeterminate("nobody-looked-when-the-hold-began", {
@@ -98,26 +98,26 @@ fn overlap_by_effects(group: Group) -> Group {
             before().all([release(), seen()]).all(both_made())
         })
         .indeterminate("no-effect-yet-when-the-runner-looked", {
-            let none = probe("stall", ProbeWhen::After, 1, 0, false);
+            let none = probe("stall", ProbeTiming::After, 1, 0, false);
             before().all([none, release()]).all(both_made())
         })
         .indeterminate("the-trail-of-another-event-while-it-was-held", {
             before().all([unseen(), during(effect(1, B, 2)), release()]).all(both_made())
         })
         .indeterminate("a-look-at-another-event-while-it-was-held", {
-            let other = probe("stall", ProbeWhen::After, 2, 1, false);
+            let other = probe("stall", ProbeTiming::After, 2, 1, false);
             before().all([unseen(), other, release()]).all(both_made())
         })
         .indeterminate("held-with-another-event", {
-            let struck = triggered("other", B, Point::BeforeEffect, 1);
+            let struck = triggered("other", B, Failpoint::BeforeEffect, 1);
             let story = Story::new().all([planned(1), received(A, 1), received(B, 1), struck]);
             let story = story.all([planned(2), received(A, 2), received(B, 2)]);
-            let story = story.and(triggered("stall", A, Point::BeforeEffect, 2));
+            let story = story.and(triggered("stall", A, Failpoint::BeforeEffect, 2));
             story.all([unseen(), seen(), release()]).all(both_made())
         })
         .indeterminate("held-after-its-own-effect", {
-            let another = probe("stall", ProbeWhen::After, 1, 2, false);
-            let story = both(Point::EffectCommitted).all([seen(), another, release()]);
+            let another = probe("stall", ProbeTiming::After, 1, 2, false);
+            let story = both(Failpoint::EffectCommitted).all([seen(), another, release()]);
             story.all([effect(1, A, 1), effect(2, B, 1)])
         })
         .indeterminate("the-effect-is-the-holders-own", {
@@ -132,14 +132,14 @@ fn within_limit() -> Group {
     let mut scope = scope();
     scope.ack_timeout_ms = Some(1000);
     let handled = |ms: u64| {
-        let story = Story::new().all([planned(1), triggered("stall", A, Point::Received, 1)]);
+        let story = Story::new().all([planned(1), triggered("stall", A, Failpoint::Received, 1)]);
         // The record itself takes the last millisecond.
-        story.and(received(A, 1)).wait_ms(ms - 1).and(at(A, Point::AckReturned, 1))
+        story.and(received(A, 1)).wait_ms(ms - 1).and(at(A, Failpoint::AckReturned, 1))
     };
     let gap = |ms: u64| Event::Gap { gap_us: ms * 1000, ended_us: 0 };
     Group::check("within_limit", r#"{"within_limit": {"of": "struck"}}"#, scope)
         .holds("by-a-margin", handled(600).and(health(5)))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .holds("the-margin-is-as-large-as-the-gap", handled(600).and(gap(400)).and(health(400)))
         .holds("the-gap-was-long-after", {
             handled(600).wait_ms(5000).and(gap(900)).and(health(900))
@@ -154,13 +154,13 @@ fn within_limit() -> Group {
         .indeterminate("the-runners-health-is-unknown", handled(600))
         .indeterminate("its-ack-never-returned", {
             handled(600).and(health(5)).without(
-                |event| matches!(event, Event::ClaimAt(at) if at.point == Point::AckReturned),
+                |event| matches!(event, Event::ClaimAt(at) if at.point == Failpoint::AckReturned),
             )
         })
         .indeterminate("another-handing-over-returned", {
             handled(600).and(health(5)).with(|event| {
                 if let Event::ClaimAt(at) = event
-                    && at.point == Point::AckReturned
+                    && at.point == Failpoint::AckReturned
                 {
                     at.delivery = 2;
                 }
@@ -168,8 +168,9 @@ fn within_limit() -> Group {
         })
         .indeterminate("never-received", {
             let story = handled(600).and(health(5));
-            story
-                .without(|event| matches!(event, Event::ClaimAt(at) if at.point == Point::Received))
+            story.without(
+                |event| matches!(event, Event::ClaimAt(at) if at.point == Failpoint::Received),
+            )
         })
         .indeterminate("nothing-struck", {
             handled(600).and(health(5)).without(|event| matches!(event, Event::Fault(_)))
@@ -182,16 +183,16 @@ fn progress() -> Group {
     let begins =
         || fault("slow", FaultStage::Triggered { process: None, point: None, event: None });
     let over = || fault("slow", FaultStage::Slowed { connections: 1, bytes: 80, lasted_ms: 50 });
-    let told = |n: u32| at(A, Point::EffectCommitted, n);
+    let told = |n: u32| at(A, Failpoint::EffectCommitted, n);
     let before = || Story::new().all([planned(1), poison(2), told(1), begins()]);
     let both = || [effect(1, A, 1), effect(2, A, 2)];
     Group::check("progress", spec, scope())
         .holds("while-it-stood", before().all([told(2), over(), healed("slow")]).all(both()))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("only-afterwards", &[2], before().all([over(), told(2)]).all(both()))
         .violated("never", &[2], before().and(over()).and(effect(1, A, 1)))
         .violated("by-a-redriver", &[2], {
-            let redriver = [started(B, Role::Redriver), at(B, Point::EffectCommitted, 2)];
+            let redriver = [started(B, Role::Redriver), at(B, Failpoint::EffectCommitted, 2)];
             before().all(redriver).and(over()).all(both())
         })
         .indeterminate("before-it-began", {
@@ -215,8 +216,8 @@ fn progress_of_one() -> Group {
     let spec = r#"{"progress": {"of": "all", "during": "stall", "worker": "consumer-2"}}"#;
     let mut scope = scope();
     scope.destinations.insert(String::from("warehouse"));
-    let told = |who| at(who, Point::EffectCommitted, 1);
-    let before = || Story::new().all([planned(1), triggered("stall", A, Point::Received, 1)]);
+    let told = |who| at(who, Failpoint::EffectCommitted, 1);
+    let before = || Story::new().all([planned(1), triggered("stall", A, Failpoint::Received, 1)]);
     Group::check("progress.of-one-worker", spec, scope)
         .holds("it-went-on", before().all([told(B), held("stall", A, 5)]).and(effect(1, B, 1)))
         .violated("another-went-on", &[1], {
@@ -240,7 +241,7 @@ fn gives_up() -> Group {
     let spec = r#"{"gives_up": {"worker": "second", "of": "all"}}"#;
     Group::check("gives_up", spec, scope())
         .holds("refused", begun().all(refused()).and(received("first/1", 1)))
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("it-stays", &[1, 2], begun().and(received("first/1", 1)))
         .violated("it-stopped", &[1, 2], begun().all(ends("second/1", "stopped", None)))
         .violated("it-was-asked-to-stop", &[1, 2], {

@@ -6,7 +6,7 @@
 use ackproof::checks::Scope;
 use ackproof::evidence::event::{Event, LogEntry};
 use ackproof::names::RowStatus::{Dead, Failed, Pending, Published};
-use ackproof::names::{CallOutcome, Grade, Operation, RowStatus, TopicRole};
+use ackproof::names::{CallOutcome, EvidenceSource, Operation, RowStatus, TopicRole};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -37,7 +37,7 @@ fn announced() -> Group {
     let first = order(1, 1, Pending);
     Group::check("announced", r#"{"announced": {"of": "all"}}"#, scope())
         .holds("both-out", read(&both, &[(1, "0@0"), (2, "0@1")]))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .holds("rolled-back-and-not-heard-of", read(&first, &[(1, "0@0")]))
         .holds("trimmed-with-its-effect", read(&both, &[(1, "0@0")]).and(effect(1, A, 2)))
         .holds("saved-and-published-without-an-outbox", {
@@ -47,7 +47,7 @@ fn announced() -> Group {
             let relayed = call("relay/1", Operation::Publish, 2, CallOutcome::Ok, None);
             read(&both, &[(1, "0@0")]).and(relayed)
         })
-        .graded(Grade::Claimed)
+        .graded(EvidenceSource::Claimed)
         .violated("nobody-hears-of-it", &[2], read(&both, &[(1, "0@0")]))
         .violated("nobody-ordered-it", &[2], read(&first, &[(1, "0@0"), (2, "0@1")]))
         .violated("by-another-transaction", &[2], {
@@ -94,7 +94,7 @@ fn envelope() -> Group {
     let whole = [("ce_id", "e-0001"), ("ce_time", "2026-01-01T00:00:00Z")];
     Group::check("envelope", spec, scope())
         .holds("whole", message(None, &whole))
-        .graded(Grade::Broker)
+        .graded(EvidenceSource::Broker)
         .violated("json-in-a-string", &[1], message(Some("another"), &whole))
         .violated("no-time", &[1], message(None, &whole[..1]))
         .violated("another-id", &[1], message(None, &[("ce_id", "e-0002"), whole[1]]))

@@ -1,9 +1,9 @@
 //! Golden histories of `offsets`, `recovery`, `reads` and the order of first effects.
 
 use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{Event, ReadWhy};
+use ackproof::evidence::event::{Event, ReadKind};
 use ackproof::names::TopicRole::Source;
-use ackproof::names::{Point, Role};
+use ackproof::names::{Failpoint, Role};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -27,7 +27,7 @@ fn of(events: impl IntoIterator<Item = Event>) -> Story {
 }
 
 fn begins(name: &str) -> Event {
-    triggered(name, A, Point::Received, 1)
+    triggered(name, A, Failpoint::Received, 1)
 }
 
 /// The offset advances from 3 to 8 during a fault.
@@ -89,7 +89,7 @@ fn reads() -> Group {
         at.position = format!("orders/{place}").parse().ok();
         Event::ClaimAt(at)
     };
-    let rolled_back = || stored().and(aborted(entry(Source, ReadWhy::Final, 2, "0@1")));
+    let rolled_back = || stored().and(aborted(entry(Source, ReadKind::Final, 2, "0@1")));
     Group::check("reads", r#"{"reads": {}}"#, scope())
         .holds("redelivered", rolled_back().all([from(1, "0@0"), from(1, "0@0"), effect(1, A, 1)]))
         .holds("trimmed-copy", {

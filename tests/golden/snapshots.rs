@@ -3,7 +3,7 @@
 //! It must never tell of a drift without the effects that show it.
 
 use ackproof::evidence::event::Event;
-use ackproof::names::{Grade, TopicRole};
+use ackproof::names::{EvidenceSource, TopicRole};
 
 use super::{Group, scope};
 use crate::story::*;
@@ -37,7 +37,7 @@ fn agrees() -> Group {
         .holds("the-newest-though-it-came-first", {
             effects().all([snapshot(1, 30), snapshot(0, 20)]).and(reads_done())
         })
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .violated("the-last-that-came", &[1, 3], {
             effects().all([snapshot(1, 10), snapshot(0, 20)]).and(reads_done())
         })
@@ -67,7 +67,7 @@ fn reconciled() -> Group {
     };
     Group::check("reconciled", r#"{"reconciled": {"of": "poison"}}"#, scope())
         .holds("listed-and-no-other", dead().and(listed(1)).and(reads_done()))
-        .graded(Grade::Ledger)
+        .graded(EvidenceSource::Ledger)
         .violated("nothing-is-listed", &[1, 3], dead().and(reads_done()))
         .violated("a-clean-one-is-listed", &[2], {
             dead().all([listed(1), listed(0)]).and(reads_done())

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ackproof::evidence::seal::sha256_of;
-use ackproof::names::wire_name;
+use ackproof::evidence::hashing::sha256_of;
+use ackproof::names::serialized_name;
 use serde_json::Value;
 
 use super::Case;
@@ -32,7 +32,7 @@ pub fn groups(cases: &[Case]) -> String {
 }
 
 fn label(case: &Case) -> String {
-    format!("{}/{}", wire_name(&case.result), case.name)
+    format!("{}/{}", serialized_name(&case.result), case.name)
 }
 
 fn digest(text: &str) -> String {

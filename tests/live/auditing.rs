@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 
-use ackproof::env::ledger::UnitLedger;
-use ackproof::evidence::event::{AuditRow, Process, ReadWhy};
+use ackproof::effects::postgres::UnitDatabase;
+use ackproof::evidence::event::{AuditRow, Process, ReadKind};
 use serde::Deserialize;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Executor, PgConnection};
@@ -41,13 +41,17 @@ async fn auditing_keeps_the_results_of_sql_and_misses_no_change() {
     let cases: Vec<Case> = serde_saphyr::from_str(include_str!("auditing.yaml")).unwrap();
     for pin in pins("ACKPROOF_LIVE_POSTGRES", "17") {
         let database = Database::start(&pin).await;
-        database.ledger.prepare().await.unwrap();
+        database.ledger.create_worker_role().await.unwrap();
         let version = database.ledger.version().await.unwrap();
         let major: u32 = version.split('.').next().unwrap().parse().unwrap();
         let options: PgConnectOptions = database.url.parse().unwrap();
         for (index, case) in cases.iter().enumerate().filter(|(_, case)| case.since <= major) {
             let schema = format!("u{index}");
-            let unit = database.ledger.unit(&schema, &format!("{schema}."), &[]).await.unwrap();
+            let unit = database
+                .ledger
+                .create_unit_schema(&schema, &format!("{schema}."), &[])
+                .await
+                .unwrap();
             let error = check(case, &unit, &options).await.err().map(|error| error.to_string());
             match (&error, &case.error) {
                 (Some(error), Some(part)) => {
@@ -63,14 +67,14 @@ async fn auditing_keeps_the_results_of_sql_and_misses_no_change() {
 /// Returns the errors of the runner and the database, and panics on a wrong result.
 async fn check(
     case: &Case,
-    unit: &UnitLedger,
+    unit: &UnitDatabase,
     options: &PgConnectOptions,
 ) -> Result<(), Box<dyn Error>> {
     let name = &case.name;
     let schema = unit.schema();
     let mut runner =
         options.clone().username("ackproof").password("ackproof-owner").connect().await?;
-    unit.watch(&case.schema, &case.effects, DESTINATION).await?;
+    unit.create_audited_tables(&case.schema, &case.effects, DESTINATION).await?;
     if case.effects.is_empty() {
         let watch_all = format!("SELECT {schema}.watch('[]', '{DESTINATION}')");
         runner.execute(AssertSqlSafe(watch_all)).await?;
@@ -83,17 +87,17 @@ async fn check(
         connection.execute(AssertSqlSafe(sql.clone())).await?;
     }
 
-    let rows = unit.audit(ReadWhy::Final).await?;
+    let rows = unit.audit_rows(ReadKind::Final).await?;
     let changes: Vec<String> = rows.iter().map(abbreviate).collect();
     assert_eq!(changes.join(" "), case.changes, "{name}");
     for row in &rows {
         assert!(matches!(row.application.as_str(), "a/1" | "b/1"), "{name}: {row:?}");
     }
     for (event, count) in &case.counts {
-        assert_eq!(unit.effects(event, DESTINATION).await?, *count, "{name}: {event}");
+        assert_eq!(unit.count_event_effects(event, DESTINATION).await?, *count, "{name}: {event}");
     }
     if let Some(total) = case.total {
-        assert_eq!(unit.effects_in_all().await?, total, "{name}");
+        assert_eq!(unit.count_all_effects().await?, total, "{name}");
     }
     if !case.writes.is_empty() {
         let sql = format!("SELECT name, writes FROM {schema}.service_tables");
@@ -105,11 +109,11 @@ async fn check(
 }
 
 async fn log_in(
-    unit: &UnitLedger,
+    unit: &UnitDatabase,
     worker: &str,
     options: &PgConnectOptions,
 ) -> Result<PgConnection, Box<dyn Error>> {
-    let login = unit.login(&Process { worker: worker.to_owned(), incarnation: 1 }).await?;
+    let login = unit.create_login(&Process { worker: worker.to_owned(), incarnation: 1 }).await?;
     let options = options.clone().username(&login.user).password(login.password);
     // A step that waits for the other connection fails instead of hanging.
     Ok(options.options([("lock_timeout", "10s")]).connect().await?)

@@ -4,14 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use ackproof::env::container::Addresses;
-use ackproof::env::ledger::{Ledger, server_spec, worker_url};
+use ackproof::containers::spec::ServerAddresses;
+use ackproof::effects::postgres::{EffectsDatabase, server_spec, worker_url};
 
 use super::{Container, answers, free_ports};
 
 pub struct Database {
     _container: Container,
-    pub ledger: Ledger,
+    pub ledger: EffectsDatabase,
     /// As workers get it.
     pub url: String,
 }
@@ -20,9 +20,9 @@ impl Database {
     /// Starts it and waits until it answers.
     pub async fn start(pin: &str) -> Self {
         let [link, observer] = free_ports();
-        let addresses = Addresses { link, behind_link: link, observer, seat: None };
+        let addresses = ServerAddresses { link, behind_link: link, observer, seat: None };
         let container = Container::start(&server_spec(pin, &BTreeMap::new(), addresses), link);
-        let ledger = Ledger::at(link);
+        let ledger = EffectsDatabase::connect_lazy(link);
         answers("the database", async || ledger.probe_ready().await).await;
         Self { _container: container, ledger, url: worker_url(link) }
     }

@@ -12,12 +12,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ackproof::brokers::{self, Broker};
-use ackproof::env::container::{Addresses, ServerSpec};
+use ackproof::containers::spec::{ServerAddresses, ServerSpec};
 use ackproof::names::BrokerKind;
 use ackproof::suite::model::{
-    DeadLetterTopology, Destination, Presence, SubscriptionType, Topology,
+    DeadLetterTopology, Destination, ResourcePresence, SubscriptionType, Topology,
 };
-use ackproof::wait::{self, Seen};
+use ackproof::wait::{self, PollOutcome};
 
 /// Pins to try, from a variable like `ACKPROOF_LIVE_KAFKA=4.3.1,4.4.0`.
 pub fn pins(variable: &str, default: &str) -> Vec<String> {
@@ -28,7 +28,7 @@ pub fn pins(variable: &str, default: &str) -> Vec<String> {
 pub struct Server {
     container: Container,
     spec: ServerSpec,
-    pub addresses: Addresses,
+    pub addresses: ServerAddresses,
     pub broker: Arc<dyn Broker>,
 }
 
@@ -37,7 +37,7 @@ impl Server {
     pub async fn start(kind: BrokerKind, pin: &str) -> Self {
         let [link, observer] = free_ports();
         // No proxy stands before the server here, so the link is the server's own port.
-        let addresses = Addresses { link, behind_link: link, observer, seat: None };
+        let addresses = ServerAddresses { link, behind_link: link, observer, seat: None };
         let spec = brokers::server_spec(kind, pin, &BTreeMap::new(), addresses.clone()).unwrap();
         let container = Container::start(&spec, link);
         let broker = brokers::connect(kind, &addresses).unwrap();
@@ -105,8 +105,8 @@ async fn answers<E: ToString>(what: &str, probe: impl AsyncFn() -> Result<(), E>
     let deadline = Instant::now() + Duration::from_secs(180);
     wait::until(what, deadline, Duration::from_millis(50), || async {
         match probe().await {
-            Ok(()) => Seen::Done(()),
-            Err(error) => Seen::NotYet(error.to_string()),
+            Ok(()) => PollOutcome::Done(()),
+            Err(error) => PollOutcome::NotYet(error.to_string()),
         }
     })
     .await
@@ -137,7 +137,11 @@ fn clock_nanos() -> u32 {
     std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().subsec_nanos()
 }
 
-pub fn topology(partitions: u32, topic: Presence, subscription: Presence) -> Topology {
+pub fn topology(
+    partitions: u32,
+    topic: ResourcePresence,
+    subscription: ResourcePresence,
+) -> Topology {
     let shared = Destination { subscription: SubscriptionType::Shared, group: BTreeMap::new() };
     Topology {
         provider: None,

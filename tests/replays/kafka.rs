@@ -7,7 +7,7 @@ mod groups;
 #[path = "kafka_outbox.rs"]
 mod outbox;
 
-use ackproof::evidence::event::{At, Event};
+use ackproof::evidence::event::{Event, FailpointHit};
 use ackproof::names::{CallOutcome, Operation, TopicRole};
 
 use crate::Replay;
@@ -47,7 +47,7 @@ fn published(events: u32, poisoned: &[u32]) -> Story {
 fn got_at(who: &str, n: u32, place: &str) -> Event {
     let Event::ClaimAt(at) = received(who, n) else { unreachable!() };
     let position = Some(format!("orders/{place}").parse().expect("a position"));
-    Event::ClaimAt(At { position, ..at })
+    Event::ClaimAt(FailpointHit { position, ..at })
 }
 
 fn got(who: &str, n: u32) -> Event {

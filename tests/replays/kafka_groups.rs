@@ -2,8 +2,8 @@
 //! Nothing comes in; two stories for each come out.
 //! It must never hold a story longer than a screen.
 
-use ackproof::evidence::event::{At, Event, ProbeWhen};
-use ackproof::names::{CallOutcome, Point};
+use ackproof::evidence::event::{Event, FailpointHit, ProbeTiming};
+use ackproof::names::{CallOutcome, Failpoint};
 
 use super::*;
 
@@ -16,9 +16,9 @@ pub fn replays() -> Vec<Replay> {
 fn b48() -> Replay {
     let killed_with = |acked: bool| {
         let story = published(3, &[]).all(done(A, 1)).and(got(A, 2));
-        let story = story.and(triggered("sigkill", A, Point::InTransaction, 2));
-        let story = story.and(probe("sigkill", ProbeWhen::Before, 2, 0, acked));
-        story.and(killed("sigkill", A)).and(probe("sigkill", ProbeWhen::After, 2, 0, acked))
+        let story = story.and(triggered("sigkill", A, Failpoint::InTransaction, 2));
+        let story = story.and(probe("sigkill", ProbeTiming::Before, 2, 0, acked));
+        story.and(killed("sigkill", A)).and(probe("sigkill", ProbeTiming::After, 2, 0, acked))
     };
     let fixed = killed_with(false).all(all_done(AGAIN, 2..=3));
     let buggy = killed_with(true).all(done(AGAIN, 3));
@@ -39,11 +39,11 @@ fn b51() -> Replay {
     let (gatherer, next) = ("gatherer/1", "consumer/1");
     let handed_on_from = |first: u32| {
         let story = published(4, &[1, 2]).all([1, 2, 3, 3].map(|n| got(gatherer, n)));
-        let story = story.and(triggered("sigkill", gatherer, Point::Received, 3));
-        let story = story.and(probe("sigkill", ProbeWhen::Before, 3, 0, false));
+        let story = story.and(triggered("sigkill", gatherer, Failpoint::Received, 3));
+        let story = story.and(probe("sigkill", ProbeTiming::Before, 3, 0, false));
         let story = story.and(killed("sigkill", gatherer));
         let made: Vec<_> = (first..=4).map(|n| (next, n)).collect();
-        let story = story.and(probe("sigkill", ProbeWhen::After, 3, 0, false));
+        let story = story.and(probe("sigkill", ProbeTiming::After, 3, 0, false));
         story.all(all_done(next, first..=4)).all(effects(&made)).all(source(4, 4)).and(reads_done())
     };
     Replay {
@@ -58,7 +58,7 @@ fn b51() -> Replay {
 fn b53() -> Replay {
     let late = || {
         let story = published(3, &[]).all(done(ONE, 1)).and(got(ONE, 2));
-        story.and(triggered("late", ONE, Point::InTransaction, 2)).and(got(TWO, 2))
+        story.and(triggered("late", ONE, Failpoint::InTransaction, 2)).and(got(TWO, 2))
     };
     let (waiter, blocker) = (process(TWO), process(ONE));
     let waits = Event::Blocked { event: id(2), waiter, blocker };
@@ -130,7 +130,7 @@ fn b65() -> Replay {
 fn b66() -> Replay {
     let died = || {
         let story = published(4, &[]).all(done(TWO, 1)).and(got(TWO, 2));
-        let story = story.and(triggered("leaves", TWO, Point::BeforeEffect, 2));
+        let story = story.and(triggered("leaves", TWO, Failpoint::BeforeEffect, 2));
         story.and(killed("leaves", TWO))
     };
     let all = effects(&[(TWO, 1), (ONE, 2), (ONE, 3), (ONE, 4)]);
@@ -151,7 +151,7 @@ fn b66() -> Replay {
 fn b68() -> Replay {
     let counted = |who: &str, count: u32| {
         let Event::ClaimAt(at) = got(who, 2) else { unreachable!() };
-        Event::ClaimAt(At { redelivery_count: Some(count), ..at })
+        Event::ClaimAt(FailpointHit { redelivery_count: Some(count), ..at })
     };
     let deaths = |counts: [u32; 3]| {
         let mut story = published(3, &[]).all(done(A, 1));
@@ -159,7 +159,8 @@ fn b68() -> Replay {
             let who = format!("consumer/{nth}");
             let name = if nth == 1 { "dies-of-it".into() } else { format!("dies-of-it/{nth}") };
             story = story.and(counted(&who, count));
-            story = story.and(triggered(&name, &who, Point::Received, 2)).and(killed(&name, &who));
+            story =
+                story.and(triggered(&name, &who, Failpoint::Received, 2)).and(killed(&name, &who));
         }
         story
     };

@@ -4,8 +4,8 @@
 //! It must never hold a story longer than a screen.
 
 use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{Event, ProbeWhen, ReadWhy};
-use ackproof::names::{CallOutcome, Operation, Point, TopicRole};
+use ackproof::evidence::event::{Event, ProbeTiming, ReadKind};
+use ackproof::names::{CallOutcome, Failpoint, Operation, TopicRole};
 
 use super::*;
 
@@ -19,7 +19,7 @@ pub fn replays() -> Vec<Replay> {
 /// The letters at the end, and where the redriver stands on them.
 fn letters(of: &[(u32, &str)], redriver: Cursor) -> Vec<Event> {
     let mut read = log(LETTERS, of);
-    read.push(stands_at(LETTERS, "redriver", ReadWhy::Final, redriver));
+    read.push(stands_at(LETTERS, "redriver", ReadKind::Final, redriver));
     read
 }
 
@@ -73,7 +73,7 @@ fn b82() -> Replay {
     let by = |relays: &[&str]| {
         let mut messages = vec![(1, String::from("0@0"))];
         let first = plan(2, &[]).and(relayed("relay-1/1", 1, "0@0")).all(done(A, 1));
-        let held = triggered("slow", relays[0], Point::OutboxPublished, 2);
+        let held = triggered("slow", relays[0], Failpoint::OutboxPublished, 2);
         let mut story = first.wait_ms(5000).and(held);
         for (offset, relay) in (1..).zip(relays) {
             let place = format!("0@{offset}");
@@ -128,10 +128,10 @@ fn b95() -> Replay {
     let fix = "fixed/1";
     let interrupted = || {
         let story = published(3, &[2, 3]).all(all_done(A, 1..=3));
-        let story = story.and(triggered("sigkill", "redriver/1", Point::Redriven, 2));
-        let story = story.and(probe_redriven("sigkill", ProbeWhen::Before, 2, 1));
+        let story = story.and(triggered("sigkill", "redriver/1", Failpoint::Redriven, 2));
+        let story = story.and(probe_redriven("sigkill", ProbeTiming::Before, 2, 1));
         let story = story.and(killed("sigkill", "redriver/1"));
-        let story = story.and(probe_redriven("sigkill", ProbeWhen::After, 2, 1));
+        let story = story.and(probe_redriven("sigkill", ProbeTiming::After, 2, 1));
         story.all(done_at(fix, 2, "0@3"))
     };
     let copies = [(1, "0@0"), (2, "0@1"), (3, "0@2"), (2, "0@3"), (3, "0@4")];

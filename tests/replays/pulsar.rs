@@ -7,7 +7,7 @@ mod acks;
 #[path = "pulsar_letters.rs"]
 mod letters;
 
-use ackproof::evidence::event::{At, Event, ReadWhy};
+use ackproof::evidence::event::{Event, FailpointHit, ReadKind};
 use ackproof::names::{CallOutcome, Operation, TopicRole};
 
 use crate::Replay;
@@ -49,7 +49,7 @@ fn published(events: u32, poisoned: &[u32]) -> Story {
 fn received_at(who: &str, n: u32, position: &str) -> Event {
     let Event::ClaimAt(at) = received(who, n) else { unreachable!() };
     let position = Some(position.parse().expect("a position"));
-    Event::ClaimAt(At { position, ..at })
+    Event::ClaimAt(FailpointHit { position, ..at })
 }
 
 fn got(who: &str, n: u32) -> Event {
@@ -105,8 +105,8 @@ fn letters(of: &[u32]) -> Vec<Event> {
     let place = |(at, n): (usize, &u32)| (*n, format!("8:{at}"));
     let places: Vec<(u32, String)> = of.iter().enumerate().map(place).collect();
     let mut read = log(TopicRole::DeadLetter, &borrowed(&places));
-    read.push(stands_at(TopicRole::DeadLetter, "redriver", ReadWhy::Final, mark((8, -1))));
-    read.push(letter_counts(ReadWhy::Final, of.len() as u64, &["redriver"]));
+    read.push(stands_at(TopicRole::DeadLetter, "redriver", ReadKind::Final, mark((8, -1))));
+    read.push(letter_counts(ReadKind::Final, of.len() as u64, &["redriver"]));
     read
 }
 

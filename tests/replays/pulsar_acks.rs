@@ -4,7 +4,7 @@
 
 use ackproof::evidence::cursor::{Cursor, EntryId};
 use ackproof::evidence::event::{Event, TopicCounts};
-use ackproof::names::{CallOutcome, Point, TopicRole};
+use ackproof::names::{CallOutcome, Failpoint, TopicRole};
 
 use super::*;
 
@@ -69,7 +69,7 @@ fn b30() -> Replay {
 fn b33() -> Replay {
     let killed = || {
         let story = published(2, &[]).all(done(A, 1)).all(done(A, 2));
-        story.and(triggered("sigkill", A, Point::AckReturned, 2)).and(killed("sigkill", A))
+        story.and(triggered("sigkill", A, Failpoint::AckReturned, 2)).and(killed("sigkill", A))
     };
     let buggy = killed().all(done(AGAIN, 2)).all(effects(&[(A, 1), (A, 2), (AGAIN, 2)]));
     Replay {
@@ -87,7 +87,7 @@ fn b37() -> Replay {
         let first = [got_of_batch(A, 1), acked(A, 1), got_of_batch(A, 2), nacked(A, 2)];
         let second = [got_of_batch(A, 3), acked(A, 3), got_of_batch(A, 4)];
         let story = published_at(4, &[], place_in_batch).all(first).all(second);
-        story.and(triggered("sigkill", A, Point::BeforeNack, 4)).and(killed("sigkill", A))
+        story.and(triggered("sigkill", A, Failpoint::BeforeNack, 4)).and(killed("sigkill", A))
     };
     let rest = [2, 4].map(|n| [got_of_batch(AGAIN, n), acked(AGAIN, n)]).concat();
     let fixed = half().all(rest).all(effects(&[(A, 1), (A, 3), (AGAIN, 2), (AGAIN, 4)]));
@@ -110,7 +110,7 @@ fn stands_with(mark_delete: EntryId, acked_ranges: &[(EntryId, EntryId)]) -> Eve
 fn b40() -> Replay {
     let died = || {
         let story = published(6, &[]).all(done(ONE, 1)).all(done(TWO, 2)).and(got(ONE, 3));
-        let story = story.and(triggered("sigkill", ONE, Point::BeforeAck, 3));
+        let story = story.and(triggered("sigkill", ONE, Failpoint::BeforeAck, 3));
         let story = story.and(killed("sigkill", ONE));
         story.all(done(TWO, 4)).all(done(TWO, 6))
     };

@@ -3,8 +3,8 @@
 //! It must never hold a story longer than a screen.
 
 use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{At, Event, LogEntry, ReadWhy};
-use ackproof::names::{Point, TopicRole};
+use ackproof::evidence::event::{Event, FailpointHit, LogEntry, ReadKind};
+use ackproof::names::{Failpoint, TopicRole};
 
 use super::*;
 
@@ -19,12 +19,12 @@ pub fn replays() -> Vec<Replay> {
 fn b01() -> Replay {
     let aside = |subscribed: &[&str]| {
         let handled = published(3, &[2, 3]).all(done(A, 1)).all([got(A, 2), got(A, 3)]);
-        let counted = handled.and(letter_counts(ReadWhy::During, 2, subscribed));
+        let counted = handled.and(letter_counts(ReadKind::During, 2, subscribed));
         counted.and(administered("trim")).all(effects(&[(A, 1)])).all(source(3, 3))
     };
     let gone = [
-        stands_at(LETTERS, "redriver", ReadWhy::Final, Cursor::Absent),
-        letter_counts(ReadWhy::Final, 0, &[]),
+        stands_at(LETTERS, "redriver", ReadKind::Final, Cursor::Absent),
+        letter_counts(ReadKind::Final, 0, &[]),
     ];
     Replay {
         report: "b01",
@@ -37,7 +37,7 @@ fn b01() -> Replay {
 /// Handed over, with the count that the broker gave.
 fn counted(who: &str, count: u32) -> Event {
     let Event::ClaimAt(at) = got(who, 2) else { unreachable!() };
-    Event::ClaimAt(At { redelivery_count: Some(count), ..at })
+    Event::ClaimAt(FailpointHit { redelivery_count: Some(count), ..at })
 }
 
 /// Killed in the third attempt at event 2; the counts are those after the death. In the report they
@@ -46,7 +46,7 @@ fn b04() -> Replay {
     let killed_and_then = |counts: &[u32]| {
         let before = (0..3).map(|count| counted(A, count));
         let story = published(2, &[2]).all(done(A, 1)).all(before);
-        let story = story.and(triggered("sigkill", A, Point::BeforeNack, 2));
+        let story = story.and(triggered("sigkill", A, Failpoint::BeforeNack, 2));
         let story = story.and(killed("sigkill", A));
         let story = story.all(counts.iter().map(|count| counted(AGAIN, *count)));
         story.all(effects(&[(A, 1)])).all(source(2, 2)).all(letters(&[2])).and(reads_done())

@@ -7,7 +7,7 @@ use std::fs;
 
 use ackproof::names::Outcome;
 use ackproof::reports::console::Style;
-use ackproof::reports::diff::{Budgets, Diff, Report, Terms, Verdict};
+use ackproof::reports::diff::{Budgets, Diff, DiffOptions, Report, Verdict};
 use ackproof::reports::json;
 
 use crate::{endings, fixtures, golden, sample};
@@ -18,7 +18,11 @@ fn saved(name: &str) -> Report {
 }
 
 fn diff(old: &Report, new: &Report) -> Diff {
-    Diff::of(old, new, &Terms { budgets: Budgets::with(&[]), accepted: BTreeSet::new() })
+    Diff::compare(
+        old,
+        new,
+        &DiffOptions { budgets: Budgets::with_defaults(&[]), accepted: BTreeSet::new() },
+    )
 }
 
 #[test]

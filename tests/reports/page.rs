@@ -8,7 +8,7 @@ use ackproof::names::Cause;
 use ackproof::reports::html::{self, Logs};
 use ackproof::reports::logs::{self, LogTail};
 use ackproof::verdict::RunReport;
-use ackproof::verdict::course::{Course, Moment, MomentKind};
+use ackproof::verdict::timeline::{Timeline, TimelineEntry, TimelineEntryKind};
 
 use super::{golden, sample};
 
@@ -48,9 +48,9 @@ fn large() -> RunReport {
     let mut report = sample("fail-with-lost-event");
     let events: BTreeSet<String> = (1..=50).map(|n| format!("e-{n:04}")).collect();
     let told: Vec<String> = events.iter().take(32).cloned().collect();
-    let moment = |n: usize| Moment {
+    let moment = |n: usize| TimelineEntry {
         at_us: n as u64 * 12_345,
-        kind: MomentKind::Claim,
+        kind: TimelineEntryKind::Claim,
         lane: Some(2),
         to: Some(n % 2),
         events: told[n % 16..n % 16 + 3].to_vec(),
@@ -59,7 +59,7 @@ fn large() -> RunReport {
     let lanes = ["producer", "broker", "consumer", "database"].map(String::from).to_vec();
     let moments = (0..56).map(moment).collect();
     let mut cell = report.cells.remove(0);
-    cell.course = Course { lanes, moments, told, ..cell.course };
+    cell.course = Timeline { lanes, moments, told, ..cell.course };
     cell.marks.lost = events.clone();
     for finding in &mut cell.findings {
         finding.events = events.clone();

@@ -4,11 +4,11 @@
 
 use std::path::Path;
 
-use ackproof::names::{Cause, Grade, Outcome};
+use ackproof::names::{Cause, EvidenceSource, Outcome};
 use ackproof::reports::console::{self, Style};
 use ackproof::reports::{html, junit, markdown};
-use ackproof::suite::change::Defect;
-use ackproof::verdict::{CellReport, ControlReport, Graded, RunReport};
+use ackproof::suite::control_spec::Defect;
+use ackproof::verdict::{CellReport, ControlReport, RunReport, SourcedCount};
 
 use crate::sample;
 
@@ -56,7 +56,7 @@ fn what_several_cells_lack_is_said_once_with_their_number() {
         .map(|id| CellReport { id, reason: reason.clone(), ..lacking.clone() })
         .collect();
     // Nothing was published, because the servers never started.
-    let unknown = Some(Graded { value: 8, grade: Grade::Claimed });
+    let unknown = Some(SourcedCount { value: 8, grade: EvidenceSource::Claimed });
     report.cells.iter_mut().for_each(|cell| cell.counts.unknown = unknown);
     let other = CellReport { reason: String::from("another one"), ..lacking };
     report.cells.insert(1, other);

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, ChildStderr, Stdio};
 use std::time::{Duration, Instant};
 
-use ackproof::wait::{self, Seen};
+use ackproof::wait::{self, PollOutcome};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -41,7 +41,11 @@ pub fn stderr(child: &mut Child) -> BufReader<ChildStderr> {
 fn eventually(what: &str, condition: impl Fn() -> bool) {
     let (deadline, every) = (Instant::now() + Duration::from_secs(120), Duration::from_millis(5));
     let looks = wait::until(what, deadline, every, || async {
-        if condition() { Seen::Done(()) } else { Seen::NotYet(String::from("not yet")) }
+        if condition() {
+            PollOutcome::Done(())
+        } else {
+            PollOutcome::NotYet(String::from("not yet"))
+        }
     });
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     runtime.expect("a runtime").block_on(looks).expect("it came true");

@@ -8,9 +8,9 @@ use std::num::NonZeroU32;
 use std::path::Path;
 
 use ackproof::names::BrokerKind;
-use ackproof::plan::{Request, Subjects, build};
+use ackproof::plan::{Request, SubjectMode, build};
 use ackproof::suite;
-use ackproof::suite::manifest::{self, Manifest};
+use ackproof::suite::manifest::{self, WorkerManifest};
 use ackproof::suite::schema::{FileKind, schema};
 use ackproof::suite::vocabulary::CAPABILITIES;
 use serde_json::{Value, json};
@@ -36,7 +36,7 @@ const AT_DEFAULT: [&str; 7] = [
 ];
 
 /// A worker that can do all that clients of its brokers are ever asked for.
-fn able() -> Manifest {
+fn able() -> WorkerManifest {
     let mut manifest = manifest::load(Path::new("fixtures/suites/valid/worker.yaml")).unwrap();
     for (broker, client) in &mut manifest.clients {
         let concerns = |of: &[BrokerKind]| of.contains(broker);
@@ -56,7 +56,7 @@ fn request() -> Request {
         publisher: None,
         overrides: Vec::new(),
         filters: Vec::new(),
-        subjects: Subjects::Scenarios,
+        subjects: SubjectMode::Scenarios,
         seed: 1,
         repeat: NonZeroU32::MIN,
         shard: None,

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use ackproof::evidence::History;
 use ackproof::evidence::cursor::{Cursor, EntryId};
 use ackproof::evidence::event::{
-    At, AuditRow, CallResult, Event, FaultStage, FaultStep, LogEntry, PlannedEvent, Probe,
-    ProbeWhen, Process, ReadWhy, Record, SettleStep, TopicCounts,
+    AuditRow, CallResult, Event, FailpointHit, FaultProbe, FaultStage, FaultStep, LogEntry,
+    PlannedEvent, ProbeTiming, Process, ReadKind, Record, SettleStep, TopicCounts,
 };
-use ackproof::names::{CallOutcome, Operation, Point, Role, RowStatus, TopicRole};
+use ackproof::names::{CallOutcome, Failpoint, Operation, Role, RowStatus, TopicRole};
 
 /// The destination of all stories that need one only.
 pub const SHOP: &str = "shop";
@@ -142,8 +142,8 @@ pub fn call(
     })
 }
 
-pub fn at(who: &str, point: Point, n: u32) -> Event {
-    Event::ClaimAt(At {
+pub fn at(who: &str, point: Failpoint, n: u32) -> Event {
+    Event::ClaimAt(FailpointHit {
         process: process(who),
         point,
         event: id(n),
@@ -156,7 +156,7 @@ pub fn at(who: &str, point: Point, n: u32) -> Event {
 }
 
 pub fn received(who: &str, n: u32) -> Event {
-    at(who, Point::Received, n)
+    at(who, Failpoint::Received, n)
 }
 
 pub fn started(who: &str, role: Role) -> Event {
@@ -178,7 +178,7 @@ pub fn change(seq: i64, operation: &str, transaction: i64, who: &str, n: u32) ->
         event: id(n),
         destination: SHOP.to_owned(),
         values: String::new(),
-        why: ReadWhy::Final,
+        why: ReadKind::Final,
     })
 }
 
@@ -194,10 +194,10 @@ pub fn row(n: u32, status: RowStatus, transaction: i64) -> Event {
 
 /// A complete final read of a topic: events at places.
 pub fn log(topic: TopicRole, messages: &[(u32, &str)]) -> Vec<Event> {
-    read(topic, ReadWhy::Final, messages)
+    read(topic, ReadKind::Final, messages)
 }
 
-pub fn read(topic: TopicRole, why: ReadWhy, messages: &[(u32, &str)]) -> Vec<Event> {
+pub fn read(topic: TopicRole, why: ReadKind, messages: &[(u32, &str)]) -> Vec<Event> {
     let mut events: Vec<_> =
         messages.iter().map(|(n, place)| entry(topic, why, *n, place)).collect();
     events.push(Event::LogRead { topic, why, entries: messages.len() as u64 });
@@ -215,7 +215,7 @@ pub fn keyed(mut read: Vec<Event>) -> Vec<Event> {
     read
 }
 
-pub fn entry(topic: TopicRole, why: ReadWhy, n: u32, place: &str) -> Event {
+pub fn entry(topic: TopicRole, why: ReadKind, n: u32, place: &str) -> Event {
     let name = match topic {
         TopicRole::Source => "orders",
         TopicRole::DeadLetter => "letters",
@@ -251,14 +251,14 @@ pub fn mark(mark_delete: EntryId) -> Cursor {
 }
 
 pub fn stands(cursor: Cursor) -> Event {
-    stands_at(TopicRole::Source, SHOP, ReadWhy::Final, cursor)
+    stands_at(TopicRole::Source, SHOP, ReadKind::Final, cursor)
 }
 
-pub fn stands_at(topic: TopicRole, destination: &str, why: ReadWhy, cursor: Cursor) -> Event {
+pub fn stands_at(topic: TopicRole, destination: &str, why: ReadKind, cursor: Cursor) -> Event {
     Event::Stands { topic, destination: destination.to_owned(), why, cursor }
 }
 
-pub fn letter_counts(why: ReadWhy, messages_in: u64, subscriptions: &[&str]) -> Event {
+pub fn letter_counts(why: ReadKind, messages_in: u64, subscriptions: &[&str]) -> Event {
     Event::TopicCounts(TopicCounts {
         topic: TopicRole::DeadLetter,
         why,
@@ -273,7 +273,7 @@ pub fn letter_counts(why: ReadWhy, messages_in: u64, subscriptions: &[&str]) -> 
 pub fn source_counts(messages_out: u64) -> Event {
     Event::TopicCounts(TopicCounts {
         topic: TopicRole::Source,
-        why: ReadWhy::Final,
+        why: ReadKind::Final,
         exists: true,
         messages_in: None,
         retained: None,
@@ -298,7 +298,7 @@ pub fn fault(fault: &str, stage: FaultStage) -> Event {
     Event::Fault(FaultStep { fault: fault.to_owned(), stage })
 }
 
-pub fn triggered(name: &str, who: &str, point: Point, n: u32) -> Event {
+pub fn triggered(name: &str, who: &str, point: Failpoint, n: u32) -> Event {
     let (process, point, event) = (Some(process(who)), Some(point), Some(id(n)));
     fault(name, FaultStage::Triggered { process, point, event })
 }
@@ -328,8 +328,8 @@ pub fn administered(name: &str) -> Event {
     fault(name, FaultStage::Administered { action, answer, took_effect: true })
 }
 
-pub fn probe(name: &str, when: ProbeWhen, n: u32, effects: u64, acked: bool) -> Event {
-    Event::Probe(Probe {
+pub fn probe(name: &str, when: ProbeTiming, n: u32, effects: u64, acked: bool) -> Event {
+    Event::Probe(FaultProbe {
         fault: name.to_owned(),
         when,
         event: id(n),
@@ -341,9 +341,9 @@ pub fn probe(name: &str, when: ProbeWhen, n: u32, effects: u64, acked: bool) -> 
     })
 }
 
-pub fn probe_redriven(name: &str, when: ProbeWhen, n: u32, redriven: u64) -> Event {
+pub fn probe_redriven(name: &str, when: ProbeTiming, n: u32, redriven: u64) -> Event {
     let Event::Probe(probe) = probe(name, when, n, 0, false) else { unreachable!() };
-    Event::Probe(Probe { redriven: Some(redriven), ..probe })
+    Event::Probe(FaultProbe { redriven: Some(redriven), ..probe })
 }
 
 pub fn rejected(n: u32) -> Event {

@@ -11,7 +11,7 @@ use ackproof::cli::validate::{MessageFormat, rules, validate};
 use ackproof::names::BrokerKind;
 use ackproof::plan::{self, Request};
 use ackproof::suite::rule::{Rule, Severity};
-use ackproof::suite::{self, Loaded};
+use ackproof::suite::{self, LoadedFiles};
 
 use super::{INVALID, VALID, fixtures, request, worker};
 
@@ -45,7 +45,7 @@ fn every_rule_has_a_golden_and_no_golden_has_another_rule() {
     }
     for rule in Rule::ALL {
         let shown = goldens.iter().find(|(path, text)| {
-            (path == REQUESTS) == rule.is_of_request() && named(text).contains(rule.name())
+            (path == REQUESTS) == rule.is_command_line_rule() && named(text).contains(rule.name())
         });
         assert!(shown.is_some(), "no golden shows `{rule}`");
     }
@@ -54,7 +54,7 @@ fn every_rule_has_a_golden_and_no_golden_has_another_rule() {
 /// What the lint refuses has a neighbour that is just inside.
 #[test]
 fn every_rule_of_the_contract_has_a_neighbour_that_is_just_inside() {
-    let of_contract = Rule::ALL.iter().filter(|rule| rule.is_of_contract());
+    let of_contract = Rule::ALL.iter().filter(|rule| rule.is_contract_rule());
     assert!(of_contract.clone().count() >= 7);
     for rule in of_contract {
         let outside = validate(&[format!("{INVALID}/{rule}.yaml")]);
@@ -78,7 +78,7 @@ fn problems_stand_in_the_order_of_their_places() {
     }
 }
 
-fn asked(loaded: &Loaded, change: impl FnOnce(&mut Request)) -> String {
+fn asked(loaded: &LoadedFiles, change: impl FnOnce(&mut Request)) -> String {
     let mut request = request(&["new"], vec![worker()]);
     change(&mut request);
     let problems = plan::build(loaded, &request).unwrap_err();
@@ -203,7 +203,7 @@ fn the_environment_adds_annotations_and_a_format_replaces_them() {
 fn the_rules_are_listed_one_a_line() {
     let (code, text) = program(&["--rules"], &[]);
     assert_eq!((code, text.as_str()), (Some(0), rules().as_str()));
-    let of_files = Rule::ALL.iter().filter(|rule| !rule.is_of_request());
+    let of_files = Rule::ALL.iter().filter(|rule| !rule.is_command_line_rule());
     assert_eq!(text.lines().count(), of_files.clone().count());
     for (line, rule) in text.lines().zip(of_files) {
         let words: Vec<&str> = line.split_whitespace().take(2).collect();

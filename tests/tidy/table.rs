@@ -2,9 +2,32 @@
 
 /// Top-level modules, lowest first. A module may depend only on those before it.
 pub const LAYERS: &[&str] = &[
-    "names", "wait", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict",
-    "reports", "saved", "env", "process", "containers", "proxy", "brokers", "workers", "effects",
-    "faults", "run", "drivers", "cli", "compat", "lib", "main",
+    "names",
+    "wait",
+    "wire",
+    "evidence",
+    "spec",
+    "checks",
+    "suite",
+    "plan",
+    "crash",
+    "verdict",
+    "reports",
+    "saved",
+    "env",
+    "process",
+    "containers",
+    "proxy",
+    "brokers",
+    "workers",
+    "effects",
+    "faults",
+    "run",
+    "drivers",
+    "cli",
+    "compat",
+    "lib",
+    "main",
 ];
 
 /// Modules that control servers or processes. No pure module may reach them.

@@ -2,10 +2,10 @@
 //! A `World` whose fault is a barrier comes in; what it took to open is taken away or changed.
 //! It must never count a process that nobody but itself has seen there.
 
-use ackproof::evidence::event::{At, Event, FaultStage, ProbeWhen};
-use ackproof::names::{Cause, Outcome, Point};
+use ackproof::evidence::event::{Event, FailpointHit, FaultStage, ProbeTiming};
+use ackproof::names::{Cause, Failpoint, Outcome};
 use ackproof::spec::barrier::BarrierSpec;
-use ackproof::spec::{EventRef, FaultSpec, PointTrigger};
+use ackproof::spec::{EventRef, FailpointTrigger, FaultSpec};
 use ackproof::verdict::CellReport;
 
 use crate::receipts::instead;
@@ -14,12 +14,12 @@ use crate::world::outcome::*;
 
 const ONE: &str = "consumer/1";
 const TWO: &str = "consumer/2";
-const POINT: Point = Point::InTransaction;
+const POINT: Failpoint = Failpoint::InTransaction;
 
 /// A handler is held at a point with event 2.
-fn arrived_at(point: Point, who: &str) -> Event {
+fn arrived_at(point: Failpoint, who: &str) -> Event {
     let Event::ClaimAt(at) = received(who, 2) else { unreachable!() };
-    Event::ClaimAt(At { point, held: true, ..at })
+    Event::ClaimAt(FailpointHit { point, held: true, ..at })
 }
 
 fn arrived(who: &str) -> Event {
@@ -27,7 +27,7 @@ fn arrived(who: &str) -> Event {
 }
 
 fn look(effects: u64) -> Event {
-    probe("b", ProbeWhen::After, 2, effects, false)
+    probe("b", ProbeTiming::After, 2, effects, false)
 }
 
 /// The database shows consumer/2 waiting.
@@ -46,8 +46,8 @@ fn both() -> Event {
     opens(&[ONE, TWO], &[], 2, true)
 }
 
-fn barrier_at(point: Point, steps: Vec<Event>) -> CellReport {
-    let when = PointTrigger {
+fn barrier_at(point: Failpoint, steps: Vec<Event>) -> CellReport {
+    let when = FailpointTrigger {
         worker: String::from("consumer"),
         point,
         event: EventRef::Ordinal(2),
@@ -102,7 +102,7 @@ fn all_have_to_come_and_to_be_seen() {
         (vec![arrived(TWO), look(0), opens(&[ONE, TWO], &[], 2, false)], "2 of 2 reached"),
         (vec![look(0), both()], "consumer/2 was not held"),
         (vec![look(0), both(), arrived(TWO)], "consumer/2 was not held"),
-        (vec![arrived_at(Point::Received, TWO), look(0), both()], "consumer/2 was not held"),
+        (vec![arrived_at(Failpoint::Received, TWO), look(0), both()], "consumer/2 was not held"),
         (vec![look(0), waiting()], "did not show consumer/2 blocked"),
         (vec![look(0), waiting(), waits_for(ONE)], "did not show consumer/2 blocked"),
         (vec![waits_for("other/1"), look(0), waiting()], "did not show consumer/2 blocked"),
@@ -125,8 +125,8 @@ fn the_ledger_has_to_agree_with_the_point() {
     refused(&told(vec![arrived(TWO), look(1), both()]), "already had 1 effect for e-0002");
     // Only its own looks at this event count, and the last one while they were held.
     let others = [
-        probe("b", ProbeWhen::After, 1, 1, false),
-        probe("another", ProbeWhen::After, 2, 1, false),
+        probe("b", ProbeTiming::After, 1, 1, false),
+        probe("another", ProbeTiming::After, 2, 1, false),
         both(),
         look(1),
     ];
@@ -137,7 +137,7 @@ fn the_ledger_has_to_agree_with_the_point() {
     refused(&barrier_at(POINT, early.into()), "the state of e-0002 was not read");
     // Behind the commit there has to be an effect.
     let committed = |effects| {
-        let point = Point::BeforeAck;
+        let point = Failpoint::BeforeAck;
         let first = [arrived_at(point, ONE), triggered("b", ONE, point, 2), arrived_at(point, TWO)];
         barrier_at(point, first.into_iter().chain([look(effects), both()]).collect())
     };

@@ -2,8 +2,8 @@
 //! A `World` whose consumer was killed comes in; parts of its bracket are taken away or changed.
 //! It must never accept what the worker only announced.
 
-use ackproof::evidence::event::{Event, Exit, FaultStage, ProbeWhen};
-use ackproof::names::{Cause, Outcome, Point, Role};
+use ackproof::evidence::event::{Event, Exit, FaultStage, ProbeTiming};
+use ackproof::names::{Cause, Failpoint, Outcome, Role};
 use ackproof::spec::FaultSpec;
 use ackproof::verdict::CellReport;
 
@@ -23,17 +23,17 @@ fn a_kill_lands_only_with_its_whole_bracket() {
     let probes = |when| move |event: &Event| matches!(event, Event::Probe(p) if p.when == when);
     without(not, "never triggered", stage(|s| matches!(s, FaultStage::Triggered { .. })));
     without(not, "but not killed", stage(|s| matches!(s, FaultStage::Killed { .. })));
-    without(not, "while consumer/1 was held", probes(ProbeWhen::Before));
-    without(not, "after consumer/1 was killed", probes(ProbeWhen::After));
-    lying("the database has no effect", ProbeWhen::Before, |probe| probe.effects = 0);
-    lying("effect count changed from 1 to 0", ProbeWhen::After, |p| p.effects = 0);
-    lying("was already acknowledged", ProbeWhen::Before, |p| p.acked = Some(true));
-    lying("by the time the worker was killed", ProbeWhen::After, |p| p.acked = Some(true));
-    lying("did not report the message's ACK state", ProbeWhen::Before, |p| p.acked = None);
-    lying("did not report the message's ACK state", ProbeWhen::After, |p| p.acked = None);
-    lying("different groups or subscriptions", ProbeWhen::After, |p| p.destination.push('2'));
-    lying("while consumer/1 was held", ProbeWhen::Before, |p| p.event = id(1));
-    lying("while consumer/1 was held", ProbeWhen::Before, |p| p.fault.push('2'));
+    without(not, "while consumer/1 was held", probes(ProbeTiming::Before));
+    without(not, "after consumer/1 was killed", probes(ProbeTiming::After));
+    lying("the database has no effect", ProbeTiming::Before, |probe| probe.effects = 0);
+    lying("effect count changed from 1 to 0", ProbeTiming::After, |p| p.effects = 0);
+    lying("was already acknowledged", ProbeTiming::Before, |p| p.acked = Some(true));
+    lying("by the time the worker was killed", ProbeTiming::After, |p| p.acked = Some(true));
+    lying("did not report the message's ACK state", ProbeTiming::Before, |p| p.acked = None);
+    lying("did not report the message's ACK state", ProbeTiming::After, |p| p.acked = None);
+    lying("different groups or subscriptions", ProbeTiming::After, |p| p.destination.push('2'));
+    lying("while consumer/1 was held", ProbeTiming::Before, |p| p.event = id(1));
+    lying("while consumer/1 was held", ProbeTiming::Before, |p| p.fault.push('2'));
     // Both looks without an effect agree with each other, and not with what the worker says.
     inconclusive(not, "the worker reported before_ack, but the database has no effect", |world| {
         world.tell(SUBJECT, |story| {
@@ -61,7 +61,7 @@ fn a_kill_has_to_be_the_one_that_was_asked_for() {
     };
     change("triggered at received", |stage| {
         if let FaultStage::Triggered { point, .. } = stage {
-            *point = Some(Point::Received);
+            *point = Some(Failpoint::Received);
         }
     });
     change("triggered by e-0001, not by event 2", |stage| {
@@ -97,7 +97,7 @@ fn a_kill_has_to_be_the_one_that_was_asked_for() {
 }
 
 /// Kill at another point, with these two looks (effects, acknowledged).
-fn kill_at(point: Point, before: (u64, bool), after: (u64, bool)) -> CellReport {
+fn kill_at(point: Failpoint, before: (u64, bool), after: (u64, bool)) -> CellReport {
     cell(|world| {
         let FaultSpec::Kill(mut spec) = kill() else { unreachable!() };
         spec.when.point = point;
@@ -106,11 +106,11 @@ fn kill_at(point: Point, before: (u64, bool), after: (u64, bool)) -> CellReport 
             story.with(|event| match event {
                 Event::Fault(step) => {
                     if let FaultStage::Triggered { point: at, .. } = &mut step.stage {
-                        *at = Some(point.armed_as());
+                        *at = Some(point.worker_failpoint());
                     }
                 }
                 Event::Probe(probe) => {
-                    let seen = if probe.when == ProbeWhen::Before { before } else { after };
+                    let seen = if probe.when == ProbeTiming::Before { before } else { after };
                     (probe.effects, probe.acked) = (seen.0, Some(seen.1));
                 }
                 _ => {}
@@ -123,47 +123,47 @@ fn kill_at(point: Point, before: (u64, bool), after: (u64, bool)) -> CellReport 
 fn the_looks_have_to_agree_with_the_point() {
     let (no, yes) = (false, true);
     for (point, before, after) in [
-        (Point::Received, (0, no), (0, no)),
-        (Point::BeforeEffect, (0, no), (0, no)),
-        (Point::BeforeEffect, (0, yes), (0, yes)),
-        (Point::InTransaction, (0, no), (0, no)),
-        (Point::EffectCommitted, (1, no), (1, no)),
-        (Point::BeforeAck, (1, no), (1, no)),
-        (Point::AckReturned, (1, no), (1, yes)),
-        (Point::AckVisible, (0, yes), (0, yes)),
-        (Point::BeforeNack, (0, no), (0, no)),
-        (Point::DlqPublished, (0, no), (0, no)),
+        (Failpoint::Received, (0, no), (0, no)),
+        (Failpoint::BeforeEffect, (0, no), (0, no)),
+        (Failpoint::BeforeEffect, (0, yes), (0, yes)),
+        (Failpoint::InTransaction, (0, no), (0, no)),
+        (Failpoint::EffectCommitted, (1, no), (1, no)),
+        (Failpoint::BeforeAck, (1, no), (1, no)),
+        (Failpoint::AckReturned, (1, no), (1, yes)),
+        (Failpoint::AckVisible, (0, yes), (0, yes)),
+        (Failpoint::BeforeNack, (0, no), (0, no)),
+        (Failpoint::DlqPublished, (0, no), (0, no)),
     ] {
         let cell = kill_at(point, before, after);
         assert_outcome(&cell, Outcome::Pass, None, "");
     }
     for (point, before, after, reason) in [
-        (Point::Received, (1, no), (1, no), "received, but its effect was already committed"),
+        (Failpoint::Received, (1, no), (1, no), "received, but its effect was already committed"),
         (
-            Point::BeforeEffect,
+            Failpoint::BeforeEffect,
             (1, no),
             (1, no),
             "before_effect, but its effect was already committed",
         ),
-        (Point::InTransaction, (0, no), (1, no), "effect count changed from 0 to 1"),
+        (Failpoint::InTransaction, (0, no), (1, no), "effect count changed from 0 to 1"),
         (
-            Point::InTransaction,
+            Failpoint::InTransaction,
             (1, no),
             (1, no),
             "in_transaction, but its effect was already committed",
         ),
-        (Point::EffectCommitted, (0, no), (0, no), "the database has no effect"),
-        (Point::EffectCommitted, (1, yes), (1, yes), "already acknowledged"),
-        (Point::BeforeAck, (1, no), (1, yes), "by the time the worker was killed"),
-        (Point::AckVisible, (0, no), (0, yes), "before the ACK was visible"),
-        (Point::AckVisible, (0, yes), (0, no), "the ACK was lost after the crash"),
+        (Failpoint::EffectCommitted, (0, no), (0, no), "the database has no effect"),
+        (Failpoint::EffectCommitted, (1, yes), (1, yes), "already acknowledged"),
+        (Failpoint::BeforeAck, (1, no), (1, yes), "by the time the worker was killed"),
+        (Failpoint::AckVisible, (0, no), (0, yes), "before the ACK was visible"),
+        (Failpoint::AckVisible, (0, yes), (0, no), "the ACK was lost after the crash"),
         (
-            Point::BeforeNack,
+            Failpoint::BeforeNack,
             (0, yes),
             (0, yes),
             "before_nack, but the message was already acknowledged",
         ),
-        (Point::DlqPublished, (0, no), (0, yes), "by the time"),
+        (Failpoint::DlqPublished, (0, no), (0, yes), "by the time"),
     ] {
         let cell = kill_at(point, before, after);
         let cause = Some(Cause::FaultNotLanded);
@@ -176,9 +176,9 @@ fn what_another_worker_did_meanwhile_is_not_the_dead_ones() {
     let cell = cell(|world| {
         world.tell(SUBJECT, |story| {
             let before = |event: &Event| {
-                !matches!(event, Event::Probe(probe) if probe.when == ProbeWhen::After)
+                !matches!(event, Event::Probe(probe) if probe.when == ProbeTiming::After)
             };
-            let acked = probe("kill", ProbeWhen::After, 2, 1, true);
+            let acked = probe("kill", ProbeTiming::After, 2, 1, true);
             // Its successor had it, and acknowledged it, before the runner could look again.
             story.without(|event| !before(event)).and(acked)
         });
@@ -190,14 +190,14 @@ fn what_another_worker_did_meanwhile_is_not_the_dead_ones() {
 fn an_effect_of_an_earlier_handing_over_is_no_lie() {
     let earlier = |world: &mut World| {
         let FaultSpec::Kill(mut spec) = kill() else { unreachable!() };
-        spec.when.point = Point::Received;
+        spec.when.point = Failpoint::Received;
         set_fault(world.unit(SUBJECT), FaultSpec::Kill(spec));
         world.tell(SUBJECT, |story| {
             let events: Vec<_> = story.history().events().cloned().collect();
             let events = events.into_iter().flat_map(|event| match event {
                 Event::Fault(mut step) => {
                     if let FaultStage::Triggered { point, .. } = &mut step.stage {
-                        *point = Some(Point::Received);
+                        *point = Some(Failpoint::Received);
                         return vec![received("consumer/1", 2), Event::Fault(step)];
                     }
                     vec![Event::Fault(step)]
@@ -212,7 +212,7 @@ fn an_effect_of_an_earlier_handing_over_is_no_lie() {
 
 #[test]
 fn a_redriver_is_held_with_letters_recorded() {
-    let redriver = |held_at: Point, before: Option<u64>, after: Option<u64>| {
+    let redriver = |held_at: Failpoint, before: Option<u64>, after: Option<u64>| {
         cell(|world| {
             let FaultSpec::Kill(mut spec) = kill() else { unreachable!() };
             spec.when.point = held_at;
@@ -231,7 +231,7 @@ fn a_redriver_is_held_with_letters_recorded() {
                         }
                     }
                     Event::Probe(probe) => {
-                        let first = probe.when == ProbeWhen::Before;
+                        let first = probe.when == ProbeTiming::Before;
                         probe.redriven = if first { before } else { after };
                         probe.effects = 0;
                     }
@@ -240,11 +240,11 @@ fn a_redriver_is_held_with_letters_recorded() {
             });
         })
     };
-    let landed = redriver(Point::Redriven, Some(1), Some(1));
+    let landed = redriver(Failpoint::Redriven, Some(1), Some(1));
     assert_outcome(&landed, Outcome::Pass, None, "");
     assert!(landed.faults[0].receipt.contains("1 redriven"), "{}", landed.faults[0].receipt);
     // Before its ACK of a letter it may have recorded none.
-    let landed = redriver(Point::BeforeAck, Some(0), Some(0));
+    let landed = redriver(Failpoint::BeforeAck, Some(0), Some(0));
     assert_outcome(&landed, Outcome::Pass, None, "");
     let cause = Some(Cause::FaultNotLanded);
     for (before, after, reason) in [
@@ -252,13 +252,13 @@ fn a_redriver_is_held_with_letters_recorded() {
         (None, Some(1), "redriven dead letters was not read"),
         (Some(1), None, "redriven dead letters was not read"),
     ] {
-        let cell = redriver(Point::Redriven, before, after);
+        let cell = redriver(Failpoint::Redriven, before, after);
         assert_outcome(&cell, Outcome::Inconclusive, cause, reason);
     }
 }
 
 /// The subject's story with its looks of one kind moved before or behind a step of the fault.
-fn looked(when: ProbeWhen, place: Place, step: fn(&FaultStage) -> bool) -> CellReport {
+fn looked(when: ProbeTiming, place: Place, step: fn(&FaultStage) -> bool) -> CellReport {
     cell(|world| {
         world.tell(SUBJECT, |story| {
             let (mut looks, mut events) = (Vec::new(), Vec::new());
@@ -288,15 +288,15 @@ fn a_look_counts_on_its_own_side_of_the_death() {
     let triggered = |stage: &FaultStage| matches!(stage, FaultStage::Triggered { .. });
     let killed = |stage: &FaultStage| matches!(stage, FaultStage::Killed { .. });
     for (cell, reason) in [
-        (looked(ProbeWhen::Before, Place::Before, triggered), "while consumer/1 was held"),
-        (looked(ProbeWhen::Before, Place::Behind, killed), "while consumer/1 was held"),
-        (looked(ProbeWhen::After, Place::Before, killed), "after consumer/1 was killed"),
+        (looked(ProbeTiming::Before, Place::Before, triggered), "while consumer/1 was held"),
+        (looked(ProbeTiming::Before, Place::Behind, killed), "while consumer/1 was held"),
+        (looked(ProbeTiming::After, Place::Before, killed), "after consumer/1 was killed"),
     ] {
         assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::FaultNotLanded), reason);
     }
     for (when, place, step) in [
-        (ProbeWhen::Before, Place::Behind, triggered as fn(&FaultStage) -> bool),
-        (ProbeWhen::After, Place::Behind, killed),
+        (ProbeTiming::Before, Place::Behind, triggered as fn(&FaultStage) -> bool),
+        (ProbeTiming::After, Place::Behind, killed),
     ] {
         assert_outcome(&looked(when, place, step), Outcome::Pass, None, "");
     }

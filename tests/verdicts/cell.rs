@@ -3,10 +3,10 @@
 //! It must never need a control to know that a cell fails.
 
 use ackproof::checks::Bound;
-use ackproof::evidence::event::{AttestedSubject, Event};
+use ackproof::evidence::event::{AttestedComponent, Event};
 use ackproof::names::{Cause, EventSet, Outcome};
 use ackproof::plan::ComputedWait;
-use ackproof::verdict::fails;
+use ackproof::verdict::cell_has_failed;
 
 use crate::story::*;
 use crate::world::outcome::*;
@@ -16,7 +16,7 @@ use crate::world::*;
 fn fails_by(world: &World, recorded: &[&str]) -> bool {
     let mut histories = world.histories();
     histories.retain(|unit, _| recorded.contains(&unit.as_str()));
-    fails(&world.plan, &world.plan.cells[0], &world.run, &histories)
+    cell_has_failed(&world.plan, &world.plan.cells[0], &world.run, &histories)
 }
 
 #[test]
@@ -44,7 +44,8 @@ fn the_version_is_that_of_the_cells_own_client() {
         world.tell(SUBJECT, |story| {
             story.with(|event| {
                 if let Event::Attested(attested) = event
-                    && let AttestedSubject::Client { process: who, library } = &mut attested.subject
+                    && let AttestedComponent::Client { process: who, library } =
+                        &mut attested.subject
                     && *who == process("producer/1")
                 {
                     *library = String::from("kafka-clients");

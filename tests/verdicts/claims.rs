@@ -3,8 +3,8 @@
 //! It must never let a worker's word stand beside a record of the runner that says otherwise.
 
 use ackproof::evidence::event::Event;
-use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Point, Role, TopicRole};
-use ackproof::suite::workload::{Again, AgainPayload};
+use ackproof::names::{CallOutcome, Cause, Failpoint, Operation, Outcome, Role, TopicRole};
+use ackproof::suite::workload::{RepeatPayload, RepeatPublish};
 
 use crate::story::*;
 use crate::world::outcome::*;
@@ -40,13 +40,14 @@ fn contents_that_nobody_published_are_no_claim() {
     // The second publication may have other ones, and may be trimmed before anybody reads it.
     let published_again = |event, payload| {
         cell(|world| {
-            world.unit(SUBJECT).workload.again.push(Again { event, payload, key: None });
+            world.unit(SUBJECT).workload.again.push(RepeatPublish { event, payload, key: None });
             world.tell(SUBJECT, |story| story.and(received_as(&contents(2), "orders/0@0")));
         })
     };
-    assert_outcome(&published_again(1, AgainPayload::Other), Outcome::Pass, None, "");
+    assert_outcome(&published_again(1, RepeatPayload::Other), Outcome::Pass, None, "");
     // Nor does it excuse another event, or one whose second publication is the same.
-    for cell in [published_again(2, AgainPayload::Other), published_again(1, AgainPayload::Same)] {
+    for cell in [published_again(2, RepeatPayload::Other), published_again(1, RepeatPayload::Same)]
+    {
         let cause = Some(Cause::RunnerError);
         assert_outcome(&cell, Outcome::Inconclusive, cause, "a payload that was never published");
     }
@@ -103,9 +104,9 @@ fn a_result_needs_a_delivery() {
     let redriver = cell(|world| {
         world.tell(SUBJECT, |story| {
             let Event::ClaimAt(at) = received_as("other", "letters/0@7") else { unreachable!() };
-            let at = ackproof::evidence::event::At {
+            let at = ackproof::evidence::event::FailpointHit {
                 process: process("redriver/1"),
-                point: Point::Received,
+                point: Failpoint::Received,
                 ..at
             };
             story.and(started("redriver/1", Role::Redriver)).and(Event::ClaimAt(at))
@@ -128,9 +129,9 @@ fn a_producer_that_came_to_its_end_has_a_word_on_each_of_its_messages() {
             let spec = serde_json::from_str(spec).expect("a producer");
             let unit = world.unit(SUBJECT);
             unit.workers.insert(String::from("producer"), spec);
-            let copies = again.iter().map(|event| Again {
+            let copies = again.iter().map(|event| RepeatPublish {
                 event: *event,
-                payload: AgainPayload::Same,
+                payload: RepeatPayload::Same,
                 key: None,
             });
             unit.workload.again.extend(copies);
@@ -140,7 +141,7 @@ fn a_producer_that_came_to_its_end_has_a_word_on_each_of_its_messages() {
             };
             let stop = |event: &mut Event| {
                 if let Event::WorkerExited { process, signalled_by_us: by, .. } = event
-                    && process.is_of("producer")
+                    && process.belongs_to("producer")
                 {
                     *by = signalled_by_us;
                 }

@@ -3,9 +3,9 @@
 //! It must never look at a report's format.
 
 use ackproof::evidence::event::Event;
-use ackproof::names::{Grade, Point, Role};
-use ackproof::verdict::course::{Balance, Course, MomentKind};
-use ackproof::verdict::{CellReport, Graded};
+use ackproof::names::{EvidenceSource, Failpoint, Role};
+use ackproof::verdict::timeline::{FinalStateCounts, Timeline, TimelineEntryKind};
+use ackproof::verdict::{CellReport, SourcedCount};
 
 use crate::story::*;
 use crate::world::SUBJECT;
@@ -13,7 +13,7 @@ use crate::world::outcome::{cell, doubled};
 
 /// Each of these is said, one after the other.
 #[track_caller]
-fn tells(course: &Course, expected: &[&str]) {
+fn tells(course: &Timeline, expected: &[&str]) {
     let mut words = course.moments.iter().map(|moment| moment.words.as_str());
     for sentence in expected {
         let told: Vec<_> = course.moments.iter().map(|moment| &moment.words).collect();
@@ -37,8 +37,12 @@ fn a_struck_event_is_told_from_its_publication_to_its_end() {
     ];
     tells(&course, &expected);
     assert_eq!(Vec::from_iter(course.attempts), [(1, 1), (2, 1)]);
-    let parts = vec![("effect".to_owned(), Graded { value: 2, grade: Grade::Ledger })];
-    assert_eq!(course.balances, [Balance { destination: SHOP.to_owned(), published: 2, parts }]);
+    let parts =
+        vec![("effect".to_owned(), SourcedCount { value: 2, grade: EvidenceSource::Ledger })];
+    assert_eq!(
+        course.balances,
+        [FinalStateCounts { destination: SHOP.to_owned(), published: 2, parts }]
+    );
 }
 
 #[test]
@@ -52,15 +56,15 @@ fn what_is_wrong_is_told_first() {
 fn a_claim_is_no_observation() {
     let course = cell(|_| {}).course;
     let kind = |words: &str| course.moments.iter().find(|own| own.words.contains(words)).unwrap();
-    assert_eq!(kind("publishes").kind, MomentKind::Claim);
-    assert_eq!(kind("state before the fault").kind, MomentKind::Seen);
+    assert_eq!(kind("publishes").kind, TimelineEntryKind::Claim);
+    assert_eq!(kind("state before the fault").kind, TimelineEntryKind::Seen);
 }
 
 #[test]
 fn an_event_that_comes_for_ever_is_told_briefly() {
     let again = |story: Story| {
         let story = story.and(started("consumer/9", Role::Consumer));
-        story.all((0..300).map(|_| at("consumer/9", Point::Received, 1)))
+        story.all((0..300).map(|_| at("consumer/9", Failpoint::Received, 1)))
     };
     let course = cell(|world| world.tell(SUBJECT, again)).course;
     assert!(course.moments.len() <= 56, "{}", course.moments.len());

@@ -4,12 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ackproof::crash::{How, exchange, recording, spread};
+use ackproof::crash::{SweepMode, plan_crash_points, plan_recording, recorded_round_trips};
 use ackproof::evidence::event::Event;
 use ackproof::names::{Outcome, ServerKind};
-use ackproof::plan::{CrashPoint, Moment, UnitKind};
+use ackproof::plan::{CrashPoint, FrameSide, UnitKind};
 use ackproof::spec::FaultSpec;
-use ackproof::spec::frame::{AfterFrame, FrameAction, FrameSpec, Since, Which};
+use ackproof::spec::frame::{AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec};
 use ackproof::verdict::crash_map::Harm;
 
 use crate::story::*;
@@ -50,7 +50,7 @@ fn recorded() -> Story {
 
 #[test]
 fn an_exchange_has_a_turn_for_each_frame_that_is_answered() {
-    let turns = exchange(&recorded().history(), &id(1));
+    let turns = recorded_round_trips(&recorded().history(), &id(1));
     let told: Vec<_> = turns
         .iter()
         .map(|turn| {
@@ -67,7 +67,7 @@ fn an_exchange_has_a_turn_for_each_frame_that_is_answered() {
         ("OffsetCommitRequest", 1, 10, Some(("OffsetCommitResponse", 1))),
     ];
     assert_eq!(told, expected);
-    assert!(exchange(&recorded().history(), &id(3)).is_empty());
+    assert!(recorded_round_trips(&recorded().history(), &id(3)).is_empty());
 }
 
 /// A world whose consumer dies over its ACK of event 1.
@@ -77,7 +77,7 @@ fn over_its_ack() -> World {
         id: String::from("death"),
         worker: String::from("consumer"),
         frame: BTreeMap::from([(ServerKind::Kafka, String::from("OffsetCommitRequest"))]),
-        which: Which::Event(1),
+        which: FrameSelector::Event(1),
         action: FrameAction::DieBefore,
         then: Some(AfterFrame::Restart),
         held_for: None,
@@ -91,15 +91,15 @@ fn over_its_ack() -> World {
 #[test]
 fn each_side_of_each_frame_becomes_a_story() {
     let plan = over_its_ack().plan;
-    let (first, swept) = recording(&plan).unwrap();
+    let (first, swept) = plan_recording(&plan).unwrap();
     assert_eq!((swept.worker.as_str(), swept.event), ("consumer", 1));
     let [recorder, control] = first.units.as_slice() else { panic!("{:#?}", first.units) };
     assert_eq!((recorder.kind.clone(), recorder.faults.len()), (UnitKind::Baseline, 0));
     assert_eq!(recorder.records.as_deref(), Some("consumer"));
     assert!(matches!(control.kind, UnitKind::Control(_)));
 
-    let turns = exchange(&recorded().history(), &id(1));
-    let whole = spread(&plan, &first, &swept, &turns, How::Kill);
+    let turns = recorded_round_trips(&recorded().history(), &id(1));
+    let whole = plan_crash_points(&plan, &first, &swept, &turns, SweepMode::Kill);
     assert_eq!((whole.cells.len(), whole.units.len()), (11, 13));
     let ids: BTreeSet<&String> = whole.units.iter().map(|unit| &unit.id).collect();
     assert_eq!(ids.len(), 13);
@@ -111,11 +111,11 @@ fn each_side_of_each_frame_becomes_a_story() {
     let [FaultSpec::Frame(fault)] = unit.faults.as_slice() else { panic!("{:?}", unit.faults) };
     // Its work is done when the answer is there, which the worker never sees.
     assert_eq!(fault.frame[&ServerKind::Postgres], "CommandComplete");
-    assert_eq!(fault.which, Which::During(Since { event: 1, nth: 2 }));
+    assert_eq!(fault.which, FrameSelector::During(FramePosition { event: 1, nth: 2 }));
     assert_eq!((fault.action, fault.then), (FrameAction::DieBefore, Some(AfterFrame::Restart)));
     assert_eq!(unit.scope.faults, unit.faults);
 
-    let cut = spread(&plan, &first, &swept, &turns[5..], How::Cut);
+    let cut = plan_crash_points(&plan, &first, &swept, &turns[5..], SweepMode::Cut);
     let FaultSpec::Frame(fault) = &cut.units[2].faults[0] else { panic!("{:?}", cut.units[2]) };
     assert_eq!((fault.action, fault.then), (FrameAction::Sever, None));
 }
@@ -123,12 +123,14 @@ fn each_side_of_each_frame_becomes_a_story() {
 #[test]
 fn an_ack_that_nobody_answers_is_seen_to_arrive() {
     let plan = over_its_ack().plan;
-    let (first, swept) = recording(&plan).unwrap();
+    let (first, swept) = plan_recording(&plan).unwrap();
     let frames = [("Message", &[1][..]), ("Ack", &[1])];
     let frames = frames.map(|(frame, about)| passed(ServerKind::Pulsar, frame, about));
-    let turns = exchange(&Story::new().all(frames).history(), &id(1));
-    for (how, action) in [(How::Kill, FrameAction::DieAfter), (How::Cut, FrameAction::SeverAfter)] {
-        let whole = spread(&plan, &first, &swept, &turns, how);
+    let turns = recorded_round_trips(&Story::new().all(frames).history(), &id(1));
+    for (how, action) in
+        [(SweepMode::Kill, FrameAction::DieAfter), (SweepMode::Cut, FrameAction::SeverAfter)]
+    {
+        let whole = plan_crash_points(&plan, &first, &swept, &turns, how);
         let last = whole.units.last().unwrap();
         let [FaultSpec::Frame(fault)] = last.faults.as_slice() else { panic!("{last:?}") };
         assert_eq!((fault.frame[&ServerKind::Pulsar].as_str(), fault.action), ("Ack", action));
@@ -137,7 +139,7 @@ fn an_ack_that_nobody_answers_is_seen_to_arrive() {
 
 #[test]
 fn a_plan_that_is_no_sweep_is_refused() {
-    let refused = recording(&World::new().plan).unwrap_err();
+    let refused = plan_recording(&World::new().plan).unwrap_err();
     assert!(refused.contains("exactly one fault: a `frame` fault"), "{refused}");
 }
 
@@ -146,7 +148,7 @@ fn swept() -> World {
     let mut world = World::new();
     let told = world.stories[SUBJECT].clone();
     let (cell, unit) = (world.plan.cells.remove(0), world.unit(SUBJECT).clone());
-    for (place, moment) in [(1, Moment::Before), (1, Moment::After), (2, Moment::Before)] {
+    for (place, moment) in [(1, FrameSide::Before), (1, FrameSide::After), (2, FrameSide::Before)] {
         let subject = format!("{place}-{moment:?}");
         let point = CrashPoint {
             place,
@@ -169,7 +171,7 @@ fn swept() -> World {
                 unit.clone_from(&own);
             }
         });
-        let story = if moment == Moment::After { doubled(story) } else { story };
+        let story = if moment == FrameSide::After { doubled(story) } else { story };
         let run = world.run.units[SUBJECT].clone();
         world.run.units.insert(subject.clone(), run);
         world.stories.insert(subject, story);
@@ -187,7 +189,10 @@ fn the_map_has_a_row_for_each_moment_and_names_the_window_that_hurts() {
     assert_eq!(rows, [(pass, again.clone()), (Outcome::Fail, twice), (pass, again)]);
     let [window] = map.windows.as_slice() else { panic!("{:#?}", map.windows) };
     assert_eq!((window.harm, window.least_us, window.most_us), (Harm::DuplicateEffect, 0, 2000));
-    assert_eq!((window.opens(), window.closes()), ("Commit".into(), "just after Commit".into()));
+    assert_eq!(
+        (window.describe_start(), window.describe_end()),
+        ("Commit".into(), "just after Commit".into())
+    );
 }
 
 #[test]
@@ -212,7 +217,7 @@ fn a_sweep_that_missed_the_commit_or_the_ack_is_inconclusive() {
         unit.faults.clone_from(&over_its_ack().unit(SUBJECT).faults);
         let consumer = serde_json::from_str(r#"{"role": "consumer"}"#).unwrap();
         unit.workers.insert("consumer".into(), consumer);
-        let (server, frame, moment) = (ServerKind::Postgres, "Execute".into(), Moment::Before);
+        let (server, frame, moment) = (ServerKind::Postgres, "Execute".into(), FrameSide::Before);
         let point = CrashPoint { place: 1, server, frame, nth: 1, moment, at_us: 0 };
         world.cell().crash_point = Some(point);
         let of = |frame: &str| if frame.ends_with("Request") { ServerKind::Kafka } else { server };

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
 use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Role, ServerKind};
 use ackproof::spec::FaultSpec;
-use ackproof::spec::cut::Server;
-use ackproof::spec::frame::{FrameTrigger, Which};
-use ackproof::spec::restart::HowDown;
-use ackproof::spec::swap::{End, Ending, PathSpec, SwapSpec};
-use ackproof::suite::time::Time;
+use ackproof::spec::cut::ServerRole;
+use ackproof::spec::frame::{FrameSelector, FrameTrigger};
+use ackproof::spec::restart::ShutdownMode;
+use ackproof::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeSide};
+use ackproof::suite::duration::DurationSpec;
 use ackproof::verdict::CellReport;
 
 use crate::story::*;
@@ -55,24 +55,30 @@ fn refused() -> Event {
 }
 
 /// The subject's cell with a swap from 4.1.2 to 4.3.1.
-fn swapped(forth: Ending, steps: Vec<Event>) -> CellReport {
+fn swapped(forth: UpgradeOutcome, steps: Vec<Event>) -> CellReport {
     swapped_over(None, forth, steps)
 }
 
 /// The same, perhaps over a frame.
-fn swapped_over(at: Option<FrameTrigger>, forth: Ending, steps: Vec<Event>) -> CellReport {
+fn swapped_over(at: Option<FrameTrigger>, forth: UpgradeOutcome, steps: Vec<Event>) -> CellReport {
     let spec = FaultSpec::Swap(SwapSpec {
         id: String::from("f"),
-        target: Server::Broker,
-        to: End::New,
-        how: HowDown::Stopped,
+        target: ServerRole::Broker,
+        to: UpgradeSide::New,
+        how: ShutdownMode::Stopped,
         in_phase: String::from("flow"),
         at,
-        down_for: Time::Ms(50),
+        down_for: DurationSpec::Ms(50),
         expects: None,
     });
     let (from, to) = (String::from("4.1.2"), String::from("4.3.1"));
-    let path = PathSpec { server: ServerKind::Kafka, from, to, forth, back: Ending::TakesOver };
+    let path = ServerUpgradePath {
+        server: ServerKind::Kafka,
+        from,
+        to,
+        forth,
+        back: UpgradeOutcome::TakesOver,
+    };
     cell(|world| {
         set_fault(world.unit(SUBJECT), spec);
         world.unit(SUBJECT).scope.path = Some(path);
@@ -86,7 +92,7 @@ fn swapped_over(at: Option<FrameTrigger>, forth: Ending, steps: Vec<Event>) -> C
 fn another_version_goes_on_with_the_data() {
     let steps =
         |before, after| vec![begun(), says(before), down(), back(50), says(after), healed("f")];
-    let landed = swapped(Ending::TakesOver, steps("4.1.2", "4.3.1"));
+    let landed = swapped(UpgradeOutcome::TakesOver, steps("4.1.2", "4.3.1"));
     assert_outcome(&landed, Outcome::Pass, None, "");
     let receipt = &landed.faults[0];
     assert_eq!((receipt.kind.as_str(), receipt.target.as_str()), ("swap", "broker"));
@@ -97,7 +103,7 @@ fn another_version_goes_on_with_the_data() {
         ("4.3.1", "4.3.1", "the version did not change: the server restarted as 4.3.1"),
         ("4.1.2", "4.2.0", "4.1.2 restarted as 4.2.0, expected 4.3.1"),
     ] {
-        let cell = swapped(Ending::TakesOver, steps(before, after));
+        let cell = swapped(UpgradeOutcome::TakesOver, steps(before, after));
         assert_outcome(&cell, Outcome::Inconclusive, LOST, reason);
     }
 }
@@ -107,7 +113,7 @@ fn data_that_were_dumped_and_restored_are_told_as_such() {
     let restored = step(FaultStage::Restored { bytes: 4_096 });
     let steps =
         vec![begun(), says("4.1.2"), down(), back(50), restored, says("4.3.1"), healed("f")];
-    let landed = swapped(Ending::TakesOver, steps);
+    let landed = swapped(UpgradeOutcome::TakesOver, steps);
     assert_outcome(&landed, Outcome::Pass, None, "");
     let receipt = &landed.faults[0].receipt;
     assert!(
@@ -131,7 +137,12 @@ fn a_swap_without_all_of_its_steps_has_not_landed() {
             "was down for 49 ms, less than 50 ms",
         ),
     ] {
-        assert_outcome(&swapped(Ending::TakesOver, steps), Outcome::Inconclusive, LOST, reason);
+        assert_outcome(
+            &swapped(UpgradeOutcome::TakesOver, steps),
+            Outcome::Inconclusive,
+            LOST,
+            reason,
+        );
     }
 }
 
@@ -141,7 +152,7 @@ fn the_frame_over_which_a_version_goes_is_held_until_it_is_down() {
     let at = || FrameTrigger {
         worker: String::from("producer"),
         frame: BTreeMap::from([(ServerKind::Kafka, name())]),
-        which: Which::Event(2),
+        which: FrameSelector::Event(2),
     };
     let struck = |passed: u32| {
         let (process, frame, events) = (process("producer/1"), name(), vec![id(2)]);
@@ -150,7 +161,7 @@ fn the_frame_over_which_a_version_goes_is_held_until_it_is_down() {
     let told = |steps: Vec<Event>| {
         let end = [back(50), says("4.3.1"), healed("f")];
         let steps = [begun(), says("4.1.2")].into_iter().chain(steps).chain(end).collect();
-        swapped_over(Some(at()), Ending::TakesOver, steps)
+        swapped_over(Some(at()), UpgradeOutcome::TakesOver, steps)
     };
     assert_outcome(&told(vec![down(), struck(0)]), Outcome::Pass, None, "");
     for (steps, reason) in [
@@ -168,16 +179,16 @@ fn a_refusal_lands_where_it_is_expected() {
         let gone = [begun(), says("4.1.2"), down(), back(50), refused()];
         gone.into_iter().chain([back(90), says("4.1.2"), healed("f")]).collect()
     };
-    let landed = swapped(Ending::Refuses, steps());
+    let landed = swapped(UpgradeOutcome::Refuses, steps());
     assert_outcome(&landed, Outcome::Pass, None, "");
     let said = "4.3.1 rejected its data as expected, and 4.1.2 resumed on that data";
     assert!(landed.faults[0].receipt.contains(said), "{}", landed.faults[0].receipt);
-    let surprise = swapped(Ending::TakesOver, steps());
+    let surprise = swapped(UpgradeOutcome::TakesOver, steps());
     let reason = "4.3.1 rejected the data from 4.1.2: unknown record version";
     assert_outcome(&surprise, Outcome::Inconclusive, LOST, reason);
     let taken = vec![begun(), says("4.1.2"), down(), back(50), says("4.3.1"), healed("f")];
     let reason = "accepted the data from 4.1.2 but should have rejected it";
-    assert_outcome(&swapped(Ending::Refuses, taken), Outcome::Inconclusive, LOST, reason);
+    assert_outcome(&swapped(UpgradeOutcome::Refuses, taken), Outcome::Inconclusive, LOST, reason);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use ackproof::checks::{Bound, Finding, PinSubject};
 use ackproof::evidence::event::{Event, Exit};
 use ackproof::names::{Cause, EventSet, Outcome, ServerKind};
 use ackproof::plan::{Expectation, KnownIssue};
-use ackproof::suite::deviations::Occurs;
+use ackproof::suite::deviations::DeviationFrequency;
 use ackproof::verdict::{CellReport, KnownStatus};
 
 use crate::story::*;
@@ -22,7 +22,7 @@ fn issue(check: &str, of: PinSubject, versions: &str) -> KnownIssue {
         reason: String::from("it is made twice"),
         url: String::from("https://issues.example.org/1"),
         expires: "2030-01-02".parse().unwrap(),
-        occurs: Occurs::Sometimes,
+        occurs: DeviationFrequency::Sometimes,
     }
 }
 
@@ -31,7 +31,7 @@ fn client(versions: &str) -> KnownIssue {
 }
 
 fn always(issue: KnownIssue) -> KnownIssue {
-    KnownIssue { occurs: Occurs::Always, ..issue }
+    KnownIssue { occurs: DeviationFrequency::Always, ..issue }
 }
 
 /// A cell with these issues, whose check `effects` is violated.
@@ -84,7 +84,10 @@ fn a_violated_check_that_is_known_is_no_failure_and_says_why() {
     let issue = &cell.known[0];
     let said = [&issue.check, &issue.of, &issue.versions, &issue.version, &issue.expires];
     assert_eq!(said, ["effects", "client rdkafka", "<2.2", "2.1.0", "2030-01-02"]);
-    assert_eq!((issue.reason.as_str(), issue.occurs), ("it is made twice", Occurs::Always));
+    assert_eq!(
+        (issue.reason.as_str(), issue.occurs),
+        ("it is made twice", DeviationFrequency::Always)
+    );
     assert_eq!(issue.url, "https://issues.example.org/1");
     assert_eq!(issue.status, KnownStatus::Shown);
     // What is wrong is shown all the same.
@@ -293,10 +296,10 @@ fn only_a_failure_counts_as_one() {
     world.run.strict = true;
     let strict = world.report();
     for (outcome, fails) in all {
-        assert_eq!(report.counts_as_broken(outcome), fails, "{outcome}");
+        assert_eq!(report.counts_as_failure(outcome), fails, "{outcome}");
         // Under --strict what is known is one too.
         let fails = fails || outcome == Outcome::Known;
-        assert_eq!(strict.counts_as_broken(outcome), fails, "{outcome}");
+        assert_eq!(strict.counts_as_failure(outcome), fails, "{outcome}");
     }
 }
 

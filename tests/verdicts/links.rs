@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 
 use ackproof::evidence::event::{Event, FaultStage};
-use ackproof::names::{Cause, Outcome, Point, Role, ServerKind};
+use ackproof::names::{Cause, Failpoint, Outcome, Role, ServerKind};
 use ackproof::spec::FaultSpec;
-use ackproof::spec::cut::{Begin, CutSpec, HowCut, Pace, Server};
-use ackproof::spec::frame::{AfterFrame, FrameAction, FrameSpec, Which};
-use ackproof::suite::time::Time;
+use ackproof::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRole};
+use ackproof::spec::frame::{AfterFrame, FrameAction, FrameSelector, FrameSpec};
+use ackproof::suite::duration::DurationSpec;
 
 use crate::receipts::instead;
 use crate::story::*;
@@ -18,7 +18,7 @@ use crate::world::*;
 
 const LOST: Option<Cause> = Some(Cause::FaultNotLanded);
 
-fn frame(which: Which, action: FrameAction) -> FaultSpec {
+fn frame(which: FrameSelector, action: FrameAction) -> FaultSpec {
     FaultSpec::Frame(FrameSpec {
         id: String::from("f"),
         worker: String::from("consumer"),
@@ -49,29 +49,39 @@ fn struck(who: &str, frame: &str, passed: u32) -> Event {
 fn a_frame_is_struck_as_its_action_says() {
     let commit = |passed| struck("consumer/1", "OffsetCommitRequest", passed);
     let told = |which, action, steps| instead(frame(which, action), steps, None);
-    let landed = told(Which::Event(2), FrameAction::Drop, vec![commit(0)]);
+    let landed = told(FrameSelector::Event(2), FrameAction::Drop, vec![commit(0)]);
     assert_outcome(&landed, Outcome::Pass, None, "");
     let receipt = &landed.faults[0];
     assert_eq!((receipt.kind.as_str(), receipt.target.as_str()), ("frame", "consumer"));
     assert_eq!(receipt.trigger, "OffsetCommitRequest of event 2");
     let said = "OffsetCommitRequest 9 of consumer/1 for e-0001, e-0002, 80 bytes, not forwarded";
     assert!(receipt.receipt.starts_with(said), "{}", receipt.receipt);
-    let many = told(Which::Every, FrameAction::Duplicate, vec![commit(2), commit(2)]);
+    let many = told(FrameSelector::Every, FrameAction::Duplicate, vec![commit(2), commit(2)]);
     assert_outcome(&many, Outcome::Pass, None, "");
     assert!(many.faults[0].receipt.starts_with("2 frames (duplicate)"));
     for (which, action, steps, reason) in [
-        (Which::Event(2), FrameAction::Drop, vec![], "never triggered"),
-        (Which::Event(2), FrameAction::Drop, vec![commit(1)], "forwarded 1 time, expected 0"),
-        (Which::Nth(1), FrameAction::SeverAfter, vec![commit(0)], "forwarded 0 times, expected 1"),
-        (Which::Every, FrameAction::Sever, vec![commit(0), commit(1)], "forwarded 1 time,"),
+        (FrameSelector::Event(2), FrameAction::Drop, vec![], "never triggered"),
         (
-            Which::Event(2),
+            FrameSelector::Event(2),
+            FrameAction::Drop,
+            vec![commit(1)],
+            "forwarded 1 time, expected 0",
+        ),
+        (
+            FrameSelector::Nth(1),
+            FrameAction::SeverAfter,
+            vec![commit(0)],
+            "forwarded 0 times, expected 1",
+        ),
+        (FrameSelector::Every, FrameAction::Sever, vec![commit(0), commit(1)], "forwarded 1 time,"),
+        (
+            FrameSelector::Event(2),
             FrameAction::Drop,
             vec![struck("other/1", "OffsetCommitRequest", 0)],
             "affected a frame of other/1, expected consumer",
         ),
         (
-            Which::Event(2),
+            FrameSelector::Event(2),
             FrameAction::Drop,
             vec![struck("consumer/1", "FetchRequest", 0)],
             "affected FetchRequest, expected OffsetCommitRequest",
@@ -84,7 +94,7 @@ fn a_frame_is_struck_as_its_action_says() {
 #[test]
 fn a_worker_that_is_to_die_with_its_frame_has_to_die() {
     let told = |steps| {
-        let FaultSpec::Frame(spec) = frame(Which::Event(2), FrameAction::Drop) else {
+        let FaultSpec::Frame(spec) = frame(FrameSelector::Event(2), FrameAction::Drop) else {
             unreachable!()
         };
         let spec = FrameSpec { then: Some(AfterFrame::Restart), ..spec };
@@ -102,7 +112,7 @@ fn a_worker_that_is_to_die_with_its_frame_has_to_die() {
 #[test]
 fn a_held_frame_goes_on_when_its_worker_is_dead() {
     let told = |steps| {
-        let FaultSpec::Frame(spec) = frame(Which::Event(2), FrameAction::Hold) else {
+        let FaultSpec::Frame(spec) = frame(FrameSelector::Event(2), FrameAction::Hold) else {
             unreachable!()
         };
         let spec = FrameSpec { then: Some(AfterFrame::Restart), ..spec };
@@ -124,7 +134,7 @@ fn a_held_frame_goes_on_when_its_worker_is_dead() {
 #[test]
 fn a_swallowed_frame_never_arrives_and_a_program_is_back_when_it_subscribes() {
     let told = |passed, again| {
-        let FaultSpec::Frame(spec) = frame(Which::Event(2), FrameAction::Swallow) else {
+        let FaultSpec::Frame(spec) = frame(FrameSelector::Event(2), FrameAction::Swallow) else {
             unreachable!()
         };
         let spec = FrameSpec { then: Some(AfterFrame::Restart), ..spec };
@@ -152,7 +162,7 @@ fn a_frame_about_other_events_is_another_frame() {
     {
         events.pop();
     }
-    let cell = instead(frame(Which::Event(2), FrameAction::Drop), vec![other], None);
+    let cell = instead(frame(FrameSelector::Event(2), FrameAction::Drop), vec![other], None);
     assert_outcome(&cell, Outcome::Inconclusive, LOST, "is not for e-0002");
 }
 
@@ -161,10 +171,10 @@ fn a_cut_meets_connections_and_is_heard_to_be_over() {
     let spec = || {
         FaultSpec::Cut(CutSpec {
             id: String::from("f"),
-            link: Server::Broker,
-            how: HowCut::Refused,
-            begins: Begin::InPhase(String::from("flow")),
-            lasts: Time::Ms(50),
+            link: ServerRole::Broker,
+            how: NetworkFault::Refused,
+            begins: CutTrigger::InPhase(String::from("flow")),
+            lasts: DurationSpec::Ms(50),
         })
     };
     let begun = || fault("f", FaultStage::Triggered { process: None, point: None, event: None });
@@ -197,7 +207,7 @@ fn a_cut_meets_connections_and_is_heard_to_be_over() {
     );
     let slow = || {
         let FaultSpec::Cut(cut) = spec() else { unreachable!() };
-        let how = HowCut::Slow(Pace { bytes_per_s: 1000, piece_bytes: 10 });
+        let how = NetworkFault::Slow(Bandwidth { bytes_per_s: 1000, piece_bytes: 10 });
         FaultSpec::Cut(CutSpec { how, ..cut })
     };
     let slowed = fault("f", FaultStage::Slowed { connections: 1, bytes: 40, lasted_ms: 50 });
@@ -210,8 +220,8 @@ fn a_cut_meets_connections_and_is_heard_to_be_over() {
     assert_outcome(&whole, Outcome::Inconclusive, LOST, "no network fault was injected");
     let FaultSpec::Cut(mut at_a_point) = spec() else { unreachable!() };
     let FaultSpec::Kill(kill) = kill() else { unreachable!() };
-    at_a_point.begins = Begin::At(kill.when);
-    let held = triggered("f", "consumer/1", Point::BeforeAck, 2);
+    at_a_point.begins = CutTrigger::At(kill.when);
+    let held = triggered("f", "consumer/1", Failpoint::BeforeAck, 2);
     let cell = instead(FaultSpec::Cut(at_a_point), vec![held, cut(1), healed("f")], None);
     assert_outcome(&cell, Outcome::Pass, None, "");
     assert!(cell.faults[0].receipt.ends_with("while consumer/1 was handling e-0002"));
@@ -221,7 +231,7 @@ fn a_cut_meets_connections_and_is_heard_to_be_over() {
 #[test]
 fn sigterm_must_precede_the_frame_and_end_its_process() {
     let judged = |steps| {
-        let FaultSpec::Frame(spec) = frame(Which::Event(2), FrameAction::Terminate) else {
+        let FaultSpec::Frame(spec) = frame(FrameSelector::Event(2), FrameAction::Terminate) else {
             unreachable!()
         };
         let spec = FrameSpec { then: Some(AfterFrame::Restart), ..spec };

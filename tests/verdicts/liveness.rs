@@ -1,7 +1,7 @@
 //! A missed deadline fails a cell only with evidence of a stall, a loss or a duplicate.
 
 use ackproof::evidence::event::{Event, SettleStep};
-use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Point};
+use ackproof::names::{CallOutcome, Cause, Failpoint, Operation, Outcome};
 use ackproof::verdict::CellReport;
 use serde_json::{Value, from_value, json};
 
@@ -160,7 +160,7 @@ fn a_late_handler_fails_only_on_a_machine_that_is_not_overloaded() {
         let unit = world.unit(SUBJECT);
         unit.scope.ack_timeout_ms = Some(3000);
         unit.checks.push(from_value(json!({"within_limit": {"of": "struck"}})).unwrap());
-        pause(&mut world, 3084, vec![at("consumer/2", Point::AckReturned, 2)]);
+        pause(&mut world, 3084, vec![at("consumer/2", Failpoint::AckReturned, 2)]);
         world.tell(SUBJECT, |story| under_load(story, load));
         world.outcome()
     };

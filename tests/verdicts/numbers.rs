@@ -3,10 +3,12 @@
 //! It must never find a zero where nothing was read.
 
 use ackproof::checks::Bound;
-use ackproof::checks::observed::changes;
-use ackproof::evidence::event::{Event, ReadWhy, TopicCounts};
-use ackproof::names::{CallOutcome, EventSet, Grade, Operation, Point, Role, TopicRole};
-use ackproof::verdict::{CellReport, Counts, Graded};
+use ackproof::checks::queries::audited_changes;
+use ackproof::evidence::event::{Event, ReadKind, TopicCounts};
+use ackproof::names::{
+    CallOutcome, EventSet, EvidenceSource, Failpoint, Operation, Role, TopicRole,
+};
+use ackproof::verdict::{CellReport, Counts, SourcedCount};
 
 use crate::story::*;
 use crate::world::*;
@@ -21,8 +23,8 @@ fn numbers(story: Story) -> CellReport {
     world.outcome()
 }
 
-fn graded(value: u64, grade: Grade) -> Option<Graded> {
-    Some(Graded { value, grade })
+fn graded(value: u64, grade: EvidenceSource) -> Option<SourcedCount> {
+    Some(SourcedCount { value, grade })
 }
 
 /// Five events: done, doubled, dead, lost, and one that may exist.
@@ -63,19 +65,19 @@ fn numbers_that_must_not_be_taken_for_one_another() {
         lost,
         unresolved,
     } = numbers(five()).counts;
-    assert_eq!(published, graded(4, Grade::Broker));
-    assert_eq!(confirmed, graded(3, Grade::Broker));
-    assert_eq!(unknown, graded(1, Grade::Claimed));
-    assert_eq!(deliveries, graded(4, Grade::Claimed));
-    assert_eq!(effects, graded(3, Grade::Ledger));
-    assert_eq!(duplicates, graded(1, Grade::Ledger));
-    assert_eq!(conflicts, graded(1, Grade::Ledger));
-    assert_eq!(dead_letters_ever, graded(1, Grade::Broker));
-    assert_eq!(dead_letters_unresolved, graded(1, Grade::Broker));
-    assert_eq!(backlog, graded(0, Grade::Broker));
-    assert_eq!(lost, graded(1, Grade::Ledger));
+    assert_eq!(published, graded(4, EvidenceSource::Broker));
+    assert_eq!(confirmed, graded(3, EvidenceSource::Broker));
+    assert_eq!(unknown, graded(1, EvidenceSource::Claimed));
+    assert_eq!(deliveries, graded(4, EvidenceSource::Claimed));
+    assert_eq!(effects, graded(3, EvidenceSource::Ledger));
+    assert_eq!(duplicates, graded(1, EvidenceSource::Ledger));
+    assert_eq!(conflicts, graded(1, EvidenceSource::Ledger));
+    assert_eq!(dead_letters_ever, graded(1, EvidenceSource::Broker));
+    assert_eq!(dead_letters_unresolved, graded(1, EvidenceSource::Broker));
+    assert_eq!(backlog, graded(0, EvidenceSource::Broker));
+    assert_eq!(lost, graded(1, EvidenceSource::Ledger));
     // The dead one and the lost one.
-    assert_eq!(unresolved, graded(2, Grade::Ledger));
+    assert_eq!(unresolved, graded(2, EvidenceSource::Ledger));
 }
 
 #[test]
@@ -87,7 +89,7 @@ fn what_was_not_read_is_not_a_zero() {
     assert_eq!((counts.effects, counts.duplicates, counts.conflicts), (None, None, None));
     assert_eq!((counts.backlog, counts.lost, counts.unresolved), (None, None, None));
     // Confirmations stay claims where the read-back is missing.
-    assert_eq!(counts.confirmed, graded(3, Grade::Claimed));
+    assert_eq!(counts.confirmed, graded(3, EvidenceSource::Claimed));
     let never = five().without(|event| match event {
         Event::LogEntry(entry) => entry.topic == TopicRole::DeadLetter,
         Event::LogRead { topic, .. } => *topic == TopicRole::DeadLetter,
@@ -97,24 +99,24 @@ fn what_was_not_read_is_not_a_zero() {
     assert_eq!((counts.dead_letters_ever, counts.dead_letters_unresolved), (None, None));
     // None left to be read, but the broker has counted them; then no account is open.
     let counted = never
-        .and(letter_counts(ReadWhy::During, 2, &[]))
-        .and(letter_counts(ReadWhy::Final, 0, &[]))
+        .and(letter_counts(ReadKind::During, 2, &[]))
+        .and(letter_counts(ReadKind::Final, 0, &[]))
         .all(log(TopicRole::DeadLetter, &[]));
     let counts = numbers(counted).counts;
-    assert_eq!(counts.dead_letters_ever, graded(2, Grade::Broker));
-    assert_eq!(counts.dead_letters_unresolved, graded(0, Grade::Broker));
-    assert_eq!(counts.lost, graded(2, Grade::Ledger));
+    assert_eq!(counts.dead_letters_ever, graded(2, EvidenceSource::Broker));
+    assert_eq!(counts.dead_letters_unresolved, graded(0, EvidenceSource::Broker));
+    assert_eq!(counts.lost, graded(2, EvidenceSource::Ledger));
 }
 
 #[test]
 fn an_empty_dead_letter_topic_is_an_observed_zero() {
     let empty = || Story::new().and(planned(1)).all(log(TopicRole::DeadLetter, &[]));
-    assert_eq!(numbers(empty()).counts.dead_letters_ever, graded(0, Grade::Broker));
+    assert_eq!(numbers(empty()).counts.dead_letters_ever, graded(0, EvidenceSource::Broker));
     // What came into the source topic is no letter.
     let Event::TopicCounts(counts) = source_counts(0) else { unreachable!() };
     let counted = Event::TopicCounts(TopicCounts { messages_in: Some(5), ..counts });
     let counts = numbers(empty().and(counted)).counts;
-    assert_eq!(counts.dead_letters_ever, graded(0, Grade::Broker));
+    assert_eq!(counts.dead_letters_ever, graded(0, EvidenceSource::Broker));
 }
 
 #[test]
@@ -126,17 +128,17 @@ fn unresolved_is_what_has_no_effect() {
         .and(stands(committed(1)))
         .all([effect(1, A, 1), reads_done()]);
     let counts = numbers(story).counts;
-    assert_eq!(counts.unresolved, graded(2, Grade::Ledger));
-    assert_eq!(counts.backlog, graded(2, Grade::Broker));
+    assert_eq!(counts.unresolved, graded(2, EvidenceSource::Ledger));
+    assert_eq!(counts.backlog, graded(2, EvidenceSource::Broker));
 }
 
 #[test]
 fn deliveries_that_the_broker_counted_are_the_brokers() {
     let counted = |sent| numbers(five().and(source_counts(sent))).counts.deliveries;
-    assert_eq!(counted(4), graded(4, Grade::Broker));
-    assert_eq!(counted(5), graded(4, Grade::Claimed));
+    assert_eq!(counted(4), graded(4, EvidenceSource::Broker));
+    assert_eq!(counted(5), graded(4, EvidenceSource::Claimed));
     let none = Story::new().and(planned(1)).and(source_counts(0));
-    assert_eq!(numbers(none).counts.deliveries, graded(0, Grade::Claimed));
+    assert_eq!(numbers(none).counts.deliveries, graded(0, EvidenceSource::Claimed));
 }
 
 #[test]
@@ -147,7 +149,7 @@ fn backlog_is_counted_by_destination() {
         }
     });
     let cell = numbers(left);
-    assert_eq!(cell.counts.backlog, graded(2, Grade::Broker));
+    assert_eq!(cell.counts.backlog, graded(2, EvidenceSource::Broker));
     assert!(cell.marks.lost.is_empty());
 }
 
@@ -186,7 +188,7 @@ fn a_programs_update_or_delete_is_an_effect() {
     let standing = |writer: &str, operations: &[&str]| {
         let rows = (1..).zip(operations).map(|(seq, kind)| change(seq, kind, seq, writer, 1));
         let story = Story::new().and(Event::Subscribed { process: process(A) }).all(rows);
-        changes(&story.history()).values().map(|changes| changes.standing).sum::<u64>()
+        audited_changes(&story.history()).values().map(|changes| changes.standing).sum::<u64>()
     };
     for (operations, of_program, of_worker) in [
         ("UPDATE", 1, 0),
@@ -209,8 +211,8 @@ fn ages_are_the_longest_stretches() {
     assert_eq!(ages(retry.and(received(A, 2))).retry_ms, Some(10));
     assert_eq!(ages(Story::new().and(received(A, 1))).retry_ms, None);
     let acked = |who| {
-        let story = Story::new().and(at(A, Point::EffectCommitted, 1)).wait_ms(6);
-        ages(story.and(at(who, Point::AckReturned, 1))).ack_latency_ms
+        let story = Story::new().and(at(A, Failpoint::EffectCommitted, 1)).wait_ms(6);
+        ages(story.and(at(who, Failpoint::AckReturned, 1))).ack_latency_ms
     };
     assert_eq!(acked(A), Some(7));
     assert_eq!(acked("consumer/2"), None);

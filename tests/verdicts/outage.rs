@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
 use ackproof::names::{Cause, Outcome, Role, ServerKind};
 use ackproof::spec::FaultSpec;
-use ackproof::spec::cut::Server;
-use ackproof::spec::frame::{FrameTrigger, Which};
-use ackproof::spec::restart::{HowDown, RestartSpec};
-use ackproof::suite::time::Time;
+use ackproof::spec::cut::ServerRole;
+use ackproof::spec::frame::{FrameSelector, FrameTrigger};
+use ackproof::spec::restart::{RestartSpec, ShutdownMode};
+use ackproof::suite::duration::DurationSpec;
 
 use crate::receipts::instead;
 use crate::story::*;
@@ -19,18 +19,18 @@ use crate::world::outcome::*;
 
 const LOST: Option<Cause> = Some(Cause::FaultNotLanded);
 
-fn spec(how: HowDown) -> FaultSpec {
+fn spec(how: ShutdownMode) -> FaultSpec {
     restart(how, None)
 }
 
-fn restart(how: HowDown, alone_for: Option<Time>) -> FaultSpec {
+fn restart(how: ShutdownMode, alone_for: Option<DurationSpec>) -> FaultSpec {
     FaultSpec::Restart(RestartSpec {
         id: String::from("f"),
-        target: Server::Broker,
+        target: ServerRole::Broker,
         how,
         in_phase: String::from("flow"),
         at: None,
-        down_for: Time::Ms(50),
+        down_for: DurationSpec::Ms(50),
         alone_for,
     })
 }
@@ -68,7 +68,7 @@ fn a_killed_server_was_down_and_is_started_again() {
         let last = ContainerState { started_at: last.to_owned(), ..runs() };
         vec![begun(), down(ended(137)), refused(), healed("f"), Event::Container(last)]
     };
-    let landed = instead(spec(HowDown::Killed), steps("later"), None);
+    let landed = instead(spec(ShutdownMode::Killed), steps("later"), None);
     assert_outcome(&landed, Outcome::Pass, None, "");
     let receipt = &landed.faults[0];
     assert_eq!((receipt.kind.as_str(), receipt.target.as_str()), ("restart", "broker"));
@@ -77,7 +77,7 @@ fn a_killed_server_was_down_and_is_started_again() {
                 probe result: connection refused";
     assert_eq!(receipt.receipt, said);
     // Whoever starts it once more is not the fault.
-    let twice = instead(spec(HowDown::Killed), steps("later still"), None);
+    let twice = instead(spec(ShutdownMode::Killed), steps("later still"), None);
     assert_outcome(
         &twice,
         Outcome::Inconclusive,
@@ -104,7 +104,7 @@ fn a_killed_server_was_down_and_is_started_again() {
         ),
     ] {
         let steps = steps.into_iter().chain([healed("f")]).collect();
-        let cell = instead(spec(HowDown::Killed), steps, None);
+        let cell = instead(spec(ShutdownMode::Killed), steps, None);
         assert_outcome(&cell, Outcome::Inconclusive, LOST, reason);
     }
 }
@@ -113,7 +113,7 @@ fn a_killed_server_was_down_and_is_started_again() {
 fn a_server_that_was_asked_to_stop_ends_by_itself() {
     let told = |code| {
         let steps = vec![begun(), down(ended(code)), back(again(), 50, Err("")), healed("f")];
-        instead(spec(HowDown::Stopped), steps, None)
+        instead(spec(ShutdownMode::Stopped), steps, None)
     };
     assert_outcome(&told(143), Outcome::Pass, None, "");
     assert_outcome(&told(137), Outcome::Inconclusive, LOST, "had to be killed to stop");
@@ -124,7 +124,7 @@ fn a_paused_server_is_not_started_again() {
     let frozen = || ContainerState { paused: true, ..runs() };
     let told = |now| {
         let steps = vec![begun(), down(frozen()), back(now, 50, Err("")), healed("f")];
-        instead(spec(HowDown::Paused), steps, None)
+        instead(spec(ShutdownMode::Paused), steps, None)
     };
     assert_outcome(&told(runs()), Outcome::Pass, None, "");
     let reason = "was restarted instead of frozen";
@@ -134,7 +134,7 @@ fn a_paused_server_is_not_started_again() {
 #[test]
 fn a_server_that_is_not_ready_again_or_died_of_hunger_is_no_evidence() {
     let steps = |then| vec![begun(), down(then), back(again(), 50, Err("refused"))];
-    let cell = instead(spec(HowDown::Killed), steps(ended(137)), None);
+    let cell = instead(spec(ShutdownMode::Killed), steps(ended(137)), None);
     assert_outcome(
         &cell,
         Outcome::Inconclusive,
@@ -143,7 +143,7 @@ fn a_server_that_is_not_ready_again_or_died_of_hunger_is_no_evidence() {
     );
     let hungry = ContainerState { oom_killed: true, ..ended(137) };
     let steps = steps(hungry).into_iter().chain([healed("f")]).collect();
-    let cell = instead(spec(HowDown::Killed), steps, None);
+    let cell = instead(spec(ShutdownMode::Killed), steps, None);
     assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::Oom), "ran out of memory");
 }
 
@@ -162,7 +162,7 @@ fn a_server_that_nobody_needed_was_not_down_for_anybody() {
             signalled_by_us: Some(15),
         };
         let steps = steps.into_iter().chain(later).chain([healed("f"), exit]).collect();
-        instead(spec(HowDown::Killed), steps, None)
+        instead(spec(ShutdownMode::Killed), steps, None)
     };
     assert_outcome(
         &told(None),
@@ -179,8 +179,8 @@ fn a_server_that_nobody_needed_was_not_down_for_anybody() {
 /// A wrong worker does not wait for it; but somebody has to be at work while it is away.
 #[test]
 fn a_database_is_gone_for_those_who_work_meanwhile() {
-    let FaultSpec::Restart(broker) = spec(HowDown::Killed) else { unreachable!() };
-    let spec = FaultSpec::Restart(RestartSpec { target: Server::Database, ..broker });
+    let FaultSpec::Restart(broker) = spec(ShutdownMode::Killed) else { unreachable!() };
+    let spec = FaultSpec::Restart(RestartSpec { target: ServerRole::Database, ..broker });
     let of = |state| ContainerState { server: ServerKind::Postgres, ..state };
     let told = |meanwhile: Option<Event>| {
         let gone = FaultStage::ServerDown { before: of(runs()), then: of(ended(137)) };
@@ -197,11 +197,11 @@ fn a_database_is_gone_for_those_who_work_meanwhile() {
 
 /// A killed broker that had answered the commit of event 2.
 fn over_an_answer() -> FaultSpec {
-    let FaultSpec::Restart(spec) = spec(HowDown::Killed) else { unreachable!() };
+    let FaultSpec::Restart(spec) = spec(ShutdownMode::Killed) else { unreachable!() };
     let at = FrameTrigger {
         worker: String::from("consumer"),
         frame: BTreeMap::from([(ServerKind::Kafka, String::from("OffsetCommitResponse"))]),
-        which: Which::Event(2),
+        which: FrameSelector::Event(2),
     };
     FaultSpec::Restart(RestartSpec { at: Some(at), ..spec })
 }
@@ -250,7 +250,7 @@ fn a_leader_was_alone_only_if_the_others_were_frozen_until_it_was_gone() {
     let told = |first: &[bool], last: &[bool]| {
         let gone = [looked(first), begun(), down(ended(137)), looked(last)];
         let steps = gone.into_iter().chain([back(again(), 50, Err("")), healed("f")]).collect();
-        instead(restart(HowDown::Killed, Some(Time::Ms(9))), steps, None)
+        instead(restart(ShutdownMode::Killed, Some(DurationSpec::Ms(9))), steps, None)
     };
     let landed = told(&[true, true], &[true, true]);
     assert_outcome(&landed, Outcome::Pass, None, "");

@@ -2,9 +2,9 @@
 //! Worlds with more runs come in; outcome, reason and the numbers are compared with a table.
 //! It must never let a run be left out that did not go well.
 
-use ackproof::evidence::event::{Event, ProbeWhen};
+use ackproof::evidence::event::{Event, ProbeTiming};
 use ackproof::names::{Cause, Outcome};
-use ackproof::plan::Rate;
+use ackproof::plan::RepeatedRuns;
 use ackproof::verdict::CellReport;
 
 use crate::story::*;
@@ -32,7 +32,7 @@ fn thrice(at_least: u32, damage: impl FnOnce(&mut World)) -> CellReport {
             world.stories.insert(id.to_owned(), story);
         }
         let others = OTHERS.map(String::from).into();
-        world.cell().rate = Some(Rate { others, at_least });
+        world.cell().rate = Some(RepeatedRuns { others, at_least });
         damage(world);
     })
 }
@@ -111,7 +111,7 @@ fn a_run_with_bad_evidence_leaves_the_rate_undecided() {
 #[test]
 fn a_fault_that_did_not_land_in_one_run_leaves_the_rate_undecided() {
     let is_after =
-        |event: &Event| matches!(event, Event::Probe(probe) if probe.when == ProbeWhen::After);
+        |event: &Event| matches!(event, Event::Probe(probe) if probe.when == ProbeTiming::After);
     let cell = thrice(1, |world| world.tell(OTHERS[0], |story| story.without(is_after)));
     let why = "subject+run-2: fault kill was not confirmed";
     assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::FaultNotLanded), why);

@@ -3,11 +3,11 @@
 //! It must never accept a fault on the word of the worker that it was done to.
 
 use ackproof::evidence::event::{Event, FaultStage};
-use ackproof::names::{Cause, Outcome, Point, TopicRole};
+use ackproof::names::{Cause, Failpoint, Outcome, TopicRole};
 use ackproof::spec::admin::{AdminAction, AdminSpec};
 use ackproof::spec::freeze::FreezeSpec;
 use ackproof::spec::stall::{StallEnd, StallSpec};
-use ackproof::spec::withhold::{Piece, WithholdSpec};
+use ackproof::spec::withhold::{WithheldResource, WithholdSpec};
 use ackproof::spec::{EventRef, FaultSpec};
 use ackproof::verdict::CellReport;
 
@@ -48,7 +48,7 @@ fn stall(until: StallEnd) -> FaultSpec {
 }
 
 fn steps(between: Vec<Event>, last: Event) -> Vec<Event> {
-    let first = triggered("stall", "consumer/1", Point::BeforeAck, 2);
+    let first = triggered("stall", "consumer/1", Failpoint::BeforeAck, 2);
     std::iter::once(first).chain(between).chain([last]).collect()
 }
 
@@ -134,7 +134,7 @@ fn a_handler_that_goes_on_was_not_held() {
     let cause = Some(Cause::FaultNotLanded);
     let short = instead(after(), held(Vec::new(), 599), None);
     assert_outcome(&short, Outcome::Inconclusive, cause, "less than 600 ms");
-    let went_on = vec![crate::story::at("consumer/1", Point::AckReturned, 2)];
+    let went_on = vec![crate::story::at("consumer/1", Failpoint::AckReturned, 2)];
     let liar = instead(after(), held(went_on, 600), None);
     assert_outcome(&liar, Outcome::Inconclusive, cause, "but continued to ack_returned of e-0002");
 }
@@ -188,7 +188,7 @@ fn a_withheld_piece_is_absent_until_it_is_healed() {
     let spec = |heal_in: Option<&str>| {
         FaultSpec::Withhold(WithholdSpec {
             id: String::from("f"),
-            piece: Piece::DeadLetterTopic,
+            piece: WithheldResource::DeadLetterTopic,
             heal_in: heal_in.map(str::to_owned),
         })
     };

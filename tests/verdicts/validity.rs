@@ -3,12 +3,12 @@
 //! It must never let a run pass whose evidence somebody could not have vouched for.
 
 use ackproof::evidence::event::{
-    AttestedSubject, ContainerState, Event, Exit, ReadWhy, SettleStep,
+    AttestedComponent, ContainerState, Event, Exit, ReadKind, SettleStep,
 };
 use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Role, ServerKind};
 use ackproof::spec::FaultSpec;
 use ackproof::spec::kill::AfterKill;
-use ackproof::suite::handler::{CRASH_CODE, FATAL_CODE};
+use ackproof::suite::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
 
 use crate::story::*;
 use crate::world::outcome::*;
@@ -16,18 +16,18 @@ use crate::world::*;
 
 #[test]
 fn versions_that_nobody_attested_or_that_are_others_are_wrong() {
-    let about = |subject: fn(&AttestedSubject) -> bool| {
+    let about = |subject: fn(&AttestedComponent) -> bool| {
         move |event: &Event| match event {
             Event::Attested(attested) => subject(&attested.subject),
             _ => false,
         }
     };
     let wrong = Cause::WrongVersion;
-    let kafka = |s: &AttestedSubject| *s == AttestedSubject::Server(ServerKind::Kafka);
-    let client = |s: &AttestedSubject| matches!(s, AttestedSubject::Client { .. });
-    let second = |s: &AttestedSubject| match s {
-        AttestedSubject::Client { process: p, .. } => *p == process("consumer/2"),
-        AttestedSubject::Server(_) => false,
+    let kafka = |s: &AttestedComponent| *s == AttestedComponent::Server(ServerKind::Kafka);
+    let client = |s: &AttestedComponent| matches!(s, AttestedComponent::Client { .. });
+    let second = |s: &AttestedComponent| match s {
+        AttestedComponent::Client { process: p, .. } => *p == process("consumer/2"),
+        AttestedComponent::Server(_) => false,
     };
     without(wrong, "version not verified: kafka 4.3.1", about(kafka));
     without(wrong, "version not verified: rdkafka 2.1.0", about(client));
@@ -39,7 +39,7 @@ fn versions_that_nobody_attested_or_that_are_others_are_wrong() {
             world.tell(SUBJECT, |story| {
                 story.with(|event| {
                     if let Event::Attested(attested) = event
-                        && attested.subject == AttestedSubject::Server(ServerKind::Kafka)
+                        && attested.subject == AttestedComponent::Server(ServerKind::Kafka)
                     {
                         attested.version = version.to_owned();
                     }
@@ -103,10 +103,12 @@ fn a_process_may_end_itself_where_its_handler_is_told_to() {
             world.tell(SUBJECT, |s| s.and(started("consumer/3", Role::Consumer)).and(crashed));
         })
     };
-    assert_outcome(&ended("consumer", "crash", CRASH_CODE), Outcome::Pass, None, "");
-    for (worker, does, code) in
-        [("consumer", "hang", CRASH_CODE), ("other", "crash", CRASH_CODE), ("consumer", "crash", 1)]
-    {
+    assert_outcome(&ended("consumer", "crash", CRASH_EXIT_CODE), Outcome::Pass, None, "");
+    for (worker, does, code) in [
+        ("consumer", "hang", CRASH_EXIT_CODE),
+        ("other", "crash", CRASH_EXIT_CODE),
+        ("consumer", "crash", 1),
+    ] {
         let reason = format!("consumer/3 exited unexpectedly with code {code}");
         let cause = Some(Cause::Environment);
         assert_outcome(&ended(worker, does, code), Outcome::Inconclusive, cause, &reason);
@@ -129,9 +131,9 @@ fn a_worker_that_has_to_give_up_may_end_itself() {
             world.tell(SUBJECT, |story| story.and(second).and(bye).and(end));
         })
     };
-    assert_outcome(&refused("second", FATAL_CODE), Outcome::Pass, None, "");
+    assert_outcome(&refused("second", FATAL_EXIT_CODE), Outcome::Pass, None, "");
     let cause = Some(Cause::Environment);
-    for (worker, code) in [("second", 2), ("consumer", FATAL_CODE)] {
+    for (worker, code) in [("second", 2), ("consumer", FATAL_EXIT_CODE)] {
         let cell = refused(worker, code);
         assert_outcome(&cell, Outcome::Inconclusive, cause, "second/1 exited with an error: taken");
     }
@@ -168,7 +170,7 @@ fn a_producer_of_another_client_attests_that_one() {
                 world.tell(unit, |story| {
                     story.with(|event| {
                         if let Event::Attested(attested) = event
-                            && let AttestedSubject::Client { process: p, library } =
+                            && let AttestedComponent::Client { process: p, library } =
                                 &mut attested.subject
                             && *p == process("producer/1")
                         {
@@ -189,7 +191,7 @@ fn a_producer_of_another_client_attests_that_one() {
         world.tell(SUBJECT, |story| {
             story.with(|event| {
                 if let Event::Attested(attested) = event
-                    && let AttestedSubject::Client { process: p, library } = &mut attested.subject
+                    && let AttestedComponent::Client { process: p, library } = &mut attested.subject
                     && *p == process("producer/1")
                 {
                     *library = "rdkafka".to_owned();
@@ -212,8 +214,8 @@ fn a_consumer_with_the_client_before_attests_that_one() {
                 world.tell(unit, |story| {
                     story.with(|event| {
                         if let Event::Attested(attested) = event
-                            && let AttestedSubject::Client { process, .. } = &attested.subject
-                            && process.is_of("consumer")
+                            && let AttestedComponent::Client { process, .. } = &attested.subject
+                            && process.belongs_to("consumer")
                         {
                             attested.version = version.to_owned();
                         }
@@ -398,7 +400,7 @@ fn a_workload_that_ended_early_has_exactly_the_recorded_events() {
 #[test]
 fn an_unchanged_audit_table_need_not_be_recorded_twice() {
     let is_repeat =
-        |event: &Event| matches!(event, Event::AuditRow(row) if row.why == ReadWhy::Teardown);
+        |event: &Event| matches!(event, Event::AuditRow(row) if row.why == ReadKind::Teardown);
     let mut world = World::new();
     world.tell(SUBJECT, |story| story.without(is_repeat));
     assert_ne!(world.outcome().outcome, Outcome::Pass);

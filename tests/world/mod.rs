@@ -11,16 +11,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use ackproof::checks::{Bound, CheckSpec, Pin, PinSubject, Scope};
 use ackproof::evidence::History;
 use ackproof::evidence::event::{
-    Attested, AttestedSubject, ContainerState, Event, Exit, HISTORY_VERSION, ProbeWhen, ReadWhy,
-    SettleStep,
+    AttestedComponent, AttestedVersion, ContainerState, Event, Exit, HISTORY_VERSION, ProbeTiming,
+    ReadKind, SettleStep,
 };
-use ackproof::names::{BrokerKind, EventSet, Grade, Level, Point, Role, ServerKind, TopicRole};
+use ackproof::names::{
+    BrokerKind, EventSet, EvidenceSource, Failpoint, Level, Role, ServerKind, TopicRole,
+};
 use ackproof::plan::{
     Cell, ClientPin, ControlRef, LeaseKind, PLAN_VERSION, Plan, ServerKey, Unit, UnitKind,
 };
 use ackproof::spec::kill::{AfterKill, KillSpec};
-use ackproof::spec::{EventRef, FaultSpec, PointTrigger};
-use ackproof::suite::change::Defect;
+use ackproof::spec::{EventRef, FailpointTrigger, FaultSpec};
+use ackproof::suite::control_spec::Defect;
 use ackproof::suite::model::{Limits, Topology, Workload};
 use ackproof::verdict::{CellReport, Host, RunRecord, RunReport, UnitRun, judge};
 
@@ -195,9 +197,9 @@ fn cell() -> Cell {
 pub fn kill() -> FaultSpec {
     FaultSpec::Kill(KillSpec {
         id: String::from("kill"),
-        when: PointTrigger {
+        when: FailpointTrigger {
             worker: String::from("consumer"),
-            point: Point::BeforeAck,
+            point: Failpoint::BeforeAck,
             event: EventRef::Ordinal(2),
             times: None,
         },
@@ -285,12 +287,12 @@ fn unit(id: &str, kind: UnitKind, faults: Vec<FaultSpec>) -> Unit {
     }
 }
 
-fn attested(subject: AttestedSubject, version: &str) -> Event {
-    Event::Attested(Attested {
+fn attested(subject: AttestedComponent, version: &str) -> Event {
+    Event::Attested(AttestedVersion {
         subject,
         pin: version.to_owned(),
         version: version.to_owned(),
-        grade: Grade::Broker,
+        grade: EvidenceSource::Broker,
         artifact: None,
         plausibility: None,
     })
@@ -312,7 +314,7 @@ pub fn runs(server: ServerKind) -> ContainerState {
 /// A worker starts, attests its client and is ready.
 pub fn starts(who: &str, role: Role) -> Vec<Event> {
     let (process, library) = (process(who), String::from("rdkafka"));
-    let client = AttestedSubject::Client { process: process.clone(), library };
+    let client = AttestedComponent::Client { process: process.clone(), library };
     vec![started(who, role), attested(client, "2.1.0"), Event::ClaimReady { process }]
 }
 
@@ -325,8 +327,8 @@ fn opening(unit: &str) -> Story {
     let (unit, run) = (unit.to_owned(), RUN.to_owned());
     Story::new()
         .and(Event::Unit { version: HISTORY_VERSION, unit, run, seed: 7, began_ms: None })
-        .and(attested(AttestedSubject::Server(ServerKind::Kafka), "4.3.1"))
-        .and(attested(AttestedSubject::Server(ServerKind::Postgres), "17.5"))
+        .and(attested(AttestedComponent::Server(ServerKind::Kafka), "4.3.1"))
+        .and(attested(AttestedComponent::Server(ServerKind::Postgres), "17.5"))
         .all([
             Event::Container(runs(ServerKind::Kafka)),
             Event::Container(runs(ServerKind::Postgres)),
@@ -353,10 +355,10 @@ fn closing(story: Story, who: &str, effects: &[(i64, &str, u32)]) -> Story {
         .all([settle(SettleStep::StopWorkers), settle(SettleStep::NoBackend)])
         .all(keyed(log(TopicRole::Source, &[(1, "0@0"), (2, "0@1")])))
         .and(stands(committed(2)))
-        .all(rows(ReadWhy::Final))
+        .all(rows(ReadKind::Final))
         .and(settle(SettleStep::FinalReads))
-        .and(stands_at(TopicRole::Source, SHOP, ReadWhy::Teardown, committed(2)))
-        .all(rows(ReadWhy::Teardown))
+        .and(stands_at(TopicRole::Source, SHOP, ReadKind::Teardown, committed(2)))
+        .all(rows(ReadKind::Teardown))
         .all([
             Event::Container(runs(ServerKind::Kafka)),
             Event::Container(runs(ServerKind::Postgres)),
@@ -375,12 +377,12 @@ fn killed_story(unit: &str, effects: usize) -> Story {
     let story = opening(unit)
         .all(starts("consumer/1", Role::Consumer))
         .all([received("consumer/1", 1), received("consumer/1", 2)])
-        .and(triggered("kill", "consumer/1", Point::BeforeAck, 2))
+        .and(triggered("kill", "consumer/1", Failpoint::BeforeAck, 2))
         .and(sockets("consumer/1", 2, &[]))
-        .and(probe("kill", ProbeWhen::Before, 2, 1, false))
+        .and(probe("kill", ProbeTiming::Before, 2, 1, false))
         .and(ends("consumer/1", Exit::Signal(9), Some(9)))
         .and(killed("kill", "consumer/1"))
-        .and(probe("kill", ProbeWhen::After, 2, 1, false))
+        .and(probe("kill", ProbeTiming::After, 2, 1, false))
         .all(starts("consumer/2", Role::Consumer))
         .and(received("consumer/2", 2));
     let made = [(1, "consumer/1", 1), (2, "consumer/1", 2), (3, "consumer/2", 2)];

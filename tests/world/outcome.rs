@@ -2,7 +2,7 @@
 //! A change to the evidence comes in; nothing comes out but a failed test with the reason.
 //! It must never accept an outcome by itself: cause and reason are compared as well.
 
-use ackproof::evidence::event::{Event, Probe, ProbeWhen, ReadWhy};
+use ackproof::evidence::event::{Event, FaultProbe, ProbeTiming, ReadKind};
 use ackproof::names::{Cause, Outcome};
 use ackproof::verdict::CellReport;
 
@@ -40,7 +40,7 @@ pub fn with(cause: Cause, reason: &str, event: Event) {
 
 /// Probes of the subject are changed.
 #[track_caller]
-pub fn lying(reason: &str, when: ProbeWhen, change: impl Fn(&mut Probe)) {
+pub fn lying(reason: &str, when: ProbeTiming, change: impl Fn(&mut FaultProbe)) {
     let change = |event: &mut Event| {
         if let Event::Probe(probe) = event
             && probe.when == when
@@ -58,7 +58,7 @@ pub fn doubled(story: Story) -> Story {
         row.why = why;
         Event::AuditRow(row)
     };
-    story.and(again(ReadWhy::Final)).and(again(ReadWhy::Teardown))
+    story.and(again(ReadKind::Final)).and(again(ReadKind::Teardown))
 }
 
 /// Something that the runner could not find out.

@@ -13,13 +13,13 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::file::Cluster;
-use super::kafka_addresses::Requests;
+use super::cluster_file::Cluster;
+use super::kafka_addresses::PendingRequests;
 use super::transport::{self, Address, Stream, read_frame, write_frame};
 use super::{kafka, pulsar};
-use crate::env::link::{BoundLink, Lane, Link};
-use crate::env::ports::Ports;
+use crate::env::ports::PortAllocator;
 use crate::names::BrokerKind;
+use crate::proxy::{ProxyListener, TcpProxy, UnitConnections};
 use crate::wait;
 
 /// How long a broker may keep a connection open after the client has closed it.
@@ -52,7 +52,7 @@ impl Route {
 
 pub(crate) struct Gateway {
     pub(crate) cluster: Cluster,
-    ports: Ports,
+    ports: PortAllocator,
     routes: Mutex<Routes>,
     /// `None` once the gateway is closed.
     listeners: Mutex<Option<JoinSet<()>>>,
@@ -62,13 +62,13 @@ pub(crate) struct Gateway {
 #[derive(Default)]
 struct Routes {
     ports: HashMap<Route, u16>,
-    proxies: Vec<Link>,
+    proxies: Vec<TcpProxy>,
     /// The connections of each unit, kept for the proxies of brokers that are discovered later.
-    units: Vec<Weak<Lane>>,
+    units: Vec<Weak<UnitConnections>>,
 }
 
 impl Gateway {
-    pub(super) fn new(cluster: Cluster, ports: Ports) -> Arc<Self> {
+    pub(super) fn new(cluster: Cluster, ports: PortAllocator) -> Arc<Self> {
         Arc::new(Self {
             cluster,
             ports,
@@ -87,9 +87,9 @@ impl Gateway {
         let port = match route.traffic {
             Traffic::Runner | Traffic::Http => self.listen(route.clone())?,
             Traffic::Workers => {
-                let proxy = self.link(route.clone())?;
+                let proxy = self.open_proxy(route.clone())?;
                 for connections in routes.units.iter().filter_map(Weak::upgrade) {
-                    proxy.admit(&connections);
+                    proxy.attach_unit(&connections);
                 }
                 let port = proxy.port();
                 routes.proxies.push(proxy);
@@ -100,27 +100,27 @@ impl Gateway {
         Ok(port)
     }
 
-    pub(super) fn link(self: &Arc<Self>, route: Route) -> Result<Link> {
-        let proxy = BoundLink::from_listener(self.bind()?)?;
-        Ok(proxy.open(self.cluster.file.broker.into(), self.listen(route)?))
+    pub(super) fn open_proxy(self: &Arc<Self>, route: Route) -> Result<TcpProxy> {
+        let proxy = ProxyListener::from_listener(self.bind()?)?;
+        Ok(proxy.start(self.cluster.file.broker.into(), self.listen(route)?))
     }
 
     /// Applies a unit's faults to its connections to every broker.
-    pub(crate) fn admit(&self, connections: &Arc<Lane>) {
+    pub(crate) fn register_unit(&self, connections: &Arc<UnitConnections>) {
         let mut routes = locked(&self.routes);
         routes.units.retain(|unit| unit.strong_count() > 0);
         routes.units.push(Arc::downgrade(connections));
         for proxy in &routes.proxies {
-            proxy.admit(connections);
+            proxy.attach_unit(connections);
         }
     }
 
-    pub(crate) fn link_ports(&self) -> Vec<u16> {
-        locked(&self.routes).proxies.iter().map(Link::port).collect()
+    pub(crate) fn proxy_ports(&self) -> Vec<u16> {
+        locked(&self.routes).proxies.iter().map(TcpProxy::port).collect()
     }
 
     /// Waits for the next connection that the gateway cannot establish or translate.
-    pub(crate) async fn failure(&self) -> String {
+    pub(crate) async fn next_failure(&self) -> String {
         let mut failures = self.failures.subscribe();
         // This cannot fail, because `self` holds the sender.
         let _ = failures.changed().await;
@@ -133,7 +133,7 @@ impl Gateway {
     }
 
     fn bind(&self) -> Result<TcpListener> {
-        let port = self.ports.for_listener().map_err(Error::other)?;
+        let port = self.ports.allocate_for_listener().map_err(Error::other)?;
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         listener.set_nonblocking(true)?;
         TcpListener::from_std(listener)
@@ -158,7 +158,7 @@ impl Gateway {
                     }
                     Err(error) => {
                         self.failures.send_replace(error.to_string());
-                        wait::late(Instant::now() + ACCEPT_BACKOFF).await;
+                        wait::sleep_until(Instant::now() + ACCEPT_BACKOFF).await;
                     }
                 },
                 Some(ended) = connections.join_next() => {
@@ -182,10 +182,10 @@ impl Gateway {
         match cluster.file.broker {
             BrokerKind::Kafka => {
                 let server = kafka::connect(cluster, &route.address).await?;
-                let requests = Requests::default();
+                let requests = PendingRequests::default();
                 let local_port = |address: Address| self.port(Route::new(route.traffic, address));
                 let rewrite = |frame: Bytes| requests.rewrite_response(frame, &local_port);
-                relay(client, server, |frame: &[u8]| requests.note(frame), rewrite).await
+                relay(client, server, |frame: &[u8]| requests.record(frame), rewrite).await
             }
             BrokerKind::Pulsar => {
                 let Ok(connect) = read_frame(&mut client).await else { return Ok(()) };
@@ -216,7 +216,7 @@ async fn relay(
             }
         }
         let _ = to_server.shutdown().await;
-        wait::late(Instant::now() + LINGER).await;
+        wait::sleep_until(Instant::now() + LINGER).await;
     };
     let responses = async {
         while let Ok(frame) = read_frame(&mut from_server).await {

@@ -10,10 +10,10 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 
-use super::file::{Cluster, Mechanism, Sasl};
+use super::cluster_file::{Cluster, Mechanism, Sasl};
 use super::scram::{self, Scram};
 use super::transport::{self, Address, Stream};
-use crate::names::wire_name;
+use crate::names::serialized_name;
 
 pub(crate) async fn connect(cluster: &Cluster, address: &Address) -> Result<Stream> {
     let mut stream = transport::connect(cluster.tls.as_ref(), address).await?;
@@ -26,33 +26,33 @@ pub(crate) async fn connect(cluster: &Cluster, address: &Address) -> Result<Stre
 }
 
 /// The brokers that the one at `address` advertises.
-pub(crate) async fn brokers(cluster: &Cluster, address: &Address) -> Result<Vec<Address>> {
+pub(crate) async fn list_brokers(cluster: &Cluster, address: &Address) -> Result<Vec<Address>> {
     let mut stream = connect(cluster, address).await?;
     let request = MetadataRequest::default().with_topics(Some(Vec::new()));
-    let response = metadata(&mut stream, request).await?;
+    let response = fetch_metadata(&mut stream, request).await?;
     response.brokers.iter().map(|broker| Address::advertised(&broker.host, broker.port)).collect()
 }
 
 /// Never creates a topic.
-pub(crate) async fn metadata(
+pub(crate) async fn fetch_metadata(
     stream: &mut Stream,
     request: MetadataRequest,
 ) -> Result<MetadataResponse> {
-    call(stream, request.with_allow_auto_topic_creation(false), 4).await
+    send_request(stream, request.with_allow_auto_topic_creation(false), 4).await
 }
 
-pub(crate) async fn call<R: Request>(
+pub(crate) async fn send_request<R: Request>(
     stream: &mut Stream,
     request: R,
     version: i16,
 ) -> Result<R::Response> {
-    let frame = encode(&request, version)?;
+    let frame = encode_request(&request, version)?;
     let response = transport::exchange(stream, &frame).await?;
-    decode::<R::Response>(response, version).map(|(_, body)| body)
+    decode_response::<R::Response>(response, version).map(|(_, body)| body)
 }
 
 /// Encodes a request with its header, but without the length prefix.
-pub(crate) fn encode<R: Request>(request: &R, version: i16) -> Result<BytesMut> {
+pub(crate) fn encode_request<R: Request>(request: &R, version: i16) -> Result<BytesMut> {
     let header = RequestHeader::default()
         .with_request_api_key(R::KEY)
         .with_request_api_version(version)
@@ -63,7 +63,7 @@ pub(crate) fn encode<R: Request>(request: &R, version: i16) -> Result<BytesMut> 
     Ok(frame)
 }
 
-pub(crate) fn decode<M: Decodable + HeaderVersion>(
+pub(crate) fn decode_response<M: Decodable + HeaderVersion>(
     mut frame: Bytes,
     version: i16,
 ) -> Result<(ResponseHeader, M)> {
@@ -78,8 +78,9 @@ async fn authenticate(
     password: &str,
     cache: &scram::KeyCache,
 ) -> Result<()> {
-    let name = StrBytes::from_string(wire_name(&sasl.mechanism));
-    let response = call(stream, SaslHandshakeRequest::default().with_mechanism(name), 1).await?;
+    let name = StrBytes::from_string(serialized_name(&sasl.mechanism));
+    let response =
+        send_request(stream, SaslHandshakeRequest::default().with_mechanism(name), 1).await?;
     if let Some(error) = ResponseError::try_from_code(response.error_code) {
         let enabled = response.mechanisms;
         return Err(Error::other(format!("{error}; this listener has the mechanisms {enabled:?}")));
@@ -92,7 +93,7 @@ async fn authenticate(
         Mechanism::ScramSha256 => scram::sha256(),
         Mechanism::ScramSha512 => scram::sha512(),
     };
-    let nonce = format!("{:032x}", u128::from_be_bytes(super::random()?));
+    let nonce = format!("{:032x}", u128::from_be_bytes(super::random_bytes()?));
     let scram = Scram::new(hash, &sasl.username, &nonce);
     let challenge = sasl_exchange(stream, scram.first_message()).await?;
     let (proof, expected) = scram.respond(&challenge, password, cache)?;
@@ -105,7 +106,7 @@ async fn authenticate(
 
 async fn sasl_exchange(stream: &mut Stream, message: String) -> Result<String> {
     let request = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
-    let response = call(stream, request, 1).await?;
+    let response = send_request(stream, request, 1).await?;
     match ResponseError::try_from_code(response.error_code) {
         // The broker's message is omitted because it can contain the user name.
         Some(error) => Err(Error::other(format!("{error}; check the user name and password"))),

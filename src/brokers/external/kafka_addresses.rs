@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
 
 use super::gateway::locked;
-use super::kafka::decode;
+use super::kafka::decode_response;
 use super::transport::Address;
 
 /// The responses that contain addresses, with the newest version that can be decoded.
@@ -28,10 +28,10 @@ const REWRITTEN: [(ApiKey, i16); 7] = [
 
 /// The API key, version and correlation id of a connection's unanswered requests.
 #[derive(Default)]
-pub(super) struct Requests(Mutex<VecDeque<(i16, i16, i32)>>);
+pub(super) struct PendingRequests(Mutex<VecDeque<(i16, i16, i32)>>);
 
-impl Requests {
-    pub(super) fn note(&self, mut frame: &[u8]) {
+impl PendingRequests {
+    pub(super) fn record(&self, mut frame: &[u8]) {
         if frame.len() >= 8 {
             locked(&self.0).push_back((frame.get_i16(), frame.get_i16(), frame.get_i32()));
         }
@@ -111,7 +111,7 @@ fn edit<M: Decodable + Encodable + HeaderVersion + Clone + PartialEq>(
     version: i16,
     change: impl FnOnce(&mut M) -> Result<()>,
 ) -> Result<Bytes> {
-    let (header, original) = decode::<M>(frame.clone(), version)?;
+    let (header, original) = decode_response::<M>(frame.clone(), version)?;
     let mut body = original.clone();
     change(&mut body)?;
     if body == original {

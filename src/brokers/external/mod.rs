@@ -1,6 +1,6 @@
 //! Connects a run to an existing cluster, checks its permissions, and removes what the run created.
 
-pub(crate) mod file;
+pub(crate) mod cluster_file;
 pub(crate) mod gateway;
 pub(super) mod kafka;
 mod kafka_addresses;
@@ -13,37 +13,37 @@ pub(super) mod transport;
 use std::io::{Error, Result};
 use std::sync::Arc;
 
-use self::file::Cluster;
+use self::cluster_file::Cluster;
 use self::gateway::{Gateway, Route, Traffic};
 use self::transport::Address;
 use super::adapters::with_timeouts;
 use super::kafka::KafkaObserver;
 use super::pulsar::PulsarObserver;
 use super::{Attestation, Broker};
-use crate::env::link::Link;
-use crate::env::ports::Ports;
-use crate::names::{BrokerKind, Grade};
+use crate::env::ports::PortAllocator;
+use crate::names::{BrokerKind, EvidenceSource};
+use crate::proxy::TcpProxy;
 
 /// A run's access to a cluster. Dropping it closes the gateway.
-pub(crate) struct Session {
+pub(crate) struct ClusterSession {
     pub(crate) gateway: Arc<Gateway>,
     /// Starts the name of every topic, group and namespace of the run. It ends with a hyphen.
     pub(crate) prefix: String,
     pub(super) bootstrap: Address,
 }
 
-impl Session {
+impl ClusterSession {
     /// Authenticates with the first bootstrap broker that accepts the connection.
-    pub(crate) async fn open(cluster: Cluster, run: &str, ports: Ports) -> Result<Self> {
+    pub(crate) async fn open(cluster: Cluster, run: &str, ports: PortAllocator) -> Result<Self> {
         // A run id is unique only on one machine.
-        let prefix = format!("ap-{run}-{:08x}-", u32::from_be_bytes(random()?));
-        if let Ok(admin) = cluster.file.admin() {
+        let prefix = format!("ap-{run}-{:08x}-", u32::from_be_bytes(random_bytes()?));
+        if let Ok(admin) = cluster.file.parse_admin_address() {
             transport::connect(cluster.tls.as_ref(), &admin).await?;
         }
         let mut errors = Vec::new();
         for bootstrap in cluster.bootstrap.clone() {
             let connected = match cluster.file.broker {
-                BrokerKind::Kafka => kafka::brokers(&cluster, &bootstrap).await.map(drop),
+                BrokerKind::Kafka => kafka::list_brokers(&cluster, &bootstrap).await.map(drop),
                 BrokerKind::Pulsar => pulsar::check_login(&cluster, &bootstrap).await,
             };
             match connected {
@@ -57,8 +57,8 @@ impl Session {
     }
 
     /// Opens the proxy that workers bootstrap from.
-    pub(crate) fn link(&self) -> Result<Link> {
-        self.gateway.link(Route::new(Traffic::Workers, self.bootstrap.clone()))
+    pub(crate) fn open_proxy(&self) -> Result<TcpProxy> {
+        self.gateway.open_proxy(Route::new(Traffic::Workers, self.bootstrap.clone()))
     }
 
     /// Checks the permissions and the version, and returns the cluster's observer.
@@ -66,7 +66,9 @@ impl Session {
         let file = &self.gateway.cluster.file;
         let (broker, reported) = match file.broker {
             // The Kafka protocol has no request for the release.
-            BrokerKind::Kafka => (with_timeouts(KafkaObserver::checked(self).await?), None),
+            BrokerKind::Kafka => {
+                (with_timeouts(KafkaObserver::connect_external(self).await?), None)
+            }
             BrokerKind::Pulsar => {
                 let observer = PulsarObserver::external(self)?;
                 observer.check_permissions(&self.prefix).await?;
@@ -76,8 +78,8 @@ impl Session {
         };
         let version = file.version.clone();
         let grade = match reported {
-            None => Grade::Claimed,
-            Some(reported) if reported == version => Grade::Broker,
+            None => EvidenceSource::Claimed,
+            Some(reported) if reported == version => EvidenceSource::Broker,
             Some(reported) => {
                 return Err(Error::other(format!(
                     "the broker reports version {reported}, not {version}; correct `version`"
@@ -110,29 +112,29 @@ impl Session {
 }
 
 #[cfg(test)]
-impl Session {
+impl ClusterSession {
     /// A session with a mock of Pulsar's admin API, which skips the login.
     pub(super) fn with_mock_pulsar(address: &str, token: &str) -> Self {
         let text = format!(
             "broker: pulsar\nvendor: mock\nversion: 3.0.7\ntls: false\naddress: {address}\n\
              admin_address: {address}"
         );
-        let file = file::ClusterFile::parse(&text).expect("a valid cluster file");
+        let file = cluster_file::ClusterFile::parse(&text).expect("a valid cluster file");
         let mut cluster = file.load(std::path::Path::new("")).expect("no file to read");
         cluster.secret = Some(token.to_owned());
         let bootstrap = cluster.bootstrap[0].clone();
-        let gateway = Gateway::new(cluster, Ports::new(None));
+        let gateway = Gateway::new(cluster, PortAllocator::new(None));
         Self { gateway, prefix: String::from("ap-test-"), bootstrap }
     }
 }
 
-impl Drop for Session {
+impl Drop for ClusterSession {
     fn drop(&mut self) {
         self.gateway.close();
     }
 }
 
-fn random<const N: usize>() -> Result<[u8; N]> {
+fn random_bytes<const N: usize>() -> Result<[u8; N]> {
     let mut bytes = [0; N];
     ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut bytes)
         .map_err(|_| Error::other("the system's random number generator failed"))?;

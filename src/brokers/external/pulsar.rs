@@ -4,7 +4,7 @@ use std::io::{Error, Result};
 
 use bytes::Bytes;
 
-use super::file::Cluster;
+use super::cluster_file::Cluster;
 use super::gateway::{Route, Traffic};
 use super::transport::{self, Address, Stream};
 use crate::wire::protobuf::{self, Value};
@@ -103,7 +103,7 @@ fn next_route(fields: &[(u64, Value<'_>)], route: &Route, tls: bool) -> Result<O
     let fallback = text(fields, if tls { URL } else { TLS_URL });
     let Some(url) = matching.as_deref().or(fallback.as_deref()) else { return Ok(None) };
     let broker = url.split_once("://").map_or(url, |(_, rest)| rest).trim_end_matches('/');
-    if protobuf::number(fields, THROUGH_PROXY) == Some(1) {
+    if protobuf::varint_field(fields, THROUGH_PROXY) == Some(1) {
         return Ok(Some(Route { proxy_to: Some(broker.to_owned()), ..route.clone() }));
     }
     if matching.is_none() {
@@ -113,7 +113,7 @@ fn next_route(fields: &[(u64, Value<'_>)], route: &Route, tls: bool) -> Result<O
 }
 
 fn text(fields: &[(u64, Value<'_>)], number: u64) -> Option<String> {
-    let bytes = protobuf::pieces(fields, number).last().filter(|bytes| !bytes.is_empty())?;
+    let bytes = protobuf::bytes_fields(fields, number).last().filter(|bytes| !bytes.is_empty())?;
     Some(String::from_utf8_lossy(bytes).into_owned())
 }
 
@@ -123,15 +123,15 @@ fn remove(fields: &mut Fields<'_>, numbers: &[u64]) {
 
 fn decode(frame: &[u8]) -> Option<(u64, Fields<'_>)> {
     let (length, rest) = frame.split_first_chunk::<4>()?;
-    let base = protobuf::fields(rest.get(..u32::from_be_bytes(*length) as usize)?)?;
-    let kind = protobuf::number(&base, 1)?;
-    let command = protobuf::pieces(&base, kind).last()?;
-    Some((kind, protobuf::fields(command)?))
+    let base = protobuf::decode_fields(rest.get(..u32::from_be_bytes(*length) as usize)?)?;
+    let kind = protobuf::varint_field(&base, 1)?;
+    let command = protobuf::bytes_fields(&base, kind).last()?;
+    Some((kind, protobuf::decode_fields(command)?))
 }
 
 pub(super) fn encode(kind: u64, fields: &[(u64, Value<'_>)]) -> Bytes {
-    let command = protobuf::message(fields);
-    let base = protobuf::message(&[(1, Value::Number(kind)), (kind, Value::Bytes(&command))]);
+    let command = protobuf::encode_fields(fields);
+    let base = protobuf::encode_fields(&[(1, Value::Number(kind)), (kind, Value::Bytes(&command))]);
     let length = (base.len() as u32).to_be_bytes();
     Bytes::from([length.as_slice(), base.as_slice()].concat())
 }

@@ -11,13 +11,13 @@ use kafka_protocol::messages::{self, ApiKey, ResponseHeader, fetch_response, pro
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Message, StrBytes};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::file::ClusterFile;
+use super::cluster_file::ClusterFile;
 use super::gateway::{Gateway, Route, Traffic};
-use super::kafka_addresses::Requests;
+use super::kafka_addresses::PendingRequests;
 use super::pulsar::{self, encode};
 use super::scram::{self, KeyCache, Scram};
 use super::transport::{Address, read_frame, write_frame};
-use crate::env::ports::Ports;
+use crate::env::ports::PortAllocator;
 use crate::wire::protobuf::Value;
 
 const KAFKA: &str = include_str!("../../../fixtures/clusters/kafka.yaml");
@@ -69,10 +69,10 @@ fn response<M: Encodable + HeaderVersion>(body: &M, version: u8) -> Bytes {
 }
 
 fn rewritten(key: ApiKey, version: u8, frame: Bytes) -> Bytes {
-    let requests = Requests::default();
+    let requests = PendingRequests::default();
     // An earlier produce request that gets no response.
-    requests.note(&[0, 0, 0, 9, 0, 0, 0, 6]);
-    requests.note(&[0, key as u8, 0, version, 0, 0, 0, 7]);
+    requests.record(&[0, 0, 0, 9, 0, 0, 0, 6]);
+    requests.record(&[0, key as u8, 0, version, 0, 0, 0, 7]);
     let local_port = |address: Address| -> std::io::Result<u16> {
         assert_eq!(address.to_string(), "broker.example:9093");
         Ok(4000)
@@ -163,10 +163,10 @@ async fn the_gateway_adds_the_token_and_reports_its_rejection() {
     );
     let mut cluster = ClusterFile::parse(&text).unwrap().load(Path::new("")).unwrap();
     cluster.secret = Some("jwt".into());
-    let gateway = Gateway::new(cluster, Ports::new(None));
+    let gateway = Gateway::new(cluster, PortAllocator::new(None));
     let route = Route::new(Traffic::Workers, Address::parse(&address).unwrap());
     let port = gateway.port(route).unwrap();
-    assert_eq!(gateway.link_ports(), [port]);
+    assert_eq!(gateway.proxy_ports(), [port]);
 
     let mut client = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
     write_frame(&mut client, &encode(2, &[(5, Value::Bytes(b"none"))])).await.unwrap();
@@ -175,7 +175,8 @@ async fn the_gateway_adds_the_token_and_reports_its_rejection() {
     assert_eq!(read_frame(&mut server).await.unwrap(), expected);
 
     let rejection = encode(14, &[(3, Value::Bytes(b"expired"))]);
-    let (failure, sent) = tokio::join!(gateway.failure(), write_frame(&mut server, &rejection));
+    let (failure, sent) =
+        tokio::join!(gateway.next_failure(), write_frame(&mut server, &rejection));
     sent.unwrap();
     assert!(failure.contains("authentication failed") && failure.contains("expired"), "{failure}");
     assert!(read_frame(&mut client).await.is_err());

@@ -63,7 +63,7 @@ impl fmt::Display for Address {
 }
 
 /// Trusts only the certificates in `ca_file`, or else those of the system.
-pub(super) fn tls(ca_file: Option<&Path>) -> std::result::Result<TlsConnector, String> {
+pub(super) fn tls_connector(ca_file: Option<&Path>) -> std::result::Result<TlsConnector, String> {
     let certificates: Vec<CertificateDer<'static>> = match ca_file {
         Some(path) => CertificateDer::pem_file_iter(path)
             .and_then(Iterator::collect)
@@ -84,13 +84,13 @@ pub(super) fn tls(ca_file: Option<&Path>) -> std::result::Result<TlsConnector, S
 }
 
 pub(crate) async fn connect(tls: Option<&TlsConnector>, address: &Address) -> Result<Stream> {
-    let socket = timed(TcpStream::connect((address.host.as_str(), address.port)))
+    let socket = with_timeout(TcpStream::connect((address.host.as_str(), address.port)))
         .await
         .map_err(|error| Error::other(format!("cannot connect to {address}: {error}")))?;
     socket.set_nodelay(true)?;
     let Some(tls) = tls else { return Ok(Box::new(socket)) };
     let name = ServerName::try_from(address.host.clone()).map_err(Error::other)?;
-    match timed(tls.connect(name, socket)).await {
+    match with_timeout(tls.connect(name, socket)).await {
         Ok(stream) => Ok(Box::new(stream)),
         Err(error) => Err(Error::other(format!(
             "TLS handshake with {address} failed: {error}; check `ca_file` and the host name, and \
@@ -99,14 +99,14 @@ pub(crate) async fn connect(tls: Option<&TlsConnector>, address: &Address) -> Re
     }
 }
 
-async fn timed<T>(operation: impl Future<Output = Result<T>>) -> Result<T> {
+async fn with_timeout<T>(operation: impl Future<Output = Result<T>>) -> Result<T> {
     let timed_out = |_| Error::other(format!("timed out after {} s", TIMEOUT.as_secs()));
     tokio::time::timeout(TIMEOUT, operation).await.map_err(timed_out)?
 }
 
 /// Sends a frame and returns the next one.
 pub(super) async fn exchange(stream: &mut Stream, request: &[u8]) -> Result<Bytes> {
-    let response = timed(async {
+    let response = with_timeout(async {
         write_frame(stream, request).await?;
         read_frame(stream).await
     });

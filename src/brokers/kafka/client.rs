@@ -11,24 +11,24 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Headers, Message};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
-use crate::evidence::event::{LogEntry, ReadWhy};
-use crate::evidence::seal::sha256_of;
-use crate::names::id_scope::event_of;
-use crate::names::{Place, Position, Properties, TopicRole};
-use crate::wire::EVENT_ID;
+use crate::evidence::event::{LogEntry, ReadKind};
+use crate::evidence::hashing::sha256_of;
+use crate::names::id_scope::message_event_id;
+use crate::names::{LogCoordinates, Position, Properties, TopicRole};
+use crate::wire::EVENT_ID_HEADER;
 
-pub(super) const REQUEST_LIMIT: Duration = Duration::from_secs(8);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 /// Longer, because the response to an admin request waits for the controller.
-pub(super) const CALL_LIMIT: Duration = Duration::from_secs(9);
+pub(super) const ADMIN_TIMEOUT: Duration = Duration::from_secs(9);
 
 /// For each partition, the first offset and the offset after the last, as in its watermarks.
-pub(super) type Marks = BTreeMap<i32, (i64, i64)>;
+pub(super) type OffsetRanges = BTreeMap<i32, (i64, i64)>;
 
 /// Sends librdkafka's log to `tracing`, so that it reaches the unit's log and not the terminal.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Traced;
+pub(super) struct TracingContext;
 
-impl ClientContext for Traced {
+impl ClientContext for TracingContext {
     fn log(&self, _level: RDKafkaLogLevel, facility: &str, text: &str) {
         tracing::debug!(target: "librdkafka", facility, "{text}");
     }
@@ -38,11 +38,11 @@ impl ClientContext for Traced {
     }
 }
 
-impl ConsumerContext for Traced {}
+impl ConsumerContext for TracingContext {}
 
-pub(super) type Observing = BaseConsumer<Traced>;
+pub(super) type ObserverConsumer = BaseConsumer<TracingContext>;
 
-pub(super) fn config(bootstrap: &str) -> ClientConfig {
+pub(super) fn base_config(bootstrap: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
     config
         .set("bootstrap.servers", bootstrap)
@@ -53,22 +53,32 @@ pub(super) fn config(bootstrap: &str) -> ClientConfig {
         .set("reconnect.backoff.ms", "50")
         .set("reconnect.backoff.max.ms", "500")
         .set("topic.metadata.propagation.max.ms", "1000")
-        .set("socket.timeout.ms", REQUEST_LIMIT.as_millis().to_string())
+        .set("socket.timeout.ms", REQUEST_TIMEOUT.as_millis().to_string())
         .set_log_level(RDKafkaLogLevel::Warning);
     config
 }
 
 /// Also reads the offsets and records that an open transaction hides from `read_committed`.
-pub(super) fn observing(bootstrap: &str, group: &str) -> Result<Observing, KafkaError> {
+pub(super) fn read_uncommitted_consumer(
+    bootstrap: &str,
+    group: &str,
+) -> Result<ObserverConsumer, KafkaError> {
     create_consumer(bootstrap, group, "read_uncommitted")
 }
 
-pub(super) fn committed_only(bootstrap: &str, group: &str) -> Result<Observing, KafkaError> {
+pub(super) fn read_committed_consumer(
+    bootstrap: &str,
+    group: &str,
+) -> Result<ObserverConsumer, KafkaError> {
     create_consumer(bootstrap, group, "read_committed")
 }
 
-fn create_consumer(bootstrap: &str, group: &str, isolation: &str) -> Result<Observing, KafkaError> {
-    config(bootstrap)
+fn create_consumer(
+    bootstrap: &str,
+    group: &str,
+    isolation: &str,
+) -> Result<ObserverConsumer, KafkaError> {
+    base_config(bootstrap)
         .set("group.id", group)
         .set("enable.auto.commit", "false")
         .set("enable.auto.offset.store", "false")
@@ -79,11 +89,11 @@ fn create_consumer(bootstrap: &str, group: &str, isolation: &str) -> Result<Obse
         .set("queued.min.messages", "20000")
         // By default, fetching pauses for a second whenever the queue is full.
         .set("fetch.queue.backoff.ms", "10")
-        .create_with_context(Traced)
+        .create_with_context(TracingContext)
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Shape {
+pub(super) enum TopicState {
     Absent,
     /// It exists, but a partition has no leader yet.
     Electing,
@@ -91,29 +101,35 @@ pub(super) enum Shape {
 }
 
 /// Fetches fresh metadata, bypassing the client's cache.
-pub(super) fn shape(consumer: &Observing, topic: &str) -> Result<Shape, KafkaError> {
-    let response = consumer.fetch_metadata(Some(topic), REQUEST_LIMIT)?;
+pub(super) fn topic_state(
+    consumer: &ObserverConsumer,
+    topic: &str,
+) -> Result<TopicState, KafkaError> {
+    let response = consumer.fetch_metadata(Some(topic), REQUEST_TIMEOUT)?;
     let Some(metadata) = response.topics().iter().find(|metadata| metadata.name() == topic) else {
-        return Ok(Shape::Absent);
+        return Ok(TopicState::Absent);
     };
     match metadata.error().map(RDKafkaErrorCode::from) {
         None => {}
         Some(RDKafkaErrorCode::UnknownTopicOrPartition | RDKafkaErrorCode::UnknownTopic) => {
-            return Ok(Shape::Absent);
+            return Ok(TopicState::Absent);
         }
-        Some(RDKafkaErrorCode::LeaderNotAvailable) => return Ok(Shape::Electing),
+        Some(RDKafkaErrorCode::LeaderNotAvailable) => return Ok(TopicState::Electing),
         Some(code) => return Err(KafkaError::MetadataFetch(code)),
     }
     let partitions = metadata.partitions();
     if partitions.is_empty() || partitions.iter().any(|partition| partition.leader() < 0) {
-        return Ok(Shape::Electing);
+        return Ok(TopicState::Electing);
     }
-    Ok(Shape::Partitions(i32::try_from(partitions.len()).unwrap_or(i32::MAX)))
+    Ok(TopicState::Partitions(i32::try_from(partitions.len()).unwrap_or(i32::MAX)))
 }
 
 /// Whether every partition has its preferred leader and all replicas in sync.
-pub(super) fn is_whole(consumer: &Observing, topic: &str) -> Result<bool, KafkaError> {
-    let metadata = consumer.fetch_metadata(Some(topic), REQUEST_LIMIT)?;
+pub(super) fn is_fully_replicated(
+    consumer: &ObserverConsumer,
+    topic: &str,
+) -> Result<bool, KafkaError> {
+    let metadata = consumer.fetch_metadata(Some(topic), REQUEST_TIMEOUT)?;
     let mut partitions = metadata.topics().iter().flat_map(|topic| topic.partitions());
     Ok(partitions.all(|partition| {
         let replicas = partition.replicas();
@@ -122,20 +138,20 @@ pub(super) fn is_whole(consumer: &Observing, topic: &str) -> Result<bool, KafkaE
 }
 
 pub(super) fn watermarks(
-    consumer: &Observing,
+    consumer: &ObserverConsumer,
     topic: &str,
     partitions: i32,
-) -> Result<Marks, KafkaError> {
-    let mut ranges = Marks::new();
+) -> Result<OffsetRanges, KafkaError> {
+    let mut ranges = OffsetRanges::new();
     for partition in 0..partitions {
-        ranges.insert(partition, consumer.fetch_watermarks(topic, partition, REQUEST_LIMIT)?);
+        ranges.insert(partition, consumer.fetch_watermarks(topic, partition, REQUEST_TIMEOUT)?);
     }
     Ok(ranges)
 }
 
 /// The committed offsets of the consumer's `group.id`. Partitions without one are omitted.
-pub(super) fn committed(
-    consumer: &Observing,
+pub(super) fn committed_offsets(
+    consumer: &ObserverConsumer,
     topic: &str,
     partitions: i32,
 ) -> Result<BTreeMap<i32, i64>, KafkaError> {
@@ -143,7 +159,7 @@ pub(super) fn committed(
     for partition in 0..partitions {
         request.add_partition(topic, partition);
     }
-    let response = consumer.committed_offsets(request, REQUEST_LIMIT)?;
+    let response = consumer.committed_offsets(request, REQUEST_TIMEOUT)?;
     let mut offsets = BTreeMap::new();
     for element in response.elements() {
         element.error()?;
@@ -155,7 +171,7 @@ pub(super) fn committed(
 }
 
 /// Counts the offsets from each committed offset, or the start of the log, to the high watermark.
-pub(super) fn backlog(watermarks: &Marks, offsets: &BTreeMap<i32, i64>) -> u64 {
+pub(super) fn backlog(watermarks: &OffsetRanges, offsets: &BTreeMap<i32, i64>) -> u64 {
     watermarks
         .iter()
         .map(|(partition, (low, high))| {
@@ -167,7 +183,7 @@ pub(super) fn backlog(watermarks: &Marks, offsets: &BTreeMap<i32, i64>) -> u64 {
 }
 
 /// librdkafka normally reconnects by itself after these errors.
-pub(super) fn is_passing(error: &KafkaError) -> bool {
+pub(super) fn is_connection_error(error: &KafkaError) -> bool {
     matches!(
         error.rdkafka_error_code(),
         Some(
@@ -185,12 +201,19 @@ pub(super) fn log_entry(role: TopicRole, topic: &str, message: &BorrowedMessage<
     LogEntry {
         topic: role,
         // The caller may replace this.
-        why: ReadWhy::During,
+        why: ReadKind::During,
         position: Position {
             topic: topic.to_owned(),
-            place: Place::Offset { partition: message.partition(), offset: message.offset() },
+            place: LogCoordinates::Offset {
+                partition: message.partition(),
+                offset: message.offset(),
+            },
         },
-        event: event_of(properties.get(EVENT_ID), message.key().unwrap_or_default(), payload),
+        event: message_event_id(
+            properties.get(EVENT_ID_HEADER),
+            message.key().unwrap_or_default(),
+            payload,
+        ),
         key: message.key().map(|key| String::from_utf8_lossy(key).into_owned()),
         event_time_ms: message.timestamp().to_millis(),
         payload_sha256: sha256_of(payload),

@@ -3,32 +3,34 @@
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
-use super::{KafkaObserver, trouble};
-use crate::brokers::{Answer, Broker, BrokerError, UnitNames};
+use super::{KafkaObserver, broker_error};
+use crate::brokers::{AdminOutcome, Broker, BrokerError, UnitNames};
 use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 /// By default the cleaner runs every 15 s (`log.cleaner.backoff.ms`).
 const TIMEOUT: Duration = Duration::from_secs(40);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl KafkaObserver {
-    pub(super) async fn until_compacted(
+    pub(super) async fn wait_for_compaction(
         &self,
         names: &UnitNames,
         topic: TopicRole,
-    ) -> Result<Answer, BrokerError> {
+    ) -> Result<AdminOutcome, BrokerError> {
         let operation = "confirm topic compaction";
         let compacted = wait::until(operation, Instant::now() + TIMEOUT, POLL_INTERVAL, || async {
             match self.read_log(names, topic).await {
-                Ok(log) if is_compacted(&log) => Seen::Done(Ok(log.len())),
-                Ok(log) => Seen::NotYet(format!("{} messages, with duplicate keys", log.len())),
-                Err(error) => Seen::Done(Err(error)),
+                Ok(log) if is_compacted(&log) => PollOutcome::Done(Ok(log.len())),
+                Ok(log) => {
+                    PollOutcome::NotYet(format!("{} messages, with duplicate keys", log.len()))
+                }
+                Err(error) => PollOutcome::Done(Err(error)),
             }
         });
-        let retained = compacted.await.map_err(|error| trouble(operation, &error))??;
-        Ok(Answer { text: format!("messages after compaction: {retained}"), holds: true })
+        let retained = compacted.await.map_err(|error| broker_error(operation, &error))??;
+        Ok(AdminOutcome { text: format!("messages after compaction: {retained}"), holds: true })
     }
 }
 
@@ -43,16 +45,16 @@ fn is_compacted(log: &[LogEntry]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::evidence::event::ReadWhy;
-    use crate::names::{Place, Position};
+    use crate::evidence::event::ReadKind;
+    use crate::names::{LogCoordinates, Position};
 
     fn log(keys: &[&str]) -> Vec<LogEntry> {
         let entry = |(offset, key): (i64, &&str)| LogEntry {
             topic: TopicRole::Source,
-            why: ReadWhy::During,
+            why: ReadKind::During,
             position: Position {
                 topic: String::from("t"),
-                place: Place::Offset { partition: 0, offset },
+                place: LogCoordinates::Offset { partition: 0, offset },
             },
             event: None,
             key: Some((*key).to_owned()),

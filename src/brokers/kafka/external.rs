@@ -14,28 +14,28 @@ use kafka_protocol::messages::{
 };
 use tokio::sync::Mutex;
 
-use super::client::REQUEST_LIMIT;
+use super::client::REQUEST_TIMEOUT;
 use super::failure::{GROUP_PERMISSIONS, TOPIC_PERMISSIONS};
-use super::{KafkaObserver, LOOK_EVERY};
-use crate::brokers::external::Session;
+use super::{KafkaObserver, POLL_INTERVAL};
+use crate::brokers::external::ClusterSession;
 use crate::brokers::external::gateway::{Gateway, Route, Traffic};
-use crate::brokers::external::kafka::{brokers, call, connect, metadata};
+use crate::brokers::external::kafka::{connect, fetch_metadata, list_brokers, send_request};
 use crate::brokers::external::transport::{Address, Stream};
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 /// Longer than the default session of a killed member that cannot be removed from its group.
 const CLEAN_UP_TIMEOUT: Duration = Duration::from_secs(75);
 const CLEAN_UP_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The brokers of an existing cluster.
-pub(super) struct Remote {
+pub(super) struct ExternalCluster {
     gateway: Arc<Gateway>,
     brokers: Vec<Address>,
 }
 
-impl Remote {
-    async fn discover(session: &Session) -> Result<Self> {
-        let brokers = brokers(&session.gateway.cluster, &session.bootstrap).await?;
+impl ExternalCluster {
+    async fn discover(session: &ClusterSession) -> Result<Self> {
+        let brokers = list_brokers(&session.gateway.cluster, &session.bootstrap).await?;
         Ok(Self { gateway: Arc::clone(&session.gateway), brokers })
     }
 
@@ -53,27 +53,27 @@ impl Remote {
     }
 
     /// A broker that lags behind would report the topic as absent, which reads as an empty log.
-    pub(super) async fn until_propagated(&self, topic: &str) -> Result<()> {
+    pub(super) async fn wait_for_propagation(&self, topic: &str) -> Result<()> {
         let name = TopicName(topic.to_owned().into());
         let topics = vec![MetadataRequestTopic::default().with_name(Some(name))];
         let request = MetadataRequest::default().with_topics(Some(topics));
-        let deadline = Instant::now() + REQUEST_LIMIT;
+        let deadline = Instant::now() + REQUEST_TIMEOUT;
         let denied = ResponseError::TopicAuthorizationFailed.code();
         for stream in self.connect_all().await? {
             let stream = Mutex::new(stream);
-            wait::until("topic metadata on every broker", deadline, LOOK_EVERY, || async {
+            wait::until("topic metadata on every broker", deadline, POLL_INTERVAL, || async {
                 let mut stream = stream.lock().await;
-                let topics = match metadata(&mut stream, request.clone()).await {
+                let topics = match fetch_metadata(&mut stream, request.clone()).await {
                     Ok(response) => response.topics,
-                    Err(error) => return Seen::Done(Err(error)),
+                    Err(error) => return PollOutcome::Done(Err(error)),
                 };
                 if topics.iter().any(|topic| topic.error_code == denied) {
                     let detail = format!("no permission to describe {topic}; {TOPIC_PERMISSIONS}");
-                    Seen::Done(Err(Error::other(detail)))
+                    PollOutcome::Done(Err(Error::other(detail)))
                 } else if topics.iter().any(|topic| topic.error_code != 0) {
-                    Seen::NotYet(format!("a broker does not have {topic}"))
+                    PollOutcome::NotYet(format!("a broker does not have {topic}"))
                 } else {
-                    Seen::Done(Ok(()))
+                    PollOutcome::Done(Ok(()))
                 }
             })
             .await
@@ -84,20 +84,20 @@ impl Remote {
 }
 
 impl KafkaObserver {
-    fn through_gateway(session: &Session) -> Result<Self> {
+    fn through_gateway(session: &ClusterSession) -> Result<Self> {
         let port = session.gateway.port(Route::new(Traffic::Runner, session.bootstrap.clone()))?;
         let group = format!("{}observer", session.prefix);
         Ok(Self::with_group(&format!("127.0.0.1:{port}"), 0, group))
     }
 
     /// Connects to every broker and tries each permission that units need.
-    pub(crate) async fn checked(session: &Session) -> Result<Self> {
-        let remote = Remote::discover(session).await?;
+    pub(crate) async fn connect_external(session: &ClusterSession) -> Result<Self> {
+        let remote = ExternalCluster::discover(session).await?;
         let name = format!("{}probe", session.prefix);
         for mut stream in remote.connect_all().await? {
             check_group_permissions(&mut stream, &name).await?;
         }
-        let observer = Self { remote: Some(remote), ..Self::through_gateway(session)? };
+        let observer = Self { external_cluster: Some(remote), ..Self::through_gateway(session)? };
         let probed = async {
             observer.create_topic(&name, 1, std::iter::empty()).await?;
             observer.probe(&name).await?;
@@ -111,9 +111,10 @@ impl KafkaObserver {
 /// A broker authorizes these requests before it looks for the group, which does not exist.
 async fn check_group_permissions(stream: &mut Stream, group: &str) -> Result<()> {
     let id = GroupId(group.to_owned().into());
-    let read = call(stream, HeartbeatRequest::default().with_group_id(id.clone()), 1).await?;
+    let read =
+        send_request(stream, HeartbeatRequest::default().with_group_id(id.clone()), 1).await?;
     let delete =
-        call(stream, DeleteGroupsRequest::default().with_groups_names(vec![id]), 1).await?;
+        send_request(stream, DeleteGroupsRequest::default().with_groups_names(vec![id]), 1).await?;
     let denied = ResponseError::GroupAuthorizationFailed.code();
     let missing = if read.error_code == denied {
         "Read"
@@ -126,13 +127,13 @@ async fn check_group_permissions(stream: &mut Stream, group: &str) -> Result<()>
 }
 
 /// Deletes the run's topics and groups until no broker lists any.
-pub(crate) async fn remove_all(session: &Session) -> Result<()> {
+pub(crate) async fn remove_all(session: &ClusterSession) -> Result<()> {
     let observer = KafkaObserver::through_gateway(session)?;
     let deadline = Instant::now() + CLEAN_UP_TIMEOUT;
     wait::until("topics and groups to be deleted", deadline, CLEAN_UP_INTERVAL, || async {
         match remove_listed(session, &observer).await {
-            Ok(listed) if !listed.is_empty() => Seen::NotYet(listed.join(", ")),
-            result => Seen::Done(result.map(drop)),
+            Ok(listed) if !listed.is_empty() => PollOutcome::NotYet(listed.join(", ")),
+            result => PollOutcome::Done(result.map(drop)),
         }
     })
     .await
@@ -140,11 +141,12 @@ pub(crate) async fn remove_all(session: &Session) -> Result<()> {
 }
 
 /// Returns the names that were still listed.
-async fn remove_listed(session: &Session, observer: &KafkaObserver) -> Result<Vec<String>> {
+async fn remove_listed(session: &ClusterSession, observer: &KafkaObserver) -> Result<Vec<String>> {
     let prefix = session.prefix.as_str();
     let mut listed = Vec::new();
-    for mut stream in Remote::discover(session).await?.connect_all().await? {
-        let response = metadata(&mut stream, MetadataRequest::default().with_topics(None)).await?;
+    for mut stream in ExternalCluster::discover(session).await?.connect_all().await? {
+        let response =
+            fetch_metadata(&mut stream, MetadataRequest::default().with_topics(None)).await?;
         for topic in response.topics {
             if let Some(TopicName(name)) = topic.name
                 && name.starts_with(prefix)
@@ -154,7 +156,7 @@ async fn remove_listed(session: &Session, observer: &KafkaObserver) -> Result<Ve
             }
         }
         // Each broker lists the groups that it coordinates.
-        let response = call(&mut stream, ListGroupsRequest::default(), 1).await?;
+        let response = send_request(&mut stream, ListGroupsRequest::default(), 1).await?;
         if let Some(error) = ResponseError::try_from_code(response.error_code) {
             listed.push(format!("cannot list groups: {error}"));
         }
@@ -171,15 +173,17 @@ async fn remove_listed(session: &Session, observer: &KafkaObserver) -> Result<Ve
 /// Removes killed and static members first, because only an empty group can be deleted.
 async fn remove_group(stream: &mut Stream, id: GroupId) -> Result<()> {
     let describe = DescribeGroupsRequest::default().with_groups(vec![id.clone()]);
-    let described = call(stream, describe, 4).await?;
+    let described = send_request(stream, describe, 4).await?;
     for group in described.groups {
         for member in group.members {
             let member = MemberIdentity::default()
                 .with_member_id(member.member_id)
                 .with_group_instance_id(member.group_instance_id);
             let leave = LeaveGroupRequest::default().with_group_id(id.clone());
-            call(stream, leave.with_members(vec![member]), 3).await?;
+            send_request(stream, leave.with_members(vec![member]), 3).await?;
         }
     }
-    call(stream, DeleteGroupsRequest::default().with_groups_names(vec![id]), 1).await.map(drop)
+    send_request(stream, DeleteGroupsRequest::default().with_groups_names(vec![id]), 1)
+        .await
+        .map(drop)
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
-use super::trouble;
+use super::broker_error;
 use crate::brokers::BrokerError;
 use crate::wait;
 
@@ -18,14 +18,14 @@ pub(super) const GROUP_PERMISSIONS: &str =
 
 /// Why one request failed.
 #[derive(Debug)]
-pub(super) struct Failure {
+pub(super) struct RequestFailure {
     code: Option<RDKafkaErrorCode>,
     detail: String,
 }
 
-impl Failure {
+impl RequestFailure {
     /// The broker's error for one topic or group.
-    pub(super) fn of_resource(name: &str, code: RDKafkaErrorCode) -> Self {
+    pub(super) fn for_resource(name: &str, code: RDKafkaErrorCode) -> Self {
         Self { code: Some(code), detail: format!("{name}: {code}") }
     }
 
@@ -63,13 +63,13 @@ impl Failure {
         let advice = match self.code {
             Some(RDKafkaErrorCode::TopicAuthorizationFailed) => TOPIC_PERMISSIONS,
             Some(RDKafkaErrorCode::GroupAuthorizationFailed) => GROUP_PERMISSIONS,
-            _ => return trouble(operation, &self.detail),
+            _ => return broker_error(operation, &self.detail),
         };
-        trouble(operation, &format!("{}; {advice}", self.detail))
+        broker_error(operation, &format!("{}; {advice}", self.detail))
     }
 }
 
-impl From<KafkaError> for Failure {
+impl From<KafkaError> for RequestFailure {
     fn from(error: KafkaError) -> Self {
         let code = match &error {
             KafkaError::AdminOp(code) => Some(*code),
@@ -84,11 +84,11 @@ impl From<KafkaError> for Failure {
 pub(super) async fn retry<T, Attempt>(
     operation: &str,
     limit: Duration,
-    is_retriable: fn(&Failure) -> bool,
+    is_retriable: fn(&RequestFailure) -> bool,
     mut attempt: impl FnMut() -> Attempt,
 ) -> Result<T, BrokerError>
 where
-    Attempt: Future<Output = Result<T, Failure>>,
+    Attempt: Future<Output = Result<T, RequestFailure>>,
 {
     let started = Instant::now();
     loop {
@@ -101,9 +101,9 @@ where
         }
         if started.elapsed() >= limit {
             let detail = format!("{}, after retrying for {} s", failure.detail, limit.as_secs());
-            return Err(trouble(operation, &detail));
+            return Err(broker_error(operation, &detail));
         }
-        wait::late(Instant::now() + RETRY_INTERVAL).await;
+        wait::sleep_until(Instant::now() + RETRY_INTERVAL).await;
     }
 }
 
@@ -121,11 +121,11 @@ mod tests {
         let mut codes = codes.iter().copied();
         let attempt = || {
             std::future::ready(match codes.next() {
-                Some(code) => Err(Failure::from(KafkaError::MetadataFetch(code))),
+                Some(code) => Err(RequestFailure::from(KafkaError::MetadataFetch(code))),
                 None => Ok(()),
             })
         };
-        let result = retry("read", limit, Failure::is_transient, attempt).await;
+        let result = retry("read", limit, RequestFailure::is_transient, attempt).await;
         result.map_err(|error| error.to_string())
     }
 

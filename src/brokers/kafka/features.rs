@@ -8,11 +8,11 @@ use kafka_protocol::messages::{
     ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
 
-use super::client::REQUEST_LIMIT;
-use super::wire::call;
-use super::{KafkaObserver, LOOK_EVERY, trouble};
-use crate::brokers::{Answer, BrokerError};
-use crate::wait::{self, Seen};
+use super::client::REQUEST_TIMEOUT;
+use super::request::send_request;
+use super::{KafkaObserver, POLL_INTERVAL, broker_error};
+use crate::brokers::{AdminOutcome, BrokerError};
+use crate::wait::{self, PollOutcome};
 
 /// The feature that determines which Kafka versions can read the cluster's metadata.
 const METADATA_VERSION: &str = "metadata.version";
@@ -31,25 +31,26 @@ struct Levels {
 }
 
 impl KafkaObserver {
-    pub(super) async fn raise(&self) -> Result<Answer, BrokerError> {
+    pub(super) async fn upgrade_metadata_version(&self) -> Result<AdminOutcome, BrokerError> {
         let operation = "raise the feature level";
         let Levels { highest, now: previous } = self.feature_levels().await?;
-        let response = call(&self.bootstrap, upgrade_request(highest), 1, REQUEST_LIMIT).await;
-        let response = response.map_err(|error| trouble(operation, &error))?;
+        let response =
+            send_request(&self.bootstrap, upgrade_request(highest), 1, REQUEST_TIMEOUT).await;
+        let response = response.map_err(|error| broker_error(operation, &error))?;
         if let Some(text) = rejection(&response) {
-            return Ok(Answer { text, holds: false });
+            return Ok(AdminOutcome { text, holds: false });
         }
-        wait::until(operation, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
+        wait::until(operation, Instant::now() + REQUEST_TIMEOUT, POLL_INTERVAL, || async {
             match self.feature_levels().await {
-                Ok(levels) if levels.now == highest => Seen::Done(()),
-                Ok(levels) => Seen::NotYet(format!("{levels:?}")),
-                Err(error) => Seen::NotYet(error.to_string()),
+                Ok(levels) if levels.now == highest => PollOutcome::Done(()),
+                Ok(levels) => PollOutcome::NotYet(format!("{levels:?}")),
+                Err(error) => PollOutcome::NotYet(error.to_string()),
             }
         })
         .await
-        .map_err(|error| trouble(operation, &error))?;
+        .map_err(|error| broker_error(operation, &error))?;
         let text = format!("{METADATA_VERSION} was {previous} and is now {highest}");
-        Ok(Answer { text, holds: previous < highest })
+        Ok(AdminOutcome { text, holds: previous < highest })
     }
 
     async fn feature_levels(&self) -> Result<Levels, BrokerError> {
@@ -57,10 +58,11 @@ impl KafkaObserver {
         let request = ApiVersionsRequest::default()
             .with_client_software_name("ackproof".into())
             .with_client_software_version("1".into());
-        let response = call(&self.bootstrap, request, API_VERSIONS_VERSION, REQUEST_LIMIT).await;
-        let response = response.map_err(|error| trouble(operation, &error))?;
+        let response =
+            send_request(&self.bootstrap, request, API_VERSIONS_VERSION, REQUEST_TIMEOUT).await;
+        let response = response.map_err(|error| broker_error(operation, &error))?;
         metadata_levels(&response)
-            .ok_or_else(|| trouble(operation, "the response has no metadata.version level"))
+            .ok_or_else(|| broker_error(operation, "the response has no metadata.version level"))
     }
 }
 
@@ -69,7 +71,7 @@ fn upgrade_request(level: i16) -> UpdateFeaturesRequest {
         .with_feature(METADATA_VERSION.into())
         .with_max_version_level(level)
         .with_upgrade_type(UPGRADE);
-    let timeout_ms = i32::try_from(REQUEST_LIMIT.as_millis()).unwrap_or(i32::MAX);
+    let timeout_ms = i32::try_from(REQUEST_TIMEOUT.as_millis()).unwrap_or(i32::MAX);
     UpdateFeaturesRequest::default().with_timeout_ms(timeout_ms).with_feature_updates(vec![update])
 }
 

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{MetadataRequest, TopicName};
 
-use super::wire::call;
-use crate::wait::{self, Seen};
+use super::request::send_request;
+use crate::wait::{self, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -18,12 +18,12 @@ pub(crate) struct Leader {
     pub(crate) is_replicated: bool,
 }
 
-pub(crate) async fn of(address: &str, topic: &str) -> Result<Leader, String> {
+pub(crate) async fn fetch(address: &str, topic: &str) -> Result<Leader, String> {
     let name = TopicName(topic.to_owned().into());
     let request = MetadataRequest::default()
         .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
         .with_allow_auto_topic_creation(false);
-    let response = call(address, request, 9, Duration::from_secs(2)).await?;
+    let response = send_request(address, request, 9, Duration::from_secs(2)).await?;
     let partitions = || response.topics.iter().flat_map(|metadata| &metadata.partitions);
     let first = partitions().find(|partition| partition.partition_index == 0);
     Ok(Leader {
@@ -35,15 +35,15 @@ pub(crate) async fn of(address: &str, topic: &str) -> Result<Leader, String> {
 
 /// Waits until the broker responds, whichever leader it names. A TCP connection would prove
 /// nothing, because the proxy accepts it even if the broker is unreachable.
-pub(crate) async fn await_response(
+pub(crate) async fn wait_for_response(
     address: &str,
     topic: &str,
     timeout: Duration,
 ) -> Result<(), String> {
     wait::until("a metadata response", Instant::now() + timeout, POLL_INTERVAL, || async {
-        match of(address, topic).await {
-            Ok(_) => Seen::Done(()),
-            Err(error) => Seen::NotYet(error),
+        match fetch(address, topic).await {
+            Ok(_) => PollOutcome::Done(()),
+            Err(error) => PollOutcome::NotYet(error),
         }
     })
     .await
@@ -61,7 +61,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("an address").to_string();
         std::thread::spawn(move || listener.incoming().for_each(drop));
-        let outcome = await_response(&address, "orders", Duration::from_millis(50)).await;
+        let outcome = wait_for_response(&address, "orders", Duration::from_millis(50)).await;
         assert!(outcome.expect_err("no broker").contains("a metadata response"));
     }
 }

@@ -8,9 +8,9 @@ use rdkafka::message::Message;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use tokio::sync::mpsc;
 
-use super::client::{self, Marks, Observing};
-use super::failure::Failure;
-use super::{KafkaObserver, blocking};
+use super::client::{self, ObserverConsumer, OffsetRanges};
+use super::failure::RequestFailure;
+use super::{KafkaObserver, run_blocking};
 use crate::brokers::{BrokerError, LogSink};
 use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
@@ -23,14 +23,14 @@ const BATCH_SIZE: usize = 1000;
 
 impl KafkaObserver {
     /// Passes the records in `ranges` to `sink`.
-    pub(super) async fn read(
+    pub(super) async fn read_records(
         &self,
         role: TopicRole,
         topic: &str,
-        ranges: Marks,
+        ranges: OffsetRanges,
         sink: &mut LogSink<'_>,
     ) -> Result<(), BrokerError> {
-        let reader = |create_consumer: fn(&str, &str) -> KafkaResult<Observing>| Reader {
+        let reader = |create_consumer: fn(&str, &str) -> KafkaResult<ObserverConsumer>| Reader {
             create_consumer,
             bootstrap: self.bootstrap.clone(),
             group: self.reader_group.clone(),
@@ -39,10 +39,10 @@ impl KafkaObserver {
             consumer: None,
             partition: None,
         };
-        let mut committed = reader(client::committed_only);
-        let mut uncommitted = reader(client::observing);
+        let mut committed = reader(client::read_committed_consumer);
+        let mut uncommitted = reader(client::read_uncommitted_consumer);
         let (sender, mut receiver) = mpsc::channel(4 * BATCH_SIZE);
-        let reading = blocking("read the log", move || {
+        let reading = run_blocking("read the log", move || {
             ranges.into_iter().try_for_each(|(partition, range)| {
                 merge(
                     range,
@@ -93,12 +93,12 @@ fn merge<T>(
 
 /// Reads forward through one partition at a time. Its consumer is created on first use.
 struct Reader {
-    create_consumer: fn(&str, &str) -> KafkaResult<Observing>,
+    create_consumer: fn(&str, &str) -> KafkaResult<ObserverConsumer>,
     bootstrap: String,
     group: String,
     topic: String,
     role: TopicRole,
-    consumer: Option<Observing>,
+    consumer: Option<ObserverConsumer>,
     partition: Option<i32>,
 }
 
@@ -127,8 +127,8 @@ impl Reader {
                     return Ok(None);
                 }
                 None | Some(Err(KafkaError::PartitionEOF(_))) => {}
-                Some(Err(error)) if client::is_passing(&error) => {}
-                Some(Err(error)) if Failure::from(error.clone()).is_transient() => {}
+                Some(Err(error)) if client::is_connection_error(&error) => {}
+                Some(Err(error)) if RequestFailure::from(error.clone()).is_transient() => {}
                 Some(Err(error)) => return Err(error),
             }
         }

@@ -8,26 +8,26 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::client::REQUEST_LIMIT;
-use super::wire::call;
+use super::client::REQUEST_TIMEOUT;
+use super::request::send_request;
 
 /// Returns how many members the coordinator removed.
 pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, String> {
     let group = GroupId(group.to_owned().into());
-    let address = coordinator(bootstrap, &group).await?;
+    let address = find_coordinator(bootstrap, &group).await?;
     let members = list_members(&address, &group).await?;
     if members.is_empty() {
         return Ok(0);
     }
     let request = LeaveGroupRequest::default().with_group_id(group).with_members(members);
-    let response = call(&address, request, 4, REQUEST_LIMIT).await?;
+    let response = send_request(&address, request, 4, REQUEST_TIMEOUT).await?;
     Ok(response.members.iter().map(|member| u32::from(member.error_code == 0)).sum())
 }
 
 /// Returns the coordinator's `host:port`.
-pub(super) async fn coordinator(bootstrap: &str, group: &GroupId) -> Result<String, String> {
+pub(super) async fn find_coordinator(bootstrap: &str, group: &GroupId) -> Result<String, String> {
     let request = FindCoordinatorRequest::default().with_key(group.0.clone());
-    let response = call(bootstrap, request, 3, REQUEST_LIMIT).await?;
+    let response = send_request(bootstrap, request, 3, REQUEST_TIMEOUT).await?;
     match ResponseError::try_from_code(response.error_code) {
         Some(error) => Err(format!("no group coordinator: {error}")),
         None => Ok(format!("{}:{}", response.host, response.port)),
@@ -36,7 +36,7 @@ pub(super) async fn coordinator(bootstrap: &str, group: &GroupId) -> Result<Stri
 
 async fn list_members(address: &str, group: &GroupId) -> Result<Vec<MemberIdentity>, String> {
     let request = DescribeGroupsRequest::default().with_groups(vec![group.clone()]);
-    let groups = call(address, request, 5, REQUEST_LIMIT).await?.groups;
+    let groups = send_request(address, request, 5, REQUEST_TIMEOUT).await?.groups;
     let classic_members: Vec<_> = groups
         .into_iter()
         .flat_map(|description| description.members)
@@ -47,7 +47,7 @@ async fn list_members(address: &str, group: &GroupId) -> Result<Vec<MemberIdenti
     }
     // A group with `group.protocol=consumer` has its own request.
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![group.clone()]);
-    let groups = call(address, request, 0, REQUEST_LIMIT).await?.groups;
+    let groups = send_request(address, request, 0, REQUEST_TIMEOUT).await?.groups;
     let members = groups.into_iter().flat_map(|description| description.members);
     Ok(members.map(|member| identity(member.member_id, member.instance_id)).collect())
 }

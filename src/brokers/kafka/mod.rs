@@ -1,10 +1,11 @@
 //! Implements [`Broker`] for Kafka. It reads offsets, watermarks and records with librdkafka
 //! consumers that assign partitions directly, so they never join a group or commit.
 
-mod attest;
+mod alter;
 mod client;
-mod clients;
+mod client_cache;
 mod compaction;
+mod container;
 pub(super) mod external;
 mod failure;
 mod features;
@@ -13,11 +14,10 @@ mod log;
 pub(crate) mod members;
 pub(crate) mod offsets;
 mod probe;
-mod resize;
-mod server;
-mod share;
+mod request;
+mod share_groups;
 mod topics;
-mod wire;
+mod version;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -27,21 +27,21 @@ use async_trait::async_trait;
 use rdkafka::admin::{AdminOptions, ResourceSpecifier};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
-use self::client::{CALL_LIMIT, Marks, Observing, REQUEST_LIMIT, Shape};
-use self::clients::Clients;
-use self::failure::{Failure, retry};
-pub use self::server::server_spec;
-use super::{Answer, Attestation, Broker, BrokerError, LogSink, UnitNames};
+use self::client::{ADMIN_TIMEOUT, ObserverConsumer, OffsetRanges, REQUEST_TIMEOUT, TopicState};
+use self::client_cache::ClientCache;
+pub use self::container::server_spec;
+use self::failure::{RequestFailure, retry};
+use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, UnitNames};
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{LogEntry, ReadWhy, TopicCounts};
+use crate::evidence::event::{LogEntry, ReadKind, TopicCounts};
 use crate::names::{BrokerKind, TopicRole};
 use crate::spec::admin::AdminAction;
-use crate::spec::withhold::Piece;
+use crate::spec::withhold::WithheldResource;
 use crate::suite::model::{SubscriptionType, Topology};
 
 /// The default `reader_group`.
 const OBSERVER_GROUP: &str = "ackproof-observer";
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const CANNOT_CREATE_GROUP: &str =
     "Kafka cannot create a consumer group before its first member joins";
 
@@ -51,12 +51,12 @@ pub struct KafkaObserver {
     /// Every broker has a replica of every partition, and the first is the preferred leader.
     broker_ids: Vec<i32>,
     /// Set for an existing cluster, which places the replicas itself.
-    remote: Option<external::Remote>,
+    external_cluster: Option<external::ExternalCluster>,
     /// The group id of readers. They never join the group.
     reader_group: String,
-    clients: Clients,
+    clients: ClientCache,
     /// Caches `count_tail`: each group's last uncommitted offset ranges, and the messages in them.
-    tail_counts: Mutex<HashMap<String, (Marks, u64)>>,
+    tail_counts: Mutex<HashMap<String, (OffsetRanges, u64)>>,
 }
 
 impl KafkaObserver {
@@ -69,26 +69,26 @@ impl KafkaObserver {
         Self {
             bootstrap: bootstrap.to_owned(),
             broker_ids: (1..).take(broker_count).collect(),
-            clients: Clients::new(bootstrap),
-            remote: None,
+            clients: ClientCache::new(bootstrap),
+            external_cluster: None,
             reader_group,
             tail_counts: Mutex::default(),
         }
     }
 
     /// Runs a blocking librdkafka call with the readers' consumer.
-    async fn look<T: Send + 'static>(
+    async fn query_topic<T: Send + 'static>(
         &self,
         operation: &str,
         topic: &str,
-        call: impl FnOnce(&Observing, &str) -> Result<T, KafkaError> + Clone + Send + 'static,
+        call: impl FnOnce(&ObserverConsumer, &str) -> Result<T, KafkaError> + Clone + Send + 'static,
     ) -> Result<T, BrokerError> {
         let topic = topic.to_owned();
-        let query = move |consumer: &Observing| call(consumer, &topic);
+        let query = move |consumer: &ObserverConsumer| call(consumer, &topic);
         self.clients.call(&self.reader_group, operation, query).await
     }
 
-    fn lock_tail_counts(&self) -> MutexGuard<'_, HashMap<String, (Marks, u64)>> {
+    fn lock_tail_counts(&self) -> MutexGuard<'_, HashMap<String, (OffsetRanges, u64)>> {
         self.tail_counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -98,7 +98,12 @@ impl KafkaObserver {
     }
 
     /// Counts the messages in these offset ranges, without transaction markers and aborted records.
-    async fn count_tail(&self, topic: &str, group: &str, tail: Marks) -> Result<u64, BrokerError> {
+    async fn count_tail(
+        &self,
+        topic: &str,
+        group: &str,
+        tail: OffsetRanges,
+    ) -> Result<u64, BrokerError> {
         let cached = self.lock_tail_counts().get(group).cloned();
         if let Some((cached_tail, count)) = cached
             && cached_tail == tail
@@ -109,15 +114,15 @@ impl KafkaObserver {
         let mut counter = |part: Vec<LogEntry>| {
             count += part.iter().filter(|entry| !entry.aborted).count() as u64;
         };
-        self.read(TopicRole::Source, topic, tail.clone(), &mut counter).await?;
+        self.read_records(TopicRole::Source, topic, tail.clone(), &mut counter).await?;
         self.lock_tail_counts().insert(group.to_owned(), (tail, count));
         Ok(count)
     }
 
     /// `None` if the topic does not exist.
-    async fn watermarks(&self, topic: &str) -> Result<Option<Marks>, BrokerError> {
-        let Some(partitions) = self.partitions(topic).await? else { return Ok(None) };
-        self.look("read watermarks", topic, move |consumer, topic| {
+    async fn watermarks(&self, topic: &str) -> Result<Option<OffsetRanges>, BrokerError> {
+        let Some(partitions) = self.partition_count(topic).await? else { return Ok(None) };
+        self.query_topic("read watermarks", topic, move |consumer, topic| {
             client::watermarks(consumer, topic, partitions)
         })
         .await
@@ -125,10 +130,10 @@ impl KafkaObserver {
     }
 
     /// Waits for any leader election to end. `None` if the topic does not exist.
-    async fn partitions(&self, topic: &str) -> Result<Option<i32>, BrokerError> {
-        match self.until(topic, "leaders", |state| *state != Shape::Electing).await? {
-            Shape::Partitions(count) => Ok(Some(count)),
-            Shape::Absent | Shape::Electing => Ok(None),
+    async fn partition_count(&self, topic: &str) -> Result<Option<i32>, BrokerError> {
+        match self.wait_for_topic(topic, "leaders", |state| *state != TopicState::Electing).await? {
+            TopicState::Partitions(count) => Ok(Some(count)),
+            TopicState::Absent | TopicState::Electing => Ok(None),
         }
     }
 
@@ -139,13 +144,15 @@ impl KafkaObserver {
         partitions: i32,
     ) -> Result<BTreeMap<i32, i64>, BrokerError> {
         let topic = topic.to_owned();
-        let query = move |consumer: &Observing| client::committed(consumer, &topic, partitions);
+        let query = move |consumer: &ObserverConsumer| {
+            client::committed_offsets(consumer, &topic, partitions)
+        };
         self.clients.call(group, "read committed offsets", query).await
     }
 
-    async fn request_group_deletion(&self, groups: &[&str]) -> Result<(), Failure> {
-        let admin = self.clients.admin().map_err(Failure::other)?;
-        let results = admin.delete_groups(groups, &options()).await?;
+    async fn request_group_deletion(&self, groups: &[&str]) -> Result<(), RequestFailure> {
+        let admin = self.clients.admin().map_err(RequestFailure::other)?;
+        let results = admin.delete_groups(groups, &admin_options()).await?;
         for result in results {
             match result {
                 Ok(_)
@@ -153,7 +160,7 @@ impl KafkaObserver {
                 // A killed member's session has not expired yet. The offsets were deleted with
                 // the topics, so the group disappears when it does.
                 | Err((_, RDKafkaErrorCode::NonEmptyGroup)) => {}
-                Err((name, code)) => return Err(Failure::of_resource(&name, code)),
+                Err((name, code)) => return Err(RequestFailure::for_resource(&name, code)),
             }
         }
         Ok(())
@@ -162,14 +169,14 @@ impl KafkaObserver {
     async fn topic_config(&self, topic: &str) -> Result<BTreeMap<String, String>, BrokerError> {
         let operation = "read the topic configuration";
         let resource = ResourceSpecifier::Topic(topic);
-        let results = self.clients.admin()?.describe_configs([&resource], &options()).await;
-        match results.map_err(|error| trouble(operation, &error))?.pop() {
+        let results = self.clients.admin()?.describe_configs([&resource], &admin_options()).await;
+        match results.map_err(|error| broker_error(operation, &error))?.pop() {
             Some(Ok(config)) => {
                 let entries = config.entries.into_iter();
                 Ok(entries.map(|entry| (entry.name, entry.value.unwrap_or_default())).collect())
             }
-            Some(Err(code)) => Err(trouble(operation, &code)),
-            None => Err(trouble(operation, "empty response")),
+            Some(Err(code)) => Err(broker_error(operation, &code)),
+            None => Err(broker_error(operation, "empty response")),
         }
     }
 }
@@ -213,17 +220,17 @@ impl Broker for KafkaObserver {
     }
 
     async fn ask(&self) -> Result<String, BrokerError> {
-        let summary = attest::api_versions(&self.bootstrap, REQUEST_LIMIT).await;
-        summary.map_err(|error| trouble("read the API versions", &error))
+        let summary = version::summarize_api_versions(&self.bootstrap, REQUEST_TIMEOUT).await;
+        summary.map_err(|error| broker_error("read the API versions", &error))
     }
 
     async fn attest(&self, artifact: Option<&str>) -> Result<Attestation, BrokerError> {
         let operation = "read the version";
         let Some(output) = artifact else {
-            return Err(trouble(operation, "the list of server jars is missing"));
+            return Err(broker_error(operation, "the list of server jars is missing"));
         };
         let mut attestation =
-            attest::from_jars(output).map_err(|error| trouble(operation, &error))?;
+            version::from_jars(output).map_err(|error| broker_error(operation, &error))?;
         attestation.plausibility = Some(self.ask().await?);
         Ok(attestation)
     }
@@ -231,17 +238,17 @@ impl Broker for KafkaObserver {
     async fn provision(&self, names: &UnitNames, topology: &Topology) -> Result<(), BrokerError> {
         let settings = || topology.settings_of(BrokerKind::Kafka);
         self.create_topic(&names.source, topology.partitions, settings()).await?;
-        if topology.creates_dead_letters() {
+        if topology.creates_dlq_topic() {
             let partitions = topology.dead_letter_partitions();
             self.create_topic(&names.dead_letter, partitions, settings()).await?;
         }
         // Kafka creates a group when its first member joins, so only the settings are made here.
         for (name, group) in &names.destinations {
             if let Some(destination) = topology.destinations.get(name) {
-                self.set_up_group(group, destination).await?;
+                self.configure_group(group, destination).await?;
             }
             if names.share_groups.contains(group) {
-                self.coordinated(&names.source, group).await?;
+                self.wait_for_share_coordinator(&names.source, group).await?;
             }
         }
         Ok(())
@@ -254,14 +261,14 @@ impl Broker for KafkaObserver {
     ) -> Result<BTreeMap<String, String>, BrokerError> {
         let mut values = BTreeMap::new();
         // The topology's settings do not apply to a dead letter topic that a client creates.
-        let dead_letter = topology.creates_dead_letters().then_some(TopicRole::DeadLetter);
+        let dead_letter = topology.creates_dlq_topic().then_some(TopicRole::DeadLetter);
         for role in [TopicRole::Source].into_iter().chain(dead_letter) {
             let topic = names.topic(role);
             let config = self.topic_config(topic).await?;
             for (name, _) in topology.settings_of(BrokerKind::Kafka) {
                 let Some(value) = config.get(name) else {
                     let detail = format!("{topic} has no setting {name}");
-                    return Err(trouble("read the topic configuration", &detail));
+                    return Err(broker_error("read the topic configuration", &detail));
                 };
                 values.insert(crate::evidence::setting_key(name, role), value.clone());
             }
@@ -277,44 +284,51 @@ impl Broker for KafkaObserver {
         &self,
         names: &UnitNames,
         topology: &Topology,
-        piece: Piece,
-    ) -> Result<Answer, BrokerError> {
+        piece: WithheldResource,
+    ) -> Result<AdminOutcome, BrokerError> {
         match piece {
-            Piece::DeadLetterTopic => {
+            WithheldResource::DeadLetterTopic => {
                 let partitions = topology.dead_letter_partitions();
                 let settings = topology.settings_of(BrokerKind::Kafka);
                 let text = self.create_topic(&names.dead_letter, partitions, settings).await?;
-                Ok(Answer { text, holds: true })
+                Ok(AdminOutcome { text, holds: true })
             }
-            Piece::DeadLetterSubscription | Piece::Subscription => {
-                Ok(Answer { text: CANNOT_CREATE_GROUP.to_owned(), holds: false })
+            WithheldResource::DeadLetterSubscription | WithheldResource::Subscription => {
+                Ok(AdminOutcome { text: CANNOT_CREATE_GROUP.to_owned(), holds: false })
             }
         }
     }
 
-    async fn absent(&self, names: &UnitNames, piece: Piece) -> Result<Answer, BrokerError> {
+    async fn absent(
+        &self,
+        names: &UnitNames,
+        piece: WithheldResource,
+    ) -> Result<AdminOutcome, BrokerError> {
         match piece {
-            Piece::DeadLetterTopic => {
+            WithheldResource::DeadLetterTopic => {
                 let topic = &names.dead_letter;
-                let state = self.shape(topic).await?;
+                let state = self.topic_state(topic).await?;
                 let text = match state {
-                    Shape::Absent => format!("{topic}: unknown topic or partition"),
-                    Shape::Electing => format!("{topic}: exists, no leader"),
-                    Shape::Partitions(count) => format!("{topic}: {count} partition(s)"),
+                    TopicState::Absent => format!("{topic}: unknown topic or partition"),
+                    TopicState::Electing => format!("{topic}: exists, no leader"),
+                    TopicState::Partitions(count) => format!("{topic}: {count} partition(s)"),
                 };
-                Ok(Answer { text, holds: state == Shape::Absent })
+                Ok(AdminOutcome { text, holds: state == TopicState::Absent })
             }
-            Piece::DeadLetterSubscription => {
-                Ok(Answer { text: CANNOT_CREATE_GROUP.to_owned(), holds: false })
+            WithheldResource::DeadLetterSubscription => {
+                Ok(AdminOutcome { text: CANNOT_CREATE_GROUP.to_owned(), holds: false })
             }
-            Piece::Subscription => {
+            WithheldResource::Subscription => {
                 for group in names.destinations.values() {
-                    if !self.cursor(names, TopicRole::Source, group).await?.is_blank() {
+                    if !self.cursor(names, TopicRole::Source, group).await?.has_no_state() {
                         let text = format!("{group} has committed offsets");
-                        return Ok(Answer { text, holds: false });
+                        return Ok(AdminOutcome { text, holds: false });
                     }
                 }
-                Ok(Answer { text: String::from("no group has a committed offset"), holds: true })
+                Ok(AdminOutcome {
+                    text: String::from("no group has a committed offset"),
+                    holds: true,
+                })
             }
         }
     }
@@ -327,9 +341,11 @@ impl Broker for KafkaObserver {
         group: &str,
     ) -> Result<Cursor, BrokerError> {
         let topic = names.topic(topic);
-        let Some(partitions) = self.partitions(topic).await? else { return Ok(Cursor::Absent) };
+        let Some(partitions) = self.partition_count(topic).await? else {
+            return Ok(Cursor::Absent);
+        };
         if names.share_groups.contains(group) {
-            return self.done(topic, group, partitions).await.map(Cursor::Shared);
+            return self.share_group_state(topic, group, partitions).await.map(Cursor::Shared);
         }
         let offsets = self.committed_offsets(topic, group, partitions).await?;
         Ok(Cursor::Committed(offsets.into_iter().collect()))
@@ -345,13 +361,13 @@ impl Broker for KafkaObserver {
         group: &str,
     ) -> Result<u64, BrokerError> {
         let topic = names.topic(topic);
-        let Some(partitions) = self.partitions(topic).await? else { return Ok(0) };
+        let Some(partitions) = self.partition_count(topic).await? else { return Ok(0) };
         // Offsets are read before watermarks, so that a concurrent commit or publish can only make
         // the result too large.
         if names.share_groups.contains(group) {
-            let completed = self.done(topic, group, partitions).await?;
+            let completed = self.share_group_state(topic, group, partitions).await?;
             let Some(watermarks) = self.watermarks(topic).await? else { return Ok(0) };
-            return Ok(share::backlog(&watermarks, &completed));
+            return Ok(share_groups::backlog(&watermarks, &completed));
         }
         let offsets = self.committed_offsets(topic, group, partitions).await?;
         let Some(watermarks) = self.watermarks(topic).await? else { return Ok(0) };
@@ -359,7 +375,7 @@ impl Broker for KafkaObserver {
         if lag == 0 || lag > watermarks.len() as u64 {
             return Ok(lag);
         }
-        let mut tail = Marks::new();
+        let mut tail = OffsetRanges::new();
         for (partition, (low, high)) in watermarks {
             let start = offsets.get(&partition).map_or(low, |offset| low.max(*offset));
             tail.insert(partition, (start.min(high), high));
@@ -379,7 +395,7 @@ impl Broker for KafkaObserver {
         };
         Ok(TopicCounts {
             topic,
-            why: ReadWhy::During,
+            why: ReadKind::During,
             exists: watermarks.is_some(),
             messages_in: sum(|(_, high)| *high),
             retained: sum(|(low, high)| high - low),
@@ -404,7 +420,7 @@ impl Broker for KafkaObserver {
     ) -> Result<(), BrokerError> {
         let name = names.topic(topic);
         let Some(watermarks) = self.watermarks(name).await? else { return Ok(()) };
-        self.read(topic, name, watermarks, sink).await
+        self.read_records(topic, name, watermarks, sink).await
     }
 
     async fn administer(
@@ -412,17 +428,17 @@ impl Broker for KafkaObserver {
         names: &UnitNames,
         topic: TopicRole,
         action: AdminAction,
-    ) -> Result<Answer, BrokerError> {
+    ) -> Result<AdminOutcome, BrokerError> {
         match action {
             AdminAction::UnloadAndTrim => {
                 let text = "Kafka cannot unload or trim by subscription".to_owned();
-                Ok(Answer { text, holds: false })
+                Ok(AdminOutcome { text, holds: false })
             }
-            AdminAction::RaiseFeatures => self.raise().await,
+            AdminAction::RaiseFeatures => self.upgrade_metadata_version().await,
             AdminAction::AddPartition => self.add_partition(names.topic(topic)).await,
             AdminAction::DeleteRecords => self.delete_records(names.topic(topic)).await,
-            AdminAction::TerminateTopic => Err(trouble("terminate a topic", "not supported")),
-            AdminAction::Compact => self.until_compacted(names, topic).await,
+            AdminAction::TerminateTopic => Err(broker_error("terminate a topic", "not supported")),
+            AdminAction::Compact => self.wait_for_compaction(names, topic).await,
         }
     }
 
@@ -432,26 +448,28 @@ impl Broker for KafkaObserver {
             names.destinations.values().chain([&names.redriver]).map(String::as_str).collect();
         self.forget_groups(&groups);
         let attempt = || self.request_group_deletion(&groups);
-        retry("delete groups", REQUEST_LIMIT, Failure::is_transient, attempt).await
+        retry("delete groups", REQUEST_TIMEOUT, RequestFailure::is_transient, attempt).await
     }
 }
 
 /// Runs librdkafka calls, which block, outside the async runtime's threads.
-async fn blocking<T: Send + 'static>(
+async fn run_blocking<T: Send + 'static>(
     operation: &str,
     call: impl FnOnce() -> Result<T, KafkaError> + Send + 'static,
 ) -> Result<T, BrokerError> {
     match tokio::task::spawn_blocking(call).await {
-        Ok(result) => result.map_err(|error| Failure::from(error).into_error(operation)),
-        Err(error) => Err(trouble(operation, &error)),
+        Ok(result) => result.map_err(|error| RequestFailure::from(error).into_error(operation)),
+        Err(error) => Err(broker_error(operation, &error)),
     }
 }
 
-fn options() -> AdminOptions {
-    AdminOptions::new().request_timeout(Some(CALL_LIMIT)).operation_timeout(Some(REQUEST_LIMIT))
+fn admin_options() -> AdminOptions {
+    AdminOptions::new()
+        .request_timeout(Some(ADMIN_TIMEOUT))
+        .operation_timeout(Some(REQUEST_TIMEOUT))
 }
 
-fn trouble(operation: &str, detail: &(impl std::fmt::Display + ?Sized)) -> BrokerError {
+fn broker_error(operation: &str, detail: &(impl std::fmt::Display + ?Sized)) -> BrokerError {
     let what = operation.to_owned();
     BrokerError { broker: BrokerKind::Kafka, what, detail: detail.to_string() }
 }

@@ -8,17 +8,17 @@ use kafka_protocol::messages::offset_commit_request::{
 };
 use kafka_protocol::messages::{GroupId, OffsetCommitRequest, TopicName};
 
-use super::LOOK_EVERY;
-use super::client::{CALL_LIMIT, REQUEST_LIMIT};
-use super::members::coordinator;
-use super::wire::call;
-use crate::wait::{self, Seen};
+use super::POLL_INTERVAL;
+use super::client::{ADMIN_TIMEOUT, REQUEST_TIMEOUT};
+use super::members::find_coordinator;
+use super::request::send_request;
+use crate::wait::{self, PollOutcome};
 
 /// The generation of a commit from outside the group.
 const NO_GENERATION: i32 = -1;
 
 /// Commits offset 0 for every partition of an empty topic. The group must have no members.
-pub(crate) async fn commit_start(
+pub(crate) async fn commit_initial(
     bootstrap: &str,
     group: &str,
     topic: &str,
@@ -32,13 +32,13 @@ pub(crate) async fn commit_start(
         .with_group_id(GroupId(group.to_owned().into()))
         .with_generation_id_or_member_epoch(NO_GENERATION)
         .with_topics(vec![topic]);
-    let deadline = Instant::now() + CALL_LIMIT;
-    let committed = wait::until("the group coordinator", deadline, LOOK_EVERY, || async {
+    let deadline = Instant::now() + ADMIN_TIMEOUT;
+    let committed = wait::until("the group coordinator", deadline, POLL_INTERVAL, || async {
         match commit(bootstrap, request.clone()).await {
-            Ok(None) => Seen::Done(Ok(())),
-            Ok(Some(error)) if error.is_retriable() => Seen::NotYet(error.to_string()),
-            Ok(Some(error)) => Seen::Done(Err(error.to_string())),
-            Err(error) => Seen::NotYet(error),
+            Ok(None) => PollOutcome::Done(Ok(())),
+            Ok(Some(error)) if error.is_retriable() => PollOutcome::NotYet(error.to_string()),
+            Ok(Some(error)) => PollOutcome::Done(Err(error.to_string())),
+            Err(error) => PollOutcome::NotYet(error),
         }
     });
     committed.await.map_err(|error| error.to_string())?
@@ -49,8 +49,8 @@ async fn commit(
     bootstrap: &str,
     request: OffsetCommitRequest,
 ) -> Result<Option<ResponseError>, String> {
-    let address = coordinator(bootstrap, &request.group_id).await?;
-    let response = call(&address, request, 8, REQUEST_LIMIT).await?;
+    let address = find_coordinator(bootstrap, &request.group_id).await?;
+    let response = send_request(&address, request, 8, REQUEST_TIMEOUT).await?;
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
     Ok(partitions.find_map(|partition| ResponseError::try_from_code(partition.error_code)))
 }

@@ -7,9 +7,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use rdkafka::util::Timeout;
 
-use super::client::{self, Observing, REQUEST_LIMIT};
-use super::failure::{Failure, retry};
-use super::{KafkaObserver, trouble};
+use super::client::{self, ObserverConsumer, REQUEST_TIMEOUT};
+use super::failure::{RequestFailure, retry};
+use super::{KafkaObserver, broker_error};
 use crate::brokers::BrokerError;
 use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
@@ -28,46 +28,51 @@ pub(super) fn unique_topic() -> String {
 
 impl KafkaObserver {
     pub(super) async fn probe(&self, topic: &str) -> Result<(), BrokerError> {
-        if self.remote.is_none()
-            && !self.look("check the replicas", topic, client::is_whole).await?
+        if self.external_cluster.is_none()
+            && !self.query_topic("check the replicas", topic, client::is_fully_replicated).await?
         {
-            return Err(trouble("probe", "a broker has not rejoined the cluster yet"));
+            return Err(broker_error("probe", "a broker has not rejoined the cluster yet"));
         }
         self.produce(topic).await?;
         let Some(watermarks) = self.watermarks(topic).await? else {
-            return Err(trouble("probe", "the topic no longer exists"));
+            return Err(broker_error("probe", "the topic no longer exists"));
         };
         let mut records: Vec<LogEntry> = Vec::new();
         let mut collect = |part: Vec<LogEntry>| records.extend(part);
-        self.read(TopicRole::Source, topic, watermarks, &mut collect).await?;
+        self.read_records(TopicRole::Source, topic, watermarks, &mut collect).await?;
         if records.len() != 1 || records[0].payload_bytes != PAYLOAD.len() as u64 {
-            return Err(trouble("probe", &format!("expected 1 record, found {}", records.len())));
+            return Err(broker_error(
+                "probe",
+                &format!("expected 1 record, found {}", records.len()),
+            ));
         }
         // The first use of any group creates the offsets topic. That takes a second or two, which
         // should not delay the first unit.
         let operation = "query the group coordinator";
         let attempt = || self.query_coordinator(topic);
-        retry(operation, COORDINATOR_TIMEOUT, Failure::is_transient_or_timeout, attempt).await
+        retry(operation, COORDINATOR_TIMEOUT, RequestFailure::is_transient_or_timeout, attempt)
+            .await
     }
 
-    async fn query_coordinator(&self, topic: &str) -> Result<(), Failure> {
+    async fn query_coordinator(&self, topic: &str) -> Result<(), RequestFailure> {
         let topic = topic.to_owned();
-        let query = move |reader: &Observing| client::committed(reader, &topic, 1).map(drop);
+        let query =
+            move |reader: &ObserverConsumer| client::committed_offsets(reader, &topic, 1).map(drop);
         self.clients.call_once(&self.reader_group, query).await
     }
 
     async fn produce(&self, topic: &str) -> Result<(), BrokerError> {
         let operation = "produce the probe record";
-        let producer: FutureProducer<client::Traced> = client::config(&self.bootstrap)
-            .set("message.timeout.ms", REQUEST_LIMIT.as_millis().to_string())
+        let producer: FutureProducer<client::TracingContext> = client::base_config(&self.bootstrap)
+            .set("message.timeout.ms", REQUEST_TIMEOUT.as_millis().to_string())
             .set("acks", "all")
-            .create_with_context(client::Traced)
-            .map_err(|error| trouble(operation, &error))?;
+            .create_with_context(client::TracingContext)
+            .map_err(|error| broker_error(operation, &error))?;
         let record = FutureRecord::<(), _>::to(topic).payload(PAYLOAD);
-        let sent = producer.send(record, Timeout::After(REQUEST_LIMIT)).await;
+        let sent = producer.send(record, Timeout::After(REQUEST_TIMEOUT)).await;
         // Dropping a producer joins its polling thread.
         tokio::task::spawn_blocking(move || drop(producer));
-        sent.map(drop).map_err(|(error, _)| Failure::from(error).into_error(operation))
+        sent.map(drop).map_err(|(error, _)| RequestFailure::from(error).into_error(operation))
     }
 }
 

@@ -5,15 +5,15 @@ use std::time::Instant;
 use rdkafka::admin::{NewTopic, TopicReplication};
 use rdkafka::error::RDKafkaErrorCode;
 
-use super::client::{self, REQUEST_LIMIT, Shape};
-use super::failure::{Failure, retry};
-use super::{KafkaObserver, LOOK_EVERY, options, trouble};
+use super::client::{self, REQUEST_TIMEOUT, TopicState};
+use super::failure::{RequestFailure, retry};
+use super::{KafkaObserver, POLL_INTERVAL, admin_options, broker_error};
 use crate::brokers::BrokerError;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 impl KafkaObserver {
-    pub(super) async fn shape(&self, topic: &str) -> Result<Shape, BrokerError> {
-        self.look("read topic metadata", topic, client::shape).await
+    pub(super) async fn topic_state(&self, topic: &str) -> Result<TopicState, BrokerError> {
+        self.query_topic("read topic metadata", topic, client::topic_state).await
     }
 
     /// Creates a topic and waits until every partition of it has a leader.
@@ -24,9 +24,9 @@ impl KafkaObserver {
         settings: impl Iterator<Item = (&str, &str)>,
     ) -> Result<String, BrokerError> {
         let operation = "create a topic";
-        let count = i32::try_from(partitions).map_err(|error| trouble(operation, &error))?;
+        let count = i32::try_from(partitions).map_err(|error| broker_error(operation, &error))?;
         let assignment = vec![self.broker_ids.as_slice(); partitions as usize];
-        let replication = match &self.remote {
+        let replication = match &self.external_cluster {
             Some(cluster) => TopicReplication::Fixed(cluster.replication_factor()),
             None => TopicReplication::Variable(&assignment),
         };
@@ -35,61 +35,66 @@ impl KafkaObserver {
             new_topic = new_topic.set(name, value);
         }
         let attempt = || self.request_creation(&new_topic);
-        let outcome = retry(operation, REQUEST_LIMIT, Failure::is_transient, attempt).await?;
-        if let Some(cluster) = &self.remote {
-            cluster.until_propagated(topic).await.map_err(|error| trouble(operation, &error))?;
+        let outcome =
+            retry(operation, REQUEST_TIMEOUT, RequestFailure::is_transient, attempt).await?;
+        if let Some(cluster) = &self.external_cluster {
+            cluster
+                .wait_for_propagation(topic)
+                .await
+                .map_err(|error| broker_error(operation, &error))?;
         }
-        self.until(topic, "leaders", |state| matches!(state, Shape::Partitions(_))).await?;
+        self.wait_for_topic(topic, "leaders", |state| matches!(state, TopicState::Partitions(_)))
+            .await?;
         Ok(format!("{outcome} with {partitions} partition(s)"))
     }
 
-    async fn request_creation(&self, topic: &NewTopic<'_>) -> Result<String, Failure> {
-        let admin = self.clients.admin().map_err(Failure::other)?;
-        let mut results = admin.create_topics([topic], &options()).await?;
+    async fn request_creation(&self, topic: &NewTopic<'_>) -> Result<String, RequestFailure> {
+        let admin = self.clients.admin().map_err(RequestFailure::other)?;
+        let mut results = admin.create_topics([topic], &admin_options()).await?;
         match results.pop() {
             Some(Ok(name)) => Ok(format!("created {name}")),
             // Calls may be repeated.
             Some(Err((name, RDKafkaErrorCode::TopicAlreadyExists))) => {
                 Ok(format!("{name} already exists"))
             }
-            Some(Err((name, code))) => Err(Failure::of_resource(&name, code)),
-            None => Err(Failure::other("empty response")),
+            Some(Err((name, code))) => Err(RequestFailure::for_resource(&name, code)),
+            None => Err(RequestFailure::other("empty response")),
         }
     }
 
     pub(super) async fn delete_topics(&self, topics: &[&str]) -> Result<(), BrokerError> {
         let attempt = || self.request_deletion(topics);
-        retry("delete topics", REQUEST_LIMIT, Failure::is_transient, attempt).await
+        retry("delete topics", REQUEST_TIMEOUT, RequestFailure::is_transient, attempt).await
     }
 
-    async fn request_deletion(&self, topics: &[&str]) -> Result<(), Failure> {
-        let admin = self.clients.admin().map_err(Failure::other)?;
-        let results = admin.delete_topics(topics, &options()).await?;
+    async fn request_deletion(&self, topics: &[&str]) -> Result<(), RequestFailure> {
+        let admin = self.clients.admin().map_err(RequestFailure::other)?;
+        let results = admin.delete_topics(topics, &admin_options()).await?;
         for result in results {
             match result {
                 Ok(_) | Err((_, RDKafkaErrorCode::UnknownTopicOrPartition)) => {}
-                Err((name, code)) => return Err(Failure::of_resource(&name, code)),
+                Err((name, code)) => return Err(RequestFailure::for_resource(&name, code)),
             }
         }
         Ok(())
     }
 
     /// Polls the topic's metadata, because the controller responds before brokers have a change.
-    pub(super) async fn until(
+    pub(super) async fn wait_for_topic(
         &self,
         topic: &str,
         description: &str,
-        is_expected: impl Fn(&Shape) -> bool,
-    ) -> Result<Shape, BrokerError> {
+        is_expected: impl Fn(&TopicState) -> bool,
+    ) -> Result<TopicState, BrokerError> {
         let condition = format!("{topic} {description}");
-        wait::until(&condition, Instant::now() + REQUEST_LIMIT, LOOK_EVERY, || async {
-            match self.shape(topic).await {
-                Ok(state) if is_expected(&state) => Seen::Done(Ok(state)),
-                Ok(state) => Seen::NotYet(format!("{state:?}")),
-                Err(error) => Seen::Done(Err(error)),
+        wait::until(&condition, Instant::now() + REQUEST_TIMEOUT, POLL_INTERVAL, || async {
+            match self.topic_state(topic).await {
+                Ok(state) if is_expected(&state) => PollOutcome::Done(Ok(state)),
+                Ok(state) => PollOutcome::NotYet(format!("{state:?}")),
+                Err(error) => PollOutcome::Done(Err(error)),
             }
         })
         .await
-        .map_err(|error| trouble("wait for metadata", &error))?
+        .map_err(|error| broker_error("wait for metadata", &error))?
     }
 }

@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 use reqwest::{Client, Method, Response, StatusCode, Url, redirect};
 use serde::de::DeserializeOwned;
 
-use super::LOOK_EVERY;
-use super::external::Remote;
-use crate::brokers::{Answer, BrokerError};
+use super::POLL_INTERVAL;
+use super::external::ExternalCluster;
+use crate::brokers::{AdminOutcome, BrokerError};
 use crate::names::BrokerKind;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 /// Shorter than the server's admin timeouts.
-pub(super) const REQUEST_LIMIT: Duration = Duration::from_secs(9);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(9);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a topic may have no owning broker. Meanwhile the server may redirect (307) to itself.
@@ -21,34 +21,34 @@ const OWNER_TIMEOUT: Duration = Duration::from_secs(8);
 const MAX_SUMMARY_CHARS: usize = 200;
 
 /// A client of `http://host:port/admin/v2`.
-pub(super) struct Admin {
+pub(super) struct AdminClient {
     base: Url,
     http: Client,
     /// Set for an existing cluster.
-    pub(super) remote: Option<Remote>,
+    pub(super) external_cluster: Option<ExternalCluster>,
     /// The host port of a standalone broker's binary protocol.
     pub(super) service_port: Option<u16>,
 }
 
 /// The status and body of a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Reply {
+pub(super) struct AdminResponse {
     pub status: u16,
     pub text: String,
 }
 
-impl Reply {
+impl AdminResponse {
     pub fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
     }
 
     /// Whether the resource was created, or already existed (409).
-    pub fn made_or_there(&self) -> bool {
+    pub fn is_created_or_exists(&self) -> bool {
         self.is_success() || self.status == 409
     }
 
     /// One line for messages, such as `204` or `404 Topic … not found`.
-    pub fn shown(&self) -> String {
+    pub fn summary(&self) -> String {
         let reason = match serde_json::from_str::<ErrorBody>(&self.text) {
             Ok(body) => body.reason,
             Err(_) => self.text.clone(),
@@ -59,8 +59,8 @@ impl Reply {
         format!("{} {excerpt}", self.status).trim_end().to_owned()
     }
 
-    pub fn answer(&self, operation: &str) -> Answer {
-        Answer { text: format!("{operation}: {}", self.shown()), holds: self.is_success() }
+    pub fn outcome(&self, operation: &str) -> AdminOutcome {
+        AdminOutcome { text: format!("{operation}: {}", self.summary()), holds: self.is_success() }
     }
 }
 
@@ -69,15 +69,15 @@ struct ErrorBody {
     reason: String,
 }
 
-impl Admin {
+impl AdminClient {
     /// `base` is `http://127.0.0.1:PORT`, without a path.
     pub fn new(base: &str) -> Result<Self, BrokerError> {
         let operation = "create an admin client";
-        let mut url = Url::parse(base).map_err(|error| trouble(operation, &error))?;
+        let mut url = Url::parse(base).map_err(|error| broker_error(operation, &error))?;
         url.set_path("/admin/v2");
         if url.cannot_be_a_base() {
             let detail = format!("invalid base URL {base}: expected http://HOST:PORT");
-            return Err(trouble(operation, &detail));
+            return Err(broker_error(operation, &detail));
         }
         let http = Client::builder()
             // The user's HTTP proxy cannot reach a server on this machine.
@@ -89,11 +89,11 @@ impl Admin {
             .pool_idle_timeout(IDLE_TIMEOUT)
             // Pulsar 3.0 puts property keys in header names, even keys that HTTP does not allow.
             .http1_ignore_invalid_headers_in_responses(true)
-            .timeout(REQUEST_LIMIT)
+            .timeout(REQUEST_TIMEOUT)
             .connect_timeout(CONNECT_TIMEOUT)
             .build()
-            .map_err(|error| trouble(operation, &error))?;
-        Ok(Self { base: url, http, remote: None, service_port: None })
+            .map_err(|error| broker_error(operation, &error))?;
+        Ok(Self { base: url, http, external_cluster: None, service_port: None })
     }
 
     /// Each segment is escaped, so that no name can reach another path.
@@ -109,7 +109,7 @@ impl Admin {
     }
 
     /// Sends a request, and repeats it while a standalone broker responds with a redirect.
-    pub async fn response(
+    pub async fn send(
         &self,
         method: Method,
         path: &[&str],
@@ -119,34 +119,36 @@ impl Admin {
         let operation = format!("{method} {}", path.join("/"));
         let url = self.url(path, query);
         let condition = format!("an owning broker for {operation}");
-        wait::until(&condition, Instant::now() + OWNER_TIMEOUT, LOOK_EVERY, || async {
+        wait::until(&condition, Instant::now() + OWNER_TIMEOUT, POLL_INTERVAL, || async {
             let mut request = self.http.request(method.clone(), url.clone());
             if let Some(body) = body {
                 request = request.header("content-type", "application/json").body(body.to_owned());
             }
-            if let Some(cluster) = &self.remote {
+            if let Some(cluster) = &self.external_cluster {
                 let result = cluster.send(request).await;
-                return Seen::Done(result.map_err(|error| trouble(&operation, &error)));
+                return PollOutcome::Done(result.map_err(|error| broker_error(&operation, &error)));
             }
             match request.send().await {
                 Ok(response) if response.status() == StatusCode::TEMPORARY_REDIRECT => {
-                    Seen::NotYet(String::from("redirected: no broker owns the topic yet"))
+                    PollOutcome::NotYet(String::from("redirected: no broker owns the topic yet"))
                 }
-                Ok(response) => Seen::Done(Ok(response)),
-                Err(error) => Seen::Done(Err(trouble(&operation, &with_causes(&error)))),
+                Ok(response) => PollOutcome::Done(Ok(response)),
+                Err(error) => {
+                    PollOutcome::Done(Err(broker_error(&operation, &with_causes(&error))))
+                }
             }
         })
         .await
-        .map_err(|error| trouble(&operation, &error))?
+        .map_err(|error| broker_error(&operation, &error))?
     }
 
-    pub async fn call(
+    pub async fn request(
         &self,
         method: Method,
         path: &[&str],
         body: Option<&str>,
-    ) -> Result<Reply, BrokerError> {
-        reply(self.response(method, path, &[], body).await?).await
+    ) -> Result<AdminResponse, BrokerError> {
+        read_response(self.send(method, path, &[], body).await?).await
     }
 
     /// Fetches and parses JSON. 404 gives `None`, and any other unsuccessful status is an error.
@@ -156,22 +158,26 @@ impl Admin {
         query: &[(&str, &str)],
     ) -> Result<Option<T>, BrokerError> {
         let operation = format!("GET {}", path.join("/"));
-        let response = reply(self.response(Method::GET, path, query, None).await?).await?;
+        let response = read_response(self.send(Method::GET, path, query, None).await?).await?;
         if response.status == 404 {
             return Ok(None);
         }
         if !response.is_success() {
-            return Err(trouble(&operation, &response.shown()));
+            return Err(broker_error(&operation, &response.summary()));
         }
-        serde_json::from_str(&response.text).map(Some).map_err(|error| trouble(&operation, &error))
+        serde_json::from_str(&response.text)
+            .map(Some)
+            .map_err(|error| broker_error(&operation, &error))
     }
 }
 
-pub(super) async fn reply(response: Response) -> Result<Reply, BrokerError> {
+pub(super) async fn read_response(response: Response) -> Result<AdminResponse, BrokerError> {
     let status = response.status().as_u16();
-    let text =
-        response.text().await.map_err(|error| trouble("read a response", &with_causes(&error)))?;
-    Ok(Reply { status, text })
+    let text = response
+        .text()
+        .await
+        .map_err(|error| broker_error("read a response", &with_causes(&error)))?;
+    Ok(AdminResponse { status, text })
 }
 
 /// reqwest's message omits the cause (refused, reset, timed out).
@@ -185,7 +191,10 @@ pub(super) fn with_causes(error: &reqwest::Error) -> String {
     text
 }
 
-pub(super) fn trouble(operation: &str, detail: &(impl std::fmt::Display + ?Sized)) -> BrokerError {
+pub(super) fn broker_error(
+    operation: &str,
+    detail: &(impl std::fmt::Display + ?Sized),
+) -> BrokerError {
     let what = operation.to_owned();
     BrokerError { broker: BrokerKind::Pulsar, what, detail: detail.to_string() }
 }
@@ -200,7 +209,7 @@ mod tests {
 
     #[test]
     fn path_segments_and_queries_are_escaped() {
-        let admin = Admin::new("http://127.0.0.1:1").unwrap();
+        let admin = AdminClient::new("http://127.0.0.1:1").unwrap();
         let url = admin.url(&["persistent", "a/../b", "c?d#e", "ü %"], &[("x", "1&y=2")]);
         assert_eq!(
             url.as_str(),
@@ -211,7 +220,7 @@ mod tests {
     #[test]
     fn an_invalid_base_url_is_rejected() {
         for base in ["", "127.0.0.1:8080", "mailto:x"] {
-            assert!(Admin::new(base).is_err(), "{base:?}");
+            assert!(AdminClient::new(base).is_err(), "{base:?}");
         }
     }
 
@@ -235,25 +244,25 @@ mod tests {
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let reply = runtime.block_on(async {
-            let admin = Admin::new(&base).unwrap();
-            admin.call(Method::GET, &["brokers", "version"], None).await.unwrap()
+            let admin = AdminClient::new(&base).unwrap();
+            admin.request(Method::GET, &["brokers", "version"], None).await.unwrap()
         });
-        assert_eq!(reply, Reply { status: 200, text: "4.2.4".to_owned() });
+        assert_eq!(reply, AdminResponse { status: 200, text: "4.2.4".to_owned() });
         server.join().unwrap();
         assert!(elsewhere.accept().is_err(), "the redirect was followed");
     }
 
     #[test]
     fn a_summary_has_the_status_and_the_reason() {
-        let reply = |status, text: &str| Reply { status, text: text.to_owned() };
-        assert_eq!(reply(204, "").shown(), "204");
+        let reply = |status, text: &str| AdminResponse { status, text: text.to_owned() };
+        assert_eq!(reply(204, "").summary(), "204");
         assert_eq!(
-            reply(404, r#"{"reason":"Topic x not found"}"#).shown(),
+            reply(404, r#"{"reason":"Topic x not found"}"#).summary(),
             "404 Topic x not found"
         );
-        assert_eq!(reply(500, "<html>\n\n oh").shown(), "500 <html> oh");
-        assert!(reply(500, &"x".repeat(5000)).shown().len() < 210);
-        assert!(reply(409, "").made_or_there() && !reply(409, "").is_success());
-        assert!(!reply(412, "").made_or_there());
+        assert_eq!(reply(500, "<html>\n\n oh").summary(), "500 <html> oh");
+        assert!(reply(500, &"x".repeat(5000)).summary().len() < 210);
+        assert!(reply(409, "").is_created_or_exists() && !reply(409, "").is_success());
+        assert!(!reply(412, "").is_created_or_exists());
     }
 }

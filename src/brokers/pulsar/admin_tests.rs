@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
 use super::PulsarObserver;
-use crate::brokers::external::Session;
+use crate::brokers::external::ClusterSession;
 use crate::names::Properties;
 
 const TOKEN: &str = "jwt";
@@ -82,7 +82,7 @@ fn targets(mock: &Mock) -> Vec<String> {
 #[tokio::test]
 async fn no_tenant_is_created_on_an_existing_cluster() {
     let mock = Mock::start(cluster_named_east);
-    let session = Session::with_mock_pulsar(&mock.address, TOKEN);
+    let session = ClusterSession::with_mock_pulsar(&mock.address, TOKEN);
     let observer = PulsarObserver::external(&session).unwrap();
     observer.create_namespace("staging/ap-1").await.unwrap();
     assert_eq!(targets(&mock), ["PUT /admin/v2/namespaces/staging/ap-1"]);
@@ -110,12 +110,12 @@ async fn a_secured_pulsar_3_0_is_read_through_a_redirect() {
     let path = "/admin/v2/persistent/staging/ap-1/orders/ledger/3/entry/8?authoritative=true";
     let redirect = format!("307 Temporary Redirect\r\nLocation: http://{}{path}", owner.address);
     let first_broker = Mock::start(move |_| (redirect.clone(), ""));
-    let session = Session::with_mock_pulsar(&first_broker.address, TOKEN);
+    let session = ClusterSession::with_mock_pulsar(&first_broker.address, TOKEN);
     let observer = PulsarObserver::external(&session).unwrap();
 
     let topic = observer.topic("staging/ap-1/orders");
     let deadline = Instant::now() + Duration::from_secs(10);
-    let (metadata, _) = topic.entry(topic.name, (3, 8), deadline).await.unwrap();
+    let (metadata, _) = topic.fetch_entry(topic.name, (3, 8), deadline).await.unwrap();
     assert_eq!(metadata.properties, Properties::from([("traceId".into(), "7".into())]));
     let requests = owner.received();
     assert_eq!(requests.len(), 2, "the HTTP client's request and the raw one");

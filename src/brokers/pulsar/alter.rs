@@ -3,38 +3,39 @@
 use reqwest::Method;
 
 use super::PulsarObserver;
-use crate::brokers::{Answer, BrokerError};
+use crate::brokers::{AdminOutcome, BrokerError};
 
 impl PulsarObserver {
-    pub(super) async fn add_partition(&self, name: &str) -> Result<Answer, BrokerError> {
+    pub(super) async fn add_partition(&self, name: &str) -> Result<AdminOutcome, BrokerError> {
         let topic = self.topic(name);
-        let before = topic.partitions().await?;
+        let before = topic.partition_count().await?;
         let count = (before + 1).to_string();
         let path = topic.path(&["partitions"]);
-        let response = self.admin.call(Method::POST, &path, Some(&count)).await?;
-        let after = topic.partitions().await?;
-        let text = format!("{}; {name} had {before} partitions and has {after}", response.shown());
-        Ok(Answer { text, holds: response.is_success() && after > before })
+        let response = self.admin.request(Method::POST, &path, Some(&count)).await?;
+        let after = topic.partition_count().await?;
+        let text =
+            format!("{}; {name} had {before} partitions and has {after}", response.summary());
+        Ok(AdminOutcome { text, holds: response.is_success() && after > before })
     }
 
-    pub(super) async fn terminate(&self, name: &str) -> Result<Answer, BrokerError> {
+    pub(super) async fn terminate(&self, name: &str) -> Result<AdminOutcome, BrokerError> {
         let topic = self.topic(name);
-        let path = match topic.partitions().await? {
+        let path = match topic.partition_count().await? {
             0 => topic.path(&["terminate"]),
             _ => topic.path(&["terminate", "partitions"]),
         };
-        Ok(self.until_answered(Method::POST, &path).await?.answer("terminate"))
+        Ok(self.request_with_retry(Method::POST, &path).await?.outcome("terminate"))
     }
 
-    pub(super) async fn unload_and_trim(&self, name: &str) -> Result<Answer, BrokerError> {
+    pub(super) async fn unload_and_trim(&self, name: &str) -> Result<AdminOutcome, BrokerError> {
         let topic = self.topic(name);
-        let unload = self.until_answered(Method::PUT, &topic.path(&["unload"])).await?;
+        let unload = self.request_with_retry(Method::PUT, &topic.path(&["unload"])).await?;
         if !unload.is_success() {
-            return Ok(unload.answer("unload"));
+            return Ok(unload.outcome("unload"));
         }
-        let trim = self.until_answered(Method::POST, &topic.path(&["trim"])).await?;
+        let trim = self.request_with_retry(Method::POST, &topic.path(&["trim"])).await?;
         let mut remaining = Vec::new();
-        for (partition, internal) in topic.internal().await? {
+        for (partition, internal) in topic.internal_stats().await? {
             let ledger_ids: Vec<String> =
                 internal.ledgers.iter().map(|ledger| ledger.ledger_id.to_string()).collect();
             let ledgers = ledger_ids.join(" ");
@@ -43,8 +44,11 @@ impl PulsarObserver {
             remaining.push(format!("{partition} has ledgers [{ledgers}], {entries} entries"));
         }
         let remaining = remaining.join("; ");
-        let text =
-            format!("unload: {}; trim: {}; remaining: {remaining}", unload.shown(), trim.shown());
-        Ok(Answer { text, holds: trim.is_success() })
+        let text = format!(
+            "unload: {}; trim: {}; remaining: {remaining}",
+            unload.summary(),
+            trim.summary()
+        );
+        Ok(AdminOutcome { text, holds: trim.is_success() })
     }
 }

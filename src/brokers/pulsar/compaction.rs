@@ -7,10 +7,10 @@ use reqwest::Method;
 use serde::Deserialize;
 
 use super::PulsarObserver;
-use super::admin::trouble;
-use super::topic::path_of;
-use crate::brokers::{Answer, BrokerError};
-use crate::wait::{self, Seen};
+use super::admin::broker_error;
+use super::topic::topic_path;
+use crate::brokers::{AdminOutcome, BrokerError};
+use crate::wait::{self, PollOutcome};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -25,24 +25,24 @@ struct Progress {
 
 impl PulsarObserver {
     /// Compacts one partition after the other.
-    pub(super) async fn compact(&self, name: &str) -> Result<Answer, BrokerError> {
+    pub(super) async fn compact(&self, name: &str) -> Result<AdminOutcome, BrokerError> {
         let topic = self.topic(name);
-        for (partition, _) in topic.internal().await? {
-            let path = path_of(&partition, &["compaction"]);
-            let response = self.until_answered(Method::PUT, &path).await?;
+        for (partition, _) in topic.internal_stats().await? {
+            let path = topic_path(&partition, &["compaction"]);
+            let response = self.request_with_retry(Method::PUT, &path).await?;
             if !response.is_success() {
-                return Ok(response.answer("compaction"));
+                return Ok(response.outcome("compaction"));
             }
             if let Some(error) = self.wait_for_compaction(&path).await? {
-                return Ok(Answer { text: format!("compaction: {error}"), holds: false });
+                return Ok(AdminOutcome { text: format!("compaction: {error}"), holds: false });
             }
         }
-        let counts = self.compacted(name).await?;
+        let counts = self.compacted_entry_counts(name).await?;
         let summaries: Vec<String> = counts
             .iter()
             .map(|(partition, entries)| format!("{partition} retains {entries} entries"))
             .collect();
-        Ok(Answer { text: summaries.join("; "), holds: !counts.is_empty() })
+        Ok(AdminOutcome { text: summaries.join("; "), holds: !counts.is_empty() })
     }
 
     /// Returns the broker's error if the compaction failed.
@@ -50,22 +50,25 @@ impl PulsarObserver {
         let operation = "compact a topic";
         wait::until(operation, Instant::now() + TIMEOUT, POLL_INTERVAL, || async {
             match self.admin.get::<Progress>(path, &[]).await {
-                Ok(Some(progress)) if progress.status == "SUCCESS" => Seen::Done(Ok(None)),
+                Ok(Some(progress)) if progress.status == "SUCCESS" => PollOutcome::Done(Ok(None)),
                 Ok(Some(progress)) if progress.status == "ERROR" => {
-                    Seen::Done(Ok(Some(progress.last_error.unwrap_or_default())))
+                    PollOutcome::Done(Ok(Some(progress.last_error.unwrap_or_default())))
                 }
-                Ok(progress) => Seen::NotYet(format!("{progress:?}")),
-                Err(error) => Seen::Done(Err(error)),
+                Ok(progress) => PollOutcome::NotYet(format!("{progress:?}")),
+                Err(error) => PollOutcome::Done(Err(error)),
             }
         })
         .await
-        .map_err(|error| trouble(operation, &error))?
+        .map_err(|error| broker_error(operation, &error))?
     }
 
     /// The short name of each compacted partition, with the entries in its compacted ledger.
-    pub(super) async fn compacted(&self, name: &str) -> Result<Vec<(String, i64)>, BrokerError> {
+    pub(super) async fn compacted_entry_counts(
+        &self,
+        name: &str,
+    ) -> Result<Vec<(String, i64)>, BrokerError> {
         let mut counts = Vec::new();
-        for (partition, internal) in self.topic(name).internal().await? {
+        for (partition, internal) in self.topic(name).internal_stats().await? {
             let entries = internal.compacted_ledger.entries;
             if entries >= 0 {
                 let short_name = partition.rsplit('/').next().unwrap_or_default();

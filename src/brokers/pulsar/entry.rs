@@ -7,14 +7,14 @@ use jiff::Timestamp;
 use reqwest::header::HeaderMap;
 
 use crate::evidence::cursor::EntryId;
-use crate::evidence::event::{LogEntry, ReadWhy};
-use crate::evidence::seal::sha256_of;
-use crate::names::id_scope::event_of;
-use crate::names::{Place, Position, Properties, TopicRole};
-use crate::wire::EVENT_ID;
-use crate::wire::batch::{self, InBatch};
+use crate::evidence::event::{LogEntry, ReadKind};
+use crate::evidence::hashing::sha256_of;
+use crate::names::id_scope::message_event_id;
+use crate::names::{LogCoordinates, Position, Properties, TopicRole};
+use crate::wire::EVENT_ID_HEADER;
+use crate::wire::batch::{self, BatchMessage};
 use crate::wire::protobuf::{self, Value};
-use crate::wire::pulsar::key_of;
+use crate::wire::pulsar::message_key;
 
 /// All properties as one JSON object; `{}` for a batch, whose messages carry their own.
 pub(super) const PROPERTIES: &str = "x-pulsar-property";
@@ -23,7 +23,7 @@ const KEY_IS_BASE64: &str = "x-pulsar-partition-key-b64-encoded";
 /// RFC 3339 with milliseconds, in the server's time zone.
 const EVENT_TIME: &str = "x-pulsar-event-time";
 /// Present if and only if the payload is a batch, even a batch of one message.
-pub(super) const BATCH: &str = "x-pulsar-num-batch-message";
+pub(super) const BATCH_SIZE: &str = "x-pulsar-num-batch-message";
 const ENCRYPTED: &str = "x-pulsar-is-encrypted";
 /// Marks the broker's internal entries, such as transaction commits and aborts.
 const MARKER: &str = "x-pulsar-marker-type";
@@ -33,7 +33,7 @@ const ABORTED: &str = "x-pulsar-txn-aborted";
 const UNCOMMITTED: &str = "x-pulsar-txn-uncommitted";
 // A message that is too large for one entry is split into chunks, which are numbered from 0.
 const CHUNKED_MESSAGE_ID: &str = "x-pulsar-uuid";
-pub(super) const CHUNKS: &str = "x-pulsar-num-chunks-from-msg";
+pub(super) const CHUNK_COUNT: &str = "x-pulsar-num-chunks-from-msg";
 const CHUNK_INDEX: &str = "x-pulsar-chunk-id";
 /// More messages than any client puts into a batch.
 const MAX_BATCH_SIZE: usize = 100_000;
@@ -57,7 +57,7 @@ enum TransactionState {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct EntryHead {
+pub(super) struct EntryMetadata {
     pub properties: Properties,
     key: Option<String>,
     event_time_ms: Option<i64>,
@@ -78,7 +78,7 @@ struct Chunk {
 impl Chunk {
     fn from_headers(headers: &HeaderMap) -> Result<Option<Self>, String> {
         let Some(message_id) = header(headers, CHUNKED_MESSAGE_ID) else { return Ok(None) };
-        if !headers.contains_key(CHUNKS) {
+        if !headers.contains_key(CHUNK_COUNT) {
             return Ok(None);
         }
         let number = |name: &str| {
@@ -86,7 +86,7 @@ impl Chunk {
                 .and_then(|text| text.parse::<u32>().ok())
                 .ok_or_else(|| format!("invalid {name} header: expected a number"))
         };
-        let count = number(CHUNKS)?;
+        let count = number(CHUNK_COUNT)?;
         let index = number(CHUNK_INDEX)?;
         Ok(Some(Self { message_id, is_first: index == 0, is_last: index + 1 == count }))
     }
@@ -94,14 +94,14 @@ impl Chunk {
 
 /// Reassembles chunked messages.
 #[derive(Debug, Default)]
-pub(super) struct Chunks {
+pub(super) struct ChunkAssembler {
     partial_payloads: BTreeMap<String, Vec<u8>>,
 }
 
-impl Chunks {
+impl ChunkAssembler {
     /// Returns the payload that this entry completes, or `None` while a chunk is missing. Consumers
     /// also receive a chunked message at the position of its last chunk.
-    pub fn join(&mut self, metadata: &EntryHead, body: Vec<u8>) -> Option<Vec<u8>> {
+    pub fn add_entry(&mut self, metadata: &EntryMetadata, body: Vec<u8>) -> Option<Vec<u8>> {
         let Some(chunk) = &metadata.chunk else { return Some(body) };
         if chunk.is_first {
             self.partial_payloads.insert(chunk.message_id.clone(), Vec::new());
@@ -112,9 +112,9 @@ impl Chunks {
     }
 }
 
-impl EntryHead {
+impl EntryMetadata {
     /// Parses the admin API's response headers. The error names the malformed header.
-    pub fn of(headers: &HeaderMap) -> Result<Self, String> {
+    pub fn from_headers(headers: &HeaderMap) -> Result<Self, String> {
         let is_true = |name: &str| header(headers, name).is_some_and(|value| value == "true");
         let properties: BTreeMap<String, String> = match header(headers, PROPERTIES) {
             None => BTreeMap::new(),
@@ -122,12 +122,12 @@ impl EntryHead {
                 serde_json::from_str(&json).map_err(|error| format!("{PROPERTIES}: {error}"))?
             }
         };
-        let batch_size = match header(headers, BATCH) {
+        let batch_size = match header(headers, BATCH_SIZE) {
             // An encrypted batch cannot be split.
             Some(text) if !is_true(ENCRYPTED) => {
                 let size = text.parse::<usize>().ok().filter(|size| *size <= MAX_BATCH_SIZE);
                 Some(size.ok_or_else(|| {
-                    format!("invalid {BATCH} header: expected 0 to {MAX_BATCH_SIZE}")
+                    format!("invalid {BATCH_SIZE} header: expected 0 to {MAX_BATCH_SIZE}")
                 })?)
             }
             _ => None,
@@ -147,8 +147,8 @@ impl EntryHead {
         } else {
             TransactionState::Committed
         };
-        let key =
-            header(headers, PARTITION_KEY).map(|key| batch::plain_key(key, is_true(KEY_IS_BASE64)));
+        let key = header(headers, PARTITION_KEY)
+            .map(|key| batch::decode_key(key, is_true(KEY_IS_BASE64)));
         let is_marker = headers.contains_key(MARKER);
         let chunk = Chunk::from_headers(headers)?;
         Ok(Self { properties, key, event_time_ms, batch_size, is_marker, transaction, chunk })
@@ -156,18 +156,20 @@ impl EntryHead {
 
     /// From the `MessageMetadata` of an entry that a reader received, which is thus committed.
     /// `None` for a marker, a chunk or an encrypted entry.
-    pub fn delivered(metadata: &[(u64, Value<'_>)]) -> Option<Self> {
+    pub fn from_protobuf(metadata: &[(u64, Value<'_>)]) -> Option<Self> {
         let unsupported = [FIELD_ENCRYPTION_KEYS, FIELD_MARKER_TYPE, FIELD_CHUNK_COUNT];
         if metadata.iter().any(|(field, _)| unsupported.contains(field)) {
             return None;
         }
-        let properties = protobuf::pieces(metadata, FIELD_PROPERTIES).map(protobuf::key_value);
-        let event_time = protobuf::number(metadata, FIELD_EVENT_TIME).map(u64::cast_signed);
+        let properties =
+            protobuf::bytes_fields(metadata, FIELD_PROPERTIES).map(protobuf::key_value);
+        let event_time = protobuf::varint_field(metadata, FIELD_EVENT_TIME).map(u64::cast_signed);
         Some(Self {
             properties: properties.collect::<Option<_>>()?,
-            key: key_of(metadata),
+            key: message_key(metadata),
             event_time_ms: event_time.filter(|time| *time > 0),
-            batch_size: protobuf::number(metadata, FIELD_BATCH_SIZE).map(|size| size as usize),
+            batch_size: protobuf::varint_field(metadata, FIELD_BATCH_SIZE)
+                .map(|size| size as usize),
             ..Self::default()
         })
     }
@@ -179,11 +181,11 @@ impl EntryHead {
 }
 
 fn header(headers: &HeaderMap, name: &str) -> Option<String> {
-    headers.get(name).map(|value| latin1(value.as_bytes()))
+    headers.get(name).map(|value| decode_latin1(value.as_bytes()))
 }
 
 /// Jetty writes header values as ISO 8859-1, and replaces any other character with a space.
-pub(super) fn latin1(bytes: &[u8]) -> String {
+pub(super) fn decode_latin1(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| char::from(*byte)).collect()
 }
 
@@ -192,7 +194,7 @@ pub(super) fn messages(
     role: TopicRole,
     topic: &str,
     id: EntryId,
-    metadata: EntryHead,
+    metadata: EntryMetadata,
     body: &[u8],
 ) -> Result<Vec<LogEntry>, String> {
     if metadata.is_marker {
@@ -200,11 +202,11 @@ pub(super) fn messages(
     }
     let aborted = metadata.transaction == TransactionState::Aborted;
     let Some(count) = metadata.batch_size else {
-        let EntryHead { properties, key, event_time_ms, .. } = metadata;
-        let message = InBatch { properties, key, event_time_ms, payload: body };
+        let EntryMetadata { properties, key, event_time_ms, .. } = metadata;
+        let message = BatchMessage { properties, key, event_time_ms, payload: body };
         return Ok(vec![log_entry(role, topic, id, None, message, aborted)]);
     };
-    let batch = batch::batch(body, count)
+    let batch = batch::split_batch(body, count)
         .ok_or_else(|| format!("{}:{}: malformed batch: expected {count} messages", id.0, id.1))?;
     let entries = (0..)
         .zip(batch)
@@ -217,19 +219,23 @@ fn log_entry(
     topic: &str,
     (ledger, entry): EntryId,
     batch_index: Option<i32>,
-    message: InBatch<'_>,
+    message: BatchMessage<'_>,
     aborted: bool,
 ) -> LogEntry {
-    let InBatch { properties, key, event_time_ms, payload } = message;
+    let BatchMessage { properties, key, event_time_ms, payload } = message;
     LogEntry {
         topic: role,
         // The caller may replace this.
-        why: ReadWhy::During,
+        why: ReadKind::During,
         position: Position {
             topic: topic.to_owned(),
-            place: Place::Entry { ledger, entry, batch: batch_index },
+            place: LogCoordinates::Entry { ledger, entry, batch: batch_index },
         },
-        event: event_of(properties.get(EVENT_ID), key.as_deref().unwrap_or("").as_bytes(), payload),
+        event: message_event_id(
+            properties.get(EVENT_ID_HEADER),
+            key.as_deref().unwrap_or("").as_bytes(),
+            payload,
+        ),
         key,
         event_time_ms,
         payload_sha256: sha256_of(payload),
@@ -246,14 +252,14 @@ mod tests {
 
     use super::*;
 
-    fn parse(headers: &[(&'static str, &[u8])]) -> Result<EntryHead, String> {
+    fn parse(headers: &[(&'static str, &[u8])]) -> Result<EntryMetadata, String> {
         let map = headers.iter().map(|(name, value)| {
             (HeaderName::from_static(name), HeaderValue::from_bytes(value).unwrap())
         });
-        EntryHead::of(&map.collect())
+        EntryMetadata::from_headers(&map.collect())
     }
 
-    fn read(metadata: EntryHead, body: &[u8]) -> Result<Vec<LogEntry>, String> {
+    fn read(metadata: EntryMetadata, body: &[u8]) -> Result<Vec<LogEntry>, String> {
         messages(TopicRole::Source, "public/u/orders", (3, 7), metadata, body)
     }
 
@@ -282,7 +288,7 @@ mod tests {
 
     #[test]
     fn a_batch_is_split_into_its_messages() {
-        let metadata = parse(&[(PROPERTIES, b"{}"), (PARTITION_KEY, b"k10"), (BATCH, b"2")]);
+        let metadata = parse(&[(PROPERTIES, b"{}"), (PARTITION_KEY, b"k10"), (BATCH_SIZE, b"2")]);
         let mut body = Vec::new();
         for n in [b'1', b'2'] {
             // properties { key: "ce_id" value: "eN" }, payload_size: 1, event_time: 9
@@ -302,15 +308,16 @@ mod tests {
     #[test]
     fn a_chunked_message_is_complete_at_its_last_chunk() {
         let chunk = |id: &'static [u8], index: &'static [u8]| {
-            parse(&[(CHUNKED_MESSAGE_ID, id), (CHUNKS, b"2"), (CHUNK_INDEX, index)]).unwrap()
+            parse(&[(CHUNKED_MESSAGE_ID, id), (CHUNK_COUNT, b"2"), (CHUNK_INDEX, index)]).unwrap()
         };
-        let mut chunks = Chunks::default();
-        let mut add = |metadata: &EntryHead, body: &[u8]| chunks.join(metadata, body.to_vec());
+        let mut chunks = ChunkAssembler::default();
+        let mut add =
+            |metadata: &EntryMetadata, body: &[u8]| chunks.add_entry(metadata, body.to_vec());
         assert_eq!(add(&chunk(b"a", b"0"), b"one "), None);
         assert_eq!(add(&chunk(b"b", b"1"), b"orphan"), None);
         assert_eq!(add(&parse(&[]).unwrap(), b"plain"), Some(b"plain".to_vec()));
         assert_eq!(add(&chunk(b"a", b"1"), b"two"), Some(b"one two".to_vec()));
-        assert!(parse(&[(CHUNKED_MESSAGE_ID, b"a"), (CHUNKS, b"x")]).is_err());
+        assert!(parse(&[(CHUNKED_MESSAGE_ID, b"a"), (CHUNK_COUNT, b"x")]).is_err());
     }
 
     #[test]
@@ -319,9 +326,9 @@ mod tests {
         assert!(parse(&[(PROPERTIES, b"[1]")]).is_err());
         assert!(parse(&[(EVENT_TIME, b"yesterday")]).is_err());
         for count in [&b"-1"[..], b"x", b"", b"99999999"] {
-            assert!(parse(&[(BATCH, count)]).is_err());
+            assert!(parse(&[(BATCH_SIZE, count)]).is_err());
         }
-        assert!(read(parse(&[(BATCH, b"3")]).unwrap(), b"abc").is_err());
+        assert!(read(parse(&[(BATCH_SIZE, b"3")]).unwrap(), b"abc").is_err());
     }
 
     #[test]
@@ -344,7 +351,7 @@ mod tests {
     #[test]
     fn a_marker_has_no_messages_and_an_encrypted_batch_is_not_split() {
         assert_eq!(read(parse(&[(MARKER, b"22")]).unwrap(), b"x"), Ok(vec![]));
-        let encrypted = parse(&[(BATCH, b"3"), (ENCRYPTED, b"true")]).unwrap();
+        let encrypted = parse(&[(BATCH_SIZE, b"3"), (ENCRYPTED, b"true")]).unwrap();
         assert_eq!(read(encrypted, b"abc").unwrap().len(), 1);
     }
 }

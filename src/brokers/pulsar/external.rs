@@ -6,11 +6,11 @@ use std::sync::Arc;
 use reqwest::header::{HOST, HeaderValue, LOCATION};
 use reqwest::{Client, Method, Request, RequestBuilder, Response, StatusCode, Url};
 
-use super::admin::{Admin, reply, trouble, with_causes};
+use super::admin::{AdminClient, broker_error, read_response, with_causes};
 use super::legacy_properties::SentHeaders;
-use super::{PulsarObserver, version_of};
+use super::{PulsarObserver, parse_version};
 use crate::brokers::BrokerError;
-use crate::brokers::external::Session;
+use crate::brokers::external::ClusterSession;
 use crate::brokers::external::gateway::{Gateway, Route, Traffic};
 use crate::brokers::external::transport::Address;
 
@@ -18,13 +18,13 @@ const MAX_REDIRECTS: usize = 10;
 const FORCE: &[(&str, &str)] = &[("force", "true")];
 
 /// The admin API of an existing cluster.
-pub(super) struct Remote {
+pub(super) struct ExternalCluster {
     gateway: Arc<Gateway>,
     address: Address,
     bootstrap: Address,
 }
 
-impl Remote {
+impl ExternalCluster {
     /// The gateway's port for the binary protocol.
     pub(super) fn service_port(&self) -> io::Result<u16> {
         self.gateway.port(Route::new(Traffic::Runner, self.bootstrap.clone()))
@@ -74,17 +74,19 @@ impl Remote {
 }
 
 impl PulsarObserver {
-    pub(crate) fn external(session: &Session) -> io::Result<Self> {
+    pub(crate) fn external(session: &ClusterSession) -> io::Result<Self> {
         let gateway = Arc::clone(&session.gateway);
-        let address = gateway.cluster.file.admin().map_err(Error::other)?;
+        let address = gateway.cluster.file.parse_admin_address().map_err(Error::other)?;
         // `Remote` sets the port of each request.
-        let mut admin = Admin::new("http://127.0.0.1:0").map_err(Error::other)?;
-        admin.remote = Some(Remote { gateway, address, bootstrap: session.bootstrap.clone() });
+        let mut admin = AdminClient::new("http://127.0.0.1:0").map_err(Error::other)?;
+        admin.external_cluster =
+            Some(ExternalCluster { gateway, address, bootstrap: session.bootstrap.clone() });
         Ok(Self { admin })
     }
 
     pub(super) fn tenant(&self) -> &str {
-        let file = self.admin.remote.as_ref().map(|external| &external.gateway.cluster.file);
+        let file =
+            self.admin.external_cluster.as_ref().map(|external| &external.gateway.cluster.file);
         file.and_then(|file| file.tenant.as_deref()).unwrap_or("public")
     }
 
@@ -96,7 +98,7 @@ impl PulsarObserver {
             self.create_namespace(&namespace).await?;
             self.create_topic(&topic, 1).await?;
             self.create_subscription(&topic, "probe").await?;
-            self.topic(&topic).internal().await?;
+            self.topic(&topic).internal_stats().await?;
             self.delete_namespace(&namespace).await
         };
         probed.await.map_err(|error| {
@@ -109,7 +111,7 @@ impl PulsarObserver {
     /// `None` if the cluster does not disclose it.
     pub(crate) async fn reported_version(&self) -> Result<Option<String>, BrokerError> {
         let response = self.request_version().await?;
-        Ok(version_of(&response).map(str::to_owned))
+        Ok(parse_version(&response).map(str::to_owned))
     }
 
     pub(crate) async fn remove_all(&self, prefix: &str) -> Result<(), BrokerError> {
@@ -130,12 +132,12 @@ impl PulsarObserver {
     /// existing cluster the topics are deleted first.
     pub(super) async fn request_deletion(&self, namespace: &str) -> Result<Response, BrokerError> {
         let path = super::namespace_path(namespace);
-        if self.admin.remote.is_none() {
-            return self.admin.response(Method::DELETE, &path, FORCE, None).await;
+        if self.admin.external_cluster.is_none() {
+            return self.admin.send(Method::DELETE, &path, FORCE, None).await;
         }
         self.delete_listed(namespace, &["partitioned"], &["partitions"]).await?;
         self.delete_listed(namespace, &[], &[]).await?;
-        self.admin.response(Method::DELETE, &path, &[], None).await
+        self.admin.send(Method::DELETE, &path, &[], None).await
     }
 
     /// Deletes each topic that the namespace lists. The suffixes end the paths of the two requests.
@@ -154,11 +156,11 @@ impl PulsarObserver {
             }
             let topic = self.topic(url.trim_start_matches("persistent://"));
             let path = topic.path(delete_suffix);
-            let response = self.admin.response(Method::DELETE, &path, FORCE, None).await?;
-            let response = reply(response).await?;
+            let response = self.admin.send(Method::DELETE, &path, FORCE, None).await?;
+            let response = read_response(response).await?;
             // After any other error, the namespace is not empty and its deletion fails.
             if matches!(response.status, 401 | 403) {
-                return Err(trouble("delete a topic", &response.shown()));
+                return Err(broker_error("delete a topic", &response.summary()));
             }
         }
         Ok(())

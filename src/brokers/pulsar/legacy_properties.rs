@@ -9,8 +9,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::admin::REQUEST_LIMIT;
-use super::entry::{BATCH, CHUNKS, PROPERTIES, latin1};
+use super::admin::REQUEST_TIMEOUT;
+use super::entry::{BATCH_SIZE, CHUNK_COUNT, PROPERTIES, decode_latin1};
 use crate::names::Properties;
 
 const PREFIX: &str = "x-pulsar-property-";
@@ -18,9 +18,9 @@ const PREFIX: &str = "x-pulsar-property-";
 const CHUNK_KEYS: [&str; 2] = ["TOTAL-CHUNKS", "CHUNK-ID"];
 
 /// Whether the entry's properties are in this form. A batch has them in its body instead.
-pub(super) fn are_in(headers: &HeaderMap) -> bool {
+pub(super) fn are_in_headers(headers: &HeaderMap) -> bool {
     !headers.contains_key(PROPERTIES)
-        && !headers.contains_key(BATCH)
+        && !headers.contains_key(BATCH_SIZE)
         && headers.keys().any(|name| name.as_str().starts_with(PREFIX))
 }
 
@@ -29,13 +29,13 @@ pub(super) fn are_in(headers: &HeaderMap) -> bool {
 pub(super) struct SentHeaders(pub(super) HeaderMap);
 
 /// The request that produced a response, after any redirects.
-pub(super) struct Request {
+pub(super) struct RawRequest {
     url: Url,
     headers: HeaderMap,
 }
 
-impl Request {
-    pub(super) fn of(response: &Response) -> Self {
+impl RawRequest {
+    pub(super) fn from_response(response: &Response) -> Self {
         let sent = response.extensions().get::<SentHeaders>();
         let headers = sent.map(|sent| sent.0.clone()).unwrap_or_default();
         Self { url: response.url().clone(), headers }
@@ -56,7 +56,7 @@ impl Request {
 }
 
 /// Repeats the request for an entry and returns the entry's properties.
-pub(super) async fn fetch(request: &Request) -> Result<Properties, String> {
+pub(super) async fn fetch(request: &RawRequest) -> Result<Properties, String> {
     let host = request.url.host_str().unwrap_or_default();
     let port = request.url.port().unwrap_or(80);
     let exchange = async {
@@ -66,23 +66,23 @@ pub(super) async fn fetch(request: &Request) -> Result<Properties, String> {
         stream.read_to_end(&mut response).await?;
         Ok::<_, io::Error>(response)
     };
-    let response = timeout(REQUEST_LIMIT, exchange)
+    let response = timeout(REQUEST_TIMEOUT, exchange)
         .await
-        .map_err(|_| format!("no response within {} ms", REQUEST_LIMIT.as_millis()))?
+        .map_err(|_| format!("no response within {} ms", REQUEST_TIMEOUT.as_millis()))?
         .map_err(|error| error.to_string())?;
     parse(&response)
 }
 
 fn parse(response: &[u8]) -> Result<Properties, String> {
     let end = response.windows(4).position(|bytes| bytes == b"\r\n\r\n");
-    let head = latin1(&response[..end.ok_or("the response headers are incomplete")?]);
+    let head = decode_latin1(&response[..end.ok_or("the response headers are incomplete")?]);
     let mut lines = head.split("\r\n");
     let status = lines.next().unwrap_or_default();
     if status.split(' ').nth(1) != Some("200") {
         return Err(format!("unexpected response: {status}"));
     }
     let headers: Vec<_> = lines.filter_map(|line| line.split_once(": ")).collect();
-    let is_chunk = headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(CHUNKS));
+    let is_chunk = headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(CHUNK_COUNT));
     let mut properties = Properties::new();
     for (name, value) in headers {
         let Some((prefix, key)) = name.split_at_checked(PREFIX.len()) else { continue };

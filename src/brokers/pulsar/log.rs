@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use super::admin::trouble;
-use super::entry::{self, Chunks};
-use super::reader::{Content, Reader};
+use super::admin::broker_error;
+use super::entry::{self, ChunkAssembler};
+use super::reader::{EntryContent, Reader};
 use super::topic::Topic;
 use crate::brokers::{BrokerError, LogSink};
 use crate::evidence::cursor::EntryId;
@@ -19,7 +19,7 @@ const MAX_ADMIN_READS: usize = 100;
 /// Concurrent admin requests; the server has eight HTTP threads.
 const CONCURRENCY: usize = 4;
 /// How long the request for one entry is repeated.
-pub(super) const RETRY_LIMIT: Duration = Duration::from_secs(30);
+pub(super) const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Reads by partition, and then in log order.
 pub(super) async fn read(
@@ -27,9 +27,10 @@ pub(super) async fn read(
     role: TopicRole,
     sink: &mut LogSink<'_>,
 ) -> Result<(), BrokerError> {
-    for (name, internal) in topic.internal().await? {
-        let ids = internal.entries().map_err(|error| trouble("read internalStats", &error))?;
-        let chunks = Chunks::default();
+    for (name, internal) in topic.internal_stats().await? {
+        let ids =
+            internal.entry_ids().map_err(|error| broker_error("read internalStats", &error))?;
+        let chunks = ChunkAssembler::default();
         let mut partition =
             PartitionScan { topic, name: &name, role, unread: &ids, chunks, sink: &mut *sink };
         while !partition.unread.is_empty() {
@@ -49,7 +50,7 @@ struct PartitionScan<'a, 's> {
     name: &'a str,
     role: TopicRole,
     unread: &'a [EntryId],
-    chunks: Chunks,
+    chunks: ChunkAssembler,
     sink: &'a mut LogSink<'s>,
 }
 
@@ -62,7 +63,7 @@ impl PartitionScan<'_, '_> {
         };
         // The last entry is often a transaction marker, for which the reader would wait in vain.
         while self.unread.len() > 1 {
-            let (id, content) = match reader.entry().await {
+            let (id, content) = match reader.next_entry().await {
                 Ok(entry) => entry,
                 Err(error) => return Ok(Err(error)),
             };
@@ -82,8 +83,9 @@ impl PartitionScan<'_, '_> {
         let topic = self.topic;
         let name = self.name;
         let ids = self.unread[..count].to_vec();
-        let requests = stream::iter(ids)
-            .map(|id| async move { topic.entry(name, id, Instant::now() + RETRY_LIMIT).await });
+        let requests = stream::iter(ids).map(|id| async move {
+            topic.fetch_entry(name, id, Instant::now() + RETRY_TIMEOUT).await
+        });
         let mut responses = pin!(requests.buffered(CONCURRENCY));
         while let Some(content) = responses.try_next().await? {
             self.emit(content)?;
@@ -92,14 +94,14 @@ impl PartitionScan<'_, '_> {
     }
 
     /// Passes on the first unread entry. One without messages still counts as progress.
-    fn emit(&mut self, (metadata, body): Content) -> Result<(), BrokerError> {
+    fn emit(&mut self, (metadata, body): EntryContent) -> Result<(), BrokerError> {
         let id = self.unread[0];
         self.unread = &self.unread[1..];
-        let messages = match self.chunks.join(&metadata, body) {
+        let messages = match self.chunks.add_entry(&metadata, body) {
             Some(payload) => entry::messages(self.role, self.topic.name, id, metadata, &payload),
             None => Ok(Vec::new()),
         };
-        (self.sink)(messages.map_err(|detail| trouble("read an entry", &detail))?);
+        (self.sink)(messages.map_err(|detail| broker_error("read an entry", &detail))?);
         Ok(())
     }
 }

@@ -6,13 +6,13 @@ mod admin;
 mod admin_tests;
 mod alter;
 mod compaction;
+mod container;
 mod entry;
 mod external;
 mod legacy_properties;
 mod log;
 mod namespace;
 mod reader;
-mod server;
 mod stats;
 mod topic;
 
@@ -22,17 +22,17 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use async_trait::async_trait;
 use reqwest::Method;
 
-use self::admin::{Admin, Reply, trouble};
-pub use self::server::server_spec;
-use self::topic::{Shape, Topic};
-use super::{Answer, Attestation, Broker, BrokerError, LogSink, UnitNames};
+use self::admin::{AdminClient, AdminResponse, broker_error};
+pub use self::container::server_spec;
+use self::topic::{Topic, TopicState};
+use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, UnitNames};
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{LogEntry, ReadWhy, TopicCounts};
-use crate::names::{BrokerKind, Grade, TopicRole};
+use crate::evidence::event::{LogEntry, ReadKind, TopicCounts};
+use crate::names::{BrokerKind, EvidenceSource, TopicRole};
 use crate::spec::admin::AdminAction;
-use crate::spec::withhold::Piece;
-use crate::suite::model::{Presence, Topology};
-use crate::wait::{self, Seen};
+use crate::spec::withhold::WithheldResource;
+use crate::suite::model::{ResourcePresence, Topology};
+use crate::wait::{self, PollOutcome};
 
 /// The message id that starts a subscription at the oldest retained message.
 const EARLIEST: &str = r#"{"ledgerId":-1,"entryId":-1}"#;
@@ -41,18 +41,18 @@ const EARLIEST: &str = r#"{"ledgerId":-1,"entryId":-1}"#;
 const COORDINATOR_TOPIC: &str = "pulsar/system/transaction_coordinator_assign";
 
 /// How long a topic may take to reload after an unload, or a namespace to be deleted.
-const SETTLE_LIMIT: Duration = Duration::from_secs(8);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Provisions, reads and administers a standalone Pulsar or an existing cluster.
 pub struct PulsarObserver {
-    admin: Admin,
+    admin: AdminClient,
 }
 
 impl PulsarObserver {
     /// `admin_base` is `http://127.0.0.1:PORT` of the admin API.
     pub fn new(admin_base: &str) -> Result<Self, BrokerError> {
-        Ok(Self { admin: Admin::new(admin_base)? })
+        Ok(Self { admin: AdminClient::new(admin_base)? })
     }
 
     /// Lets long logs be read in bulk from this port of a standalone broker.
@@ -68,49 +68,64 @@ impl PulsarObserver {
     /// A standalone broker creates the coordinator's topic last, after it reports itself healthy.
     async fn wait_for_transaction_coordinator(&self) -> Result<(), BrokerError> {
         let topic = self.topic(COORDINATOR_TOPIC);
-        let deadline = Instant::now() + SETTLE_LIMIT;
-        wait::until("the transaction coordinator", deadline, LOOK_EVERY, || async {
-            match topic.partitions().await {
-                Ok(0) => Seen::NotYet(String::from("the coordinator topic does not exist")),
-                result => Seen::Done(result.map(drop)),
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
+        wait::until("the transaction coordinator", deadline, POLL_INTERVAL, || async {
+            match topic.partition_count().await {
+                Ok(0) => PollOutcome::NotYet(String::from("the coordinator topic does not exist")),
+                result => PollOutcome::Done(result.map(drop)),
             }
         })
         .await
-        .map_err(|error| trouble("find the transaction coordinator", &error))?
+        .map_err(|error| broker_error("find the transaction coordinator", &error))?
     }
 
-    async fn create_topic(&self, topic: &str, partitions: u32) -> Result<Reply, BrokerError> {
+    async fn create_topic(
+        &self,
+        topic: &str,
+        partitions: u32,
+    ) -> Result<AdminResponse, BrokerError> {
         let topic = self.topic(topic);
         let response = if partitions == 1 {
-            self.admin.call(Method::PUT, &topic.path(&[]), None).await?
+            self.admin.request(Method::PUT, &topic.path(&[]), None).await?
         } else {
             let count = partitions.to_string();
-            self.admin.call(Method::PUT, &topic.path(&["partitions"]), Some(&count)).await?
+            self.admin.request(Method::PUT, &topic.path(&["partitions"]), Some(&count)).await?
         };
-        made("create a topic", response)
+        ensure_created("create a topic", response)
     }
 
-    async fn create_subscription(&self, topic: &str, name: &str) -> Result<Reply, BrokerError> {
+    async fn create_subscription(
+        &self,
+        topic: &str,
+        name: &str,
+    ) -> Result<AdminResponse, BrokerError> {
         let topic = self.topic(topic);
         let path = topic.path(&["subscription", name]);
-        made("create a subscription", self.admin.call(Method::PUT, &path, Some(EARLIEST)).await?)
+        ensure_created(
+            "create a subscription",
+            self.admin.request(Method::PUT, &path, Some(EARLIEST)).await?,
+        )
     }
 
     /// Retries a request after a 5xx status, which a topic returns while it is being reloaded.
-    async fn until_answered(&self, method: Method, path: &[&str]) -> Result<Reply, BrokerError> {
+    async fn request_with_retry(
+        &self,
+        method: Method,
+        path: &[&str],
+    ) -> Result<AdminResponse, BrokerError> {
         let condition = format!("a response to {method} {}", path.join("/"));
-        wait::until(&condition, Instant::now() + SETTLE_LIMIT, LOOK_EVERY, || async {
-            match self.admin.call(method.clone(), path, None).await {
-                Ok(response) if response.status >= 500 => Seen::NotYet(response.shown()),
-                result => Seen::Done(result),
+        wait::until(&condition, Instant::now() + SETTLE_TIMEOUT, POLL_INTERVAL, || async {
+            match self.admin.request(method.clone(), path, None).await {
+                Ok(response) if response.status >= 500 => PollOutcome::NotYet(response.summary()),
+                result => PollOutcome::Done(result),
             }
         })
         .await
-        .map_err(|error| trouble("reach the topic", &error))?
+        .map_err(|error| broker_error("reach the topic", &error))?
     }
 
-    async fn request_version(&self) -> Result<Reply, BrokerError> {
-        self.admin.call(Method::GET, &["brokers", "version"], None).await
+    async fn request_version(&self) -> Result<AdminResponse, BrokerError> {
+        self.admin.request(Method::GET, &["brokers", "version"], None).await
     }
 }
 
@@ -140,14 +155,14 @@ impl Broker for PulsarObserver {
 
     async fn probe_ready(&self) -> Result<(), BrokerError> {
         // The health check passes while the tenant is still missing, so it is not enough.
-        let health = self.admin.call(Method::GET, &["brokers", "health"], None).await?;
+        let health = self.admin.request(Method::GET, &["brokers", "health"], None).await?;
         if !health.is_success() {
-            return Err(trouble("probe", &format!("health: {}", health.shown())));
+            return Err(broker_error("probe", &format!("health: {}", health.summary())));
         }
         let namespaces: Option<Vec<String>> =
             self.admin.get(&["namespaces", "public"], &[]).await?;
         if !namespaces.unwrap_or_default().iter().any(|name| name == "public/default") {
-            return Err(trouble("probe", "namespace public/default does not exist yet"));
+            return Err(broker_error("probe", "namespace public/default does not exist yet"));
         }
         let namespace = probe_namespace();
         let topic = format!("{namespace}/probe");
@@ -161,19 +176,24 @@ impl Broker for PulsarObserver {
     }
 
     async fn ask(&self) -> Result<String, BrokerError> {
-        Ok(self.request_version().await?.shown())
+        Ok(self.request_version().await?.summary())
     }
 
     async fn attest(&self, _artifact: Option<&str>) -> Result<Attestation, BrokerError> {
         let response = self.request_version().await?;
-        let version = version_of(&response)
-            .ok_or_else(|| trouble("read the version", &response.shown()))?
+        let version = parse_version(&response)
+            .ok_or_else(|| broker_error("read the version", &response.summary()))?
             .to_owned();
-        Ok(Attestation { version, grade: Grade::Broker, artifact: None, plausibility: None })
+        Ok(Attestation {
+            version,
+            grade: EvidenceSource::Broker,
+            artifact: None,
+            plausibility: None,
+        })
     }
 
     async fn provision(&self, names: &UnitNames, topology: &Topology) -> Result<(), BrokerError> {
-        if topology.coordinates_transactions() {
+        if topology.has_transaction_coordinator() {
             self.wait_for_transaction_coordinator().await?;
         }
         self.create_namespace(namespace_of(names)).await?;
@@ -191,9 +211,9 @@ impl Broker for PulsarObserver {
         {
             self.create_namespace(namespace).await?;
         }
-        if dead_letter.topic == Presence::Created {
+        if dead_letter.topic == ResourcePresence::Created {
             self.create_topic(&names.dead_letter, topology.dead_letter_partitions()).await?;
-            if dead_letter.subscription == Presence::Created {
+            if dead_letter.subscription == ResourcePresence::Created {
                 self.create_subscription(&names.dead_letter, &names.redriver).await?;
             }
         }
@@ -210,7 +230,7 @@ impl Broker for PulsarObserver {
             let value = self.read_policy(namespace_of(names), policy, json).await?;
             values.insert(policy.to_owned(), value);
         }
-        for (partition, entries) in self.compacted(&names.source).await? {
+        for (partition, entries) in self.compacted_entry_counts(&names.source).await? {
             values.insert(format!("compacted messages of {partition}"), entries.to_string());
         }
         Ok(values)
@@ -220,39 +240,47 @@ impl Broker for PulsarObserver {
         &self,
         names: &UnitNames,
         topology: &Topology,
-        piece: Piece,
-    ) -> Result<Answer, BrokerError> {
+        piece: WithheldResource,
+    ) -> Result<AdminOutcome, BrokerError> {
         let (operation, response) = match piece {
-            Piece::DeadLetterTopic => {
+            WithheldResource::DeadLetterTopic => {
                 let partitions = topology.dead_letter_partitions();
                 let response = self.create_topic(&names.dead_letter, partitions).await?;
                 (format!("create topic {}", names.dead_letter), response)
             }
-            Piece::Subscription => return Err(trouble("create a subscription", "its client does")),
-            Piece::DeadLetterSubscription => {
+            WithheldResource::Subscription => {
+                return Err(broker_error("create a subscription", "its client does"));
+            }
+            WithheldResource::DeadLetterSubscription => {
                 let response =
                     self.create_subscription(&names.dead_letter, &names.redriver).await?;
                 (format!("create subscription {} at earliest", names.redriver), response)
             }
         };
-        let text = format!("{operation}: {}", response.shown());
-        Ok(Answer { text, holds: response.made_or_there() })
+        let text = format!("{operation}: {}", response.summary());
+        Ok(AdminOutcome { text, holds: response.is_created_or_exists() })
     }
 
-    async fn absent(&self, names: &UnitNames, piece: Piece) -> Result<Answer, BrokerError> {
+    async fn absent(
+        &self,
+        names: &UnitNames,
+        piece: WithheldResource,
+    ) -> Result<AdminOutcome, BrokerError> {
         let (topic, withheld) = match piece {
-            Piece::Subscription => (&names.source, names.destinations.values().collect()),
+            WithheldResource::Subscription => {
+                (&names.source, names.destinations.values().collect())
+            }
             _ => (&names.dead_letter, vec![&names.redriver]),
         };
-        if self.topic(topic).shape().await? == Shape::Absent {
+        if self.topic(topic).state().await? == TopicState::Absent {
             // An absent topic has no subscriptions either.
-            return Ok(Answer { text: format!("topic {topic}: 404"), holds: true });
+            return Ok(AdminOutcome { text: format!("topic {topic}: 404"), holds: true });
         }
-        if piece == Piece::DeadLetterTopic {
-            return Ok(Answer { text: format!("topic {topic} exists"), holds: false });
+        if piece == WithheldResource::DeadLetterTopic {
+            return Ok(AdminOutcome { text: format!("topic {topic} exists"), holds: false });
         }
         let existing = subscription_names(&self.topic(topic).stats().await?);
-        Ok(Answer {
+        Ok(AdminOutcome {
             text: format!("subscriptions of {topic}: [{}]", existing.join(" ")),
             holds: !withheld.iter().any(|name| existing.contains(name)),
         })
@@ -266,7 +294,7 @@ impl Broker for PulsarObserver {
         group: &str,
     ) -> Result<Cursor, BrokerError> {
         let mut partitions = Vec::new();
-        for (_, internal) in self.topic(names.topic(topic)).internal().await? {
+        for (_, internal) in self.topic(names.topic(topic)).internal_stats().await? {
             partitions.push(internal);
         }
         let cursor = match partitions.as_slice() {
@@ -274,7 +302,7 @@ impl Broker for PulsarObserver {
             [internal] => stats::cursor(internal, group),
             _ => stats::partitioned_cursor(&partitions, group),
         };
-        cursor.map_err(|error| trouble("read internalStats", &error))
+        cursor.map_err(|error| broker_error("read internalStats", &error))
     }
 
     /// Counted in entries: a batch counts once until all of its messages are acknowledged.
@@ -289,7 +317,7 @@ impl Broker for PulsarObserver {
             let Some(subscription) = partition.subscriptions.get(group) else {
                 // A backlog of 0 would claim that every message was acknowledged.
                 let detail = format!("subscription {group} does not exist");
-                return Err(trouble("count the backlog", &detail));
+                return Err(broker_error("count the backlog", &detail));
             };
             sum += u64::try_from(subscription.msg_backlog).unwrap_or(0);
         }
@@ -304,17 +332,18 @@ impl Broker for PulsarObserver {
     ) -> Result<TopicCounts, BrokerError> {
         let name = names.topic(topic);
         let partitions = self.topic(name).stats().await?;
-        let internal = self.topic(name).internal().await?;
+        let internal = self.topic(name).internal_stats().await?;
         let exists = !partitions.is_empty();
         Ok(TopicCounts {
             topic,
-            why: ReadWhy::During,
+            why: ReadKind::During,
             exists,
             messages_in: exists.then(|| partitions.iter().map(|stats| stats.msg_in_counter).sum()),
             retained: exists
                 .then(|| internal.iter().map(|(_, stats)| stats.number_of_entries).sum()),
             subscriptions: subscription_names(&partitions),
-            messages_out: exists.then(|| partitions.iter().map(stats::Stats::messages_out).sum()),
+            messages_out: exists
+                .then(|| partitions.iter().map(stats::TopicStats::messages_out).sum()),
         })
     }
 
@@ -340,16 +369,16 @@ impl Broker for PulsarObserver {
         names: &UnitNames,
         topic: TopicRole,
         action: AdminAction,
-    ) -> Result<Answer, BrokerError> {
+    ) -> Result<AdminOutcome, BrokerError> {
         match action {
             AdminAction::UnloadAndTrim => self.unload_and_trim(names.topic(topic)).await,
             AdminAction::AddPartition => self.add_partition(names.topic(topic)).await,
             AdminAction::TerminateTopic => self.terminate(names.topic(topic)).await,
-            AdminAction::DeleteRecords => Err(trouble("delete records", "not supported")),
+            AdminAction::DeleteRecords => Err(broker_error("delete records", "not supported")),
             AdminAction::Compact => self.compact(names.topic(topic)).await,
             AdminAction::RaiseFeatures => {
                 let text = "Pulsar does not support feature levels".to_owned();
-                Ok(Answer { text, holds: false })
+                Ok(AdminOutcome { text, holds: false })
             }
         }
     }
@@ -360,15 +389,19 @@ impl Broker for PulsarObserver {
 }
 
 /// The subscriptions that exist on any partition, sorted.
-fn subscription_names(partitions: &[stats::Stats]) -> Vec<String> {
+fn subscription_names(partitions: &[stats::TopicStats]) -> Vec<String> {
     let names: BTreeSet<&String> =
         partitions.iter().flat_map(|partition| partition.subscriptions.keys()).collect();
     names.into_iter().cloned().collect()
 }
 
 /// Fails unless the resource was created or already existed.
-fn made(operation: &str, response: Reply) -> Result<Reply, BrokerError> {
-    if response.made_or_there() { Ok(response) } else { Err(trouble(operation, &response.shown())) }
+fn ensure_created(operation: &str, response: AdminResponse) -> Result<AdminResponse, BrokerError> {
+    if response.is_created_or_exists() {
+        Ok(response)
+    } else {
+        Err(broker_error(operation, &response.summary()))
+    }
 }
 
 /// `public/u-1` of `public/u-1/orders`.
@@ -387,7 +420,7 @@ fn probe_namespace() -> String {
 }
 
 /// The body of a successful response, if it is a version and nothing else.
-fn version_of(response: &Reply) -> Option<&str> {
+fn parse_version(response: &AdminResponse) -> Option<&str> {
     let text = response.text.trim();
     let is_version = text.starts_with(|c: char| c.is_ascii_digit())
         && text.len() <= 40
@@ -402,7 +435,7 @@ mod tests {
     #[test]
     fn only_a_bare_version_in_a_successful_response_is_accepted() {
         let version = |status, text: &str| {
-            version_of(&Reply { status, text: text.to_owned() }).map(str::to_owned)
+            parse_version(&AdminResponse { status, text: text.to_owned() }).map(str::to_owned)
         };
         assert_eq!(version(200, "4.2.4").as_deref(), Some("4.2.4"));
         assert_eq!(version(200, "5.0.0-M1\n").as_deref(), Some("5.0.0-M1"));

@@ -5,30 +5,31 @@ use std::time::Instant;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::admin::{self, trouble};
-use super::{LOOK_EVERY, PulsarObserver, SETTLE_LIMIT, made, namespace_path};
+use super::admin::{self, broker_error};
+use super::{POLL_INTERVAL, PulsarObserver, SETTLE_TIMEOUT, ensure_created, namespace_path};
 use crate::brokers::BrokerError;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 impl PulsarObserver {
     pub(super) async fn create_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
         // The tenants of an existing cluster belong to its administrator.
-        if self.admin.remote.is_none()
+        if self.admin.external_cluster.is_none()
             && let Some((tenant, _)) = namespace.split_once('/')
             && tenant != "public"
         {
             self.create_tenant(tenant).await?;
         }
         let path = namespace_path(namespace);
-        made("create a namespace", self.admin.call(Method::PUT, &path, None).await?).map(drop)
+        ensure_created("create a namespace", self.admin.request(Method::PUT, &path, None).await?)
+            .map(drop)
     }
 
     /// The broker rejects unknown cluster names, and a vendor's image can have any name.
     async fn create_tenant(&self, tenant: &str) -> Result<(), BrokerError> {
         let clusters: Option<Vec<String>> = self.admin.get(&["clusters"], &[]).await?;
         let body = json!({ "allowedClusters": clusters.unwrap_or_default() }).to_string();
-        let response = self.admin.call(Method::PUT, &["tenants", tenant], Some(&body)).await?;
-        made("create a tenant", response).map(drop)
+        let response = self.admin.request(Method::PUT, &["tenants", tenant], Some(&body)).await?;
+        ensure_created("create a tenant", response).map(drop)
     }
 
     /// `policy` is a name in the admin API, such as `deduplication`. This is idempotent.
@@ -41,8 +42,12 @@ impl PulsarObserver {
         let operation = format!("set the namespace policy {policy} to {json}");
         let mut path = namespace_path(namespace);
         path.push(policy);
-        let response = self.admin.call(Method::POST, &path, Some(json)).await?;
-        if response.is_success() { Ok(()) } else { Err(trouble(&operation, &response.shown())) }
+        let response = self.admin.request(Method::POST, &path, Some(json)).await?;
+        if response.is_success() {
+            Ok(())
+        } else {
+            Err(broker_error(&operation, &response.summary()))
+        }
     }
 
     /// Returns the current JSON of a policy that was set to `configured`.
@@ -62,7 +67,7 @@ impl PulsarObserver {
         let body: Option<Value> = self.admin.get(&path, &[]).await?;
         let Some(current) = body.as_ref().and_then(|body| body.pointer(pointer)) else {
             let operation = format!("read the namespace policy {policy}");
-            return Err(trouble(&operation, "the broker returned no value"));
+            return Err(broker_error(&operation, "the broker returned no value"));
         };
         let configured: Value = serde_json::from_str(configured).unwrap_or_default();
         Ok(only_configured_fields(current.clone(), &configured).to_string())
@@ -72,23 +77,25 @@ impl PulsarObserver {
         let operation = "delete a namespace";
         let delete = async || {
             let response = self.request_deletion(namespace).await?;
-            admin::reply(response).await
+            admin::read_response(response).await
         };
-        wait::until(operation, Instant::now() + SETTLE_LIMIT, LOOK_EVERY, || async {
+        wait::until(operation, Instant::now() + SETTLE_TIMEOUT, POLL_INTERVAL, || async {
             match delete().await {
                 Ok(response) if response.is_success() || response.status == 404 => {
-                    Seen::Done(Ok(()))
+                    PollOutcome::Done(Ok(()))
                 }
                 // One of its topics is being closed or loaded.
                 Ok(response) if response.status == 409 || response.status >= 500 => {
-                    Seen::NotYet(response.shown())
+                    PollOutcome::NotYet(response.summary())
                 }
-                Ok(response) => Seen::Done(Err(trouble(operation, &response.shown()))),
-                Err(error) => Seen::Done(Err(error)),
+                Ok(response) => {
+                    PollOutcome::Done(Err(broker_error(operation, &response.summary())))
+                }
+                Err(error) => PollOutcome::Done(Err(error)),
             }
         })
         .await
-        .map_err(|error| trouble(operation, &error))?
+        .map_err(|error| broker_error(operation, &error))?
     }
 }
 

@@ -9,16 +9,16 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use super::admin::Admin;
-use super::entry::{EntryHead, FIELD_BATCH_SIZE};
+use super::admin::AdminClient;
+use super::entry::{EntryMetadata, FIELD_BATCH_SIZE};
 use crate::evidence::cursor::EntryId;
 use crate::wire::FRAME_MAX;
 use crate::wire::protobuf::Value::{self, Bytes, Number};
-use crate::wire::protobuf::{self, fields, number, pieces};
-use crate::wire::pulsar::{command, metadata, said, uncompressed};
+use crate::wire::protobuf::{self, bytes_fields, decode_fields, varint_field};
+use crate::wire::pulsar::{decompress_payload, encode_command, parse_command, split_metadata};
 
 /// Starts the name of each reader's subscription. A destination's name cannot contain a dot.
-pub(super) const SUBSCRIPTION: &str = "ackproof.reader.";
+pub(super) const SUBSCRIPTION_PREFIX: &str = "ackproof.reader.";
 
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Messages that the broker may send ahead.
@@ -42,7 +42,7 @@ const LOOKUP: u64 = 23;
 const LOOKUP_RESPONSE: u64 = 24;
 
 /// An entry's metadata and uncompressed body.
-pub(super) type Content = (EntryHead, Vec<u8>);
+pub(super) type EntryContent = (EntryMetadata, Vec<u8>);
 
 pub(super) struct Reader {
     stream: BufReader<TcpStream>,
@@ -52,18 +52,20 @@ pub(super) struct Reader {
 
 impl Reader {
     /// Subscribes at or just before `first`.
-    pub async fn open(admin: &Admin, partition: &str, first: EntryId) -> Result<Self> {
+    pub async fn open(admin: &AdminClient, partition: &str, first: EntryId) -> Result<Self> {
         static READERS: AtomicU64 = AtomicU64::new(0);
         let topic = format!("persistent://{partition}");
-        let port = match &admin.remote {
+        let port = match &admin.external_cluster {
             Some(cluster) => Self::look_up(cluster.service_port()?, &topic).await?,
             None => admin.service_port.ok_or_else(|| Error::other("no service port is known"))?,
         };
         let mut reader = Self::connect(port).await?;
-        let name = format!("{SUBSCRIPTION}{}", READERS.fetch_add(1, Ordering::Relaxed));
+        let name = format!("{SUBSCRIPTION_PREFIX}{}", READERS.fetch_add(1, Ordering::Relaxed));
         let (ledger, entry) = first;
-        let start =
-            protobuf::message(&[(1, Number(ledger)), (2, Number((entry - 1).cast_unsigned()))]);
+        let start = protobuf::encode_fields(&[
+            (1, Number(ledger)),
+            (2, Number((entry - 1).cast_unsigned())),
+        ]);
         let subscribe = [
             (1, Bytes(topic.as_bytes())),
             (2, Bytes(name.as_bytes())),
@@ -98,21 +100,21 @@ impl Reader {
             let request = [(1, Bytes(topic.as_bytes())), (2, ID), (3, Number(authoritative))];
             connection.send(LOOKUP, &request).await?;
             let frame = connection.receive(LOOKUP_RESPONSE).await?;
-            let (_, response, _) = command(&frame).ok_or_else(malformed)?;
+            let (_, response, _) = parse_command(&frame).ok_or_else(malformed)?;
             let broker_url = text(&response, 1);
             let broker_port = broker_url.rsplit(':').next().and_then(|port| port.parse().ok());
             port = broker_port
                 .ok_or_else(|| Error::other(format!("lookup: {}", text(&response, 7))))?;
-            if number(&response, 3) == IS_OWNER {
+            if varint_field(&response, 3) == IS_OWNER {
                 return Ok(port);
             }
-            authoritative = number(&response, 5).unwrap_or(0);
+            authoritative = varint_field(&response, 5).unwrap_or(0);
         }
         Err(Error::other(format!("redirected {MAX_REDIRECTS} times")))
     }
 
     /// The next entry. It has no content if it must be fetched through the admin API.
-    pub async fn entry(&mut self) -> Result<(EntryId, Option<Content>)> {
+    pub async fn next_entry(&mut self) -> Result<(EntryId, Option<EntryContent>)> {
         if self.unsent_permits >= PERMITS / 2 {
             let permits = Number(std::mem::take(&mut self.unsent_permits));
             self.send(FLOW, &[(1, ID), (2, permits)]).await?;
@@ -129,7 +131,7 @@ impl Reader {
     }
 
     async fn send(&mut self, kind: u64, fields: &[(u64, Value<'_>)]) -> Result<()> {
-        self.stream.write_all(&said(kind, fields)).await
+        self.stream.write_all(&encode_command(kind, fields)).await
     }
 
     /// The next frame of this type.
@@ -146,7 +148,7 @@ impl Reader {
             let mut frame = vec![0_u8; length as usize + 4];
             frame[..4].copy_from_slice(&length.to_be_bytes());
             self.stream.read_exact(&mut frame[4..]).await?;
-            let (kind, body, _) = command(&frame).ok_or_else(malformed)?;
+            let (kind, body, _) = parse_command(&frame).ok_or_else(malformed)?;
             match kind {
                 PING => self.send(PONG, &[]).await?,
                 ERROR => return Err(Error::other(text(&body, 3))),
@@ -159,18 +161,18 @@ impl Reader {
 }
 
 /// The id, message count and content of a `MESSAGE` frame.
-fn decode(frame: &[u8]) -> Option<(EntryId, u64, Option<Content>)> {
-    let (_, body, rest) = command(frame)?;
-    let id = fields(pieces(&body, 2).last()?)?;
-    let id = (number(&id, 1)?, number(&id, 2)?.cast_signed());
-    let (metadata, payload) = metadata(rest)?;
-    let content = EntryHead::delivered(&metadata)
-        .and_then(|parsed| Some((parsed, uncompressed(&metadata, payload)?.into_owned())));
-    Some((id, number(&metadata, FIELD_BATCH_SIZE).unwrap_or(1), content))
+fn decode(frame: &[u8]) -> Option<(EntryId, u64, Option<EntryContent>)> {
+    let (_, body, rest) = parse_command(frame)?;
+    let id = decode_fields(bytes_fields(&body, 2).last()?)?;
+    let id = (varint_field(&id, 1)?, varint_field(&id, 2)?.cast_signed());
+    let (metadata, payload) = split_metadata(rest)?;
+    let content = EntryMetadata::from_protobuf(&metadata)
+        .and_then(|parsed| Some((parsed, decompress_payload(&metadata, payload)?.into_owned())));
+    Some((id, varint_field(&metadata, FIELD_BATCH_SIZE).unwrap_or(1), content))
 }
 
 fn text(fields: &[(u64, Value<'_>)], field: u64) -> String {
-    String::from_utf8_lossy(pieces(fields, field).last().unwrap_or_default()).into_owned()
+    String::from_utf8_lossy(bytes_fields(fields, field).last().unwrap_or_default()).into_owned()
 }
 
 fn malformed() -> Error {
@@ -181,11 +183,16 @@ fn malformed() -> Error {
 mod tests {
     use super::*;
 
-    fn decoded(metadata: &[(u64, Value<'_>)], payload: &[u8]) -> Option<Content> {
-        let id = protobuf::message(&[(1, Number(7)), (2, Number(3))]);
-        let metadata = protobuf::message(metadata);
+    fn decoded(metadata: &[(u64, Value<'_>)], payload: &[u8]) -> Option<EntryContent> {
+        let id = protobuf::encode_fields(&[(1, Number(7)), (2, Number(3))]);
+        let metadata = protobuf::encode_fields(metadata);
         let size = (metadata.len() as u32).to_be_bytes().to_vec();
-        let frame = [said(MESSAGE, &[(1, ID), (2, Bytes(&id))]), size, metadata, payload.to_vec()];
+        let frame = [
+            encode_command(MESSAGE, &[(1, ID), (2, Bytes(&id))]),
+            size,
+            metadata,
+            payload.to_vec(),
+        ];
         let (id, messages, content) = decode(&frame.concat()).expect("a valid frame");
         assert_eq!((id, messages), ((7, 3), 1));
         content
@@ -193,7 +200,7 @@ mod tests {
 
     #[test]
     fn a_compressed_message_is_decoded() {
-        let property = protobuf::message(&[(1, Bytes(b"ce_id")), (2, Bytes(b"e-0001"))]);
+        let property = protobuf::encode_fields(&[(1, Bytes(b"ce_id")), (2, Bytes(b"e-0001"))]);
         let metadata = [(4, Bytes(&property)), (8, Number(1)), (9, Number(2))];
         let (parsed, body) =
             decoded(&metadata, &lz4_flex::block::compress(b"{}")).expect("content");

@@ -11,17 +11,17 @@ use crate::evidence::cursor::{Cursor, EntryId};
 /// The part of `…/internalStats` that is read.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Internal {
+pub(super) struct InternalStats {
     pub number_of_entries: u64,
     pub last_confirmed_entry: String,
     pub ledgers: Vec<Ledger>,
-    pub cursors: BTreeMap<String, CursorText>,
-    pub compacted_ledger: Compacted,
+    pub cursors: BTreeMap<String, CursorStats>,
+    pub compacted_ledger: CompactedLedger,
 }
 
 /// The result of compaction. It has -1 entries if the topic was never compacted.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub(super) struct Compacted {
+pub(super) struct CompactedLedger {
     pub entries: i64,
 }
 
@@ -35,7 +35,7 @@ pub(super) struct Ledger {
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct CursorText {
+pub(super) struct CursorStats {
     pub mark_delete_position: String,
     pub individually_deleted_messages: String,
 }
@@ -43,7 +43,7 @@ pub(super) struct CursorText {
 /// The part of `…/stats` that is read.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Stats {
+pub(super) struct TopicStats {
     pub msg_in_counter: u64,
     pub subscriptions: BTreeMap<String, SubscriptionStats>,
 }
@@ -55,9 +55,9 @@ pub(super) struct SubscriptionStats {
     pub msg_out_counter: u64,
 }
 
-impl Stats {
+impl TopicStats {
     pub fn without_readers(mut self) -> Self {
-        self.subscriptions.retain(|name, _| !name.starts_with(reader::SUBSCRIPTION));
+        self.subscriptions.retain(|name, _| !name.starts_with(reader::SUBSCRIPTION_PREFIX));
         self
     }
 
@@ -69,7 +69,7 @@ impl Stats {
 
 /// The response to `GET …/partitions`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub(super) struct Partitioned {
+pub(super) struct PartitionedTopicMetadata {
     pub partitions: u32,
 }
 
@@ -87,9 +87,9 @@ impl ParseError {
     }
 }
 
-impl Internal {
+impl InternalStats {
     /// Every entry that the topic still holds, in log order.
-    pub fn entries(&self) -> Result<Vec<EntryId>, ParseError> {
+    pub fn entry_ids(&self) -> Result<Vec<EntryId>, ParseError> {
         let (last_ledger, last_entry) = parse_position(&self.last_confirmed_entry)?;
         let mut entries = Vec::new();
         for ledger in &self.ledgers {
@@ -103,7 +103,7 @@ impl Internal {
 }
 
 /// The cursor of a subscription on a non-partitioned topic, or on one partition.
-pub(super) fn cursor(internal: &Internal, subscription: &str) -> Result<Cursor, ParseError> {
+pub(super) fn cursor(internal: &InternalStats, subscription: &str) -> Result<Cursor, ParseError> {
     let Some(stats) = internal.cursors.get(subscription) else { return Ok(Cursor::Absent) };
     Ok(Cursor::MarkDelete {
         mark_delete: parse_position(&stats.mark_delete_position)?,
@@ -114,7 +114,7 @@ pub(super) fn cursor(internal: &Internal, subscription: &str) -> Result<Cursor, 
 /// Merges a subscription's cursors on all partitions, or is `Absent` if a partition has none.
 /// The partitions' ledger ids interleave, so every acknowledgment is expressed as a range.
 pub(super) fn partitioned_cursor(
-    partitions: &[Internal],
+    partitions: &[InternalStats],
     subscription: &str,
 ) -> Result<Cursor, ParseError> {
     let mut ranges_by_ledger: BTreeMap<u64, Vec<(EntryId, EntryId)>> = BTreeMap::new();

@@ -4,8 +4,8 @@
 
 use super::*;
 
-fn internal(last: &str, ledgers: &[(u64, i64)], cursors: &[(&str, &str, &str)]) -> Internal {
-    Internal {
+fn internal(last: &str, ledgers: &[(u64, i64)], cursors: &[(&str, &str, &str)]) -> InternalStats {
+    InternalStats {
         number_of_entries: 0,
         last_confirmed_entry: last.to_owned(),
         ledgers: ledgers
@@ -15,14 +15,14 @@ fn internal(last: &str, ledgers: &[(u64, i64)], cursors: &[(&str, &str, &str)]) 
         cursors: cursors
             .iter()
             .map(|(name, mark, ranges)| {
-                let text = CursorText {
+                let text = CursorStats {
                     mark_delete_position: (*mark).to_owned(),
                     individually_deleted_messages: (*ranges).to_owned(),
                 };
                 ((*name).to_owned(), text)
             })
             .collect(),
-        compacted_ledger: Compacted { entries: -1 },
+        compacted_ledger: CompactedLedger { entries: -1 },
     }
 }
 
@@ -37,8 +37,8 @@ fn a_recorded_response_is_parsed() {
         "cursors":{"billing":{"markDeletePosition":"3:1","readPosition":"3:10",
         "individuallyDeletedMessages":"[(3:2..3:3],(3:4..3:5]]","state":"Open"}},
         "compactedLedger":{"ledgerId":-1,"entries":-1}}"#;
-    let internal: Internal = serde_json::from_str(response).unwrap();
-    assert_eq!(internal.entries().unwrap().len(), 10);
+    let internal: InternalStats = serde_json::from_str(response).unwrap();
+    assert_eq!(internal.entry_ids().unwrap().len(), 10);
     let cursor = cursor(&internal, "billing").unwrap();
     let acked: Vec<i64> = (0..10).filter(|entry| acknowledged(&cursor, (3, *entry))).collect();
     assert_eq!(acked, [0, 1, 3, 5]);
@@ -47,7 +47,7 @@ fn a_recorded_response_is_parsed() {
 
 #[test]
 fn the_open_ledger_ends_at_the_last_confirmed_entry() {
-    let entries = |last, ledgers: &[_]| internal(last, ledgers, &[]).entries().unwrap();
+    let entries = |last, ledgers: &[_]| internal(last, ledgers, &[]).entry_ids().unwrap();
     assert_eq!(entries("3:-1", &[(3, 0)]), []);
     assert_eq!(entries("3:1", &[(3, 0)]), [(3, 0), (3, 1)]);
     // After an unload: the previous ledger is closed, and the open one is empty.
@@ -133,6 +133,6 @@ fn readers_are_neither_listed_nor_counted() {
     let text = r#"{"msgInCounter": 5, "msgOutCounter": 17, "subscriptions": {
         "billing": {"msgBacklog": 0, "msgOutCounter": 7},
         "ackproof.reader.1": {"msgBacklog": 5, "msgOutCounter": 5}}}"#;
-    let stats = serde_json::from_str::<Stats>(text).unwrap().without_readers();
+    let stats = serde_json::from_str::<TopicStats>(text).unwrap().without_readers();
     assert_eq!((stats.subscriptions.len(), stats.messages_out()), (1, 7));
 }

@@ -5,18 +5,18 @@ use std::time::{Duration, Instant};
 
 use reqwest::Method;
 
-use super::admin::{Admin, reply, trouble, with_causes};
-use super::entry::EntryHead;
+use super::admin::{AdminClient, broker_error, read_response, with_causes};
+use super::entry::EntryMetadata;
 use super::legacy_properties;
-use super::stats::{Internal, Partitioned, Stats};
+use super::stats::{InternalStats, PartitionedTopicMetadata, TopicStats};
 use crate::brokers::BrokerError;
 use crate::evidence::cursor::EntryId;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Shape {
+pub(super) enum TopicState {
     Absent,
     NonPartitioned,
     Partitioned(u32),
@@ -25,45 +25,45 @@ pub(super) enum Shape {
 /// A topic with a name such as `public/u-1/orders`, without scheme or partition suffix. A
 /// non-partitioned topic is treated as its only partition.
 pub(super) struct Topic<'a> {
-    pub admin: &'a Admin,
+    pub admin: &'a AdminClient,
     pub name: &'a str,
 }
 
 impl<'a> Topic<'a> {
-    pub fn new(admin: &'a Admin, name: &'a str) -> Self {
+    pub fn new(admin: &'a AdminClient, name: &'a str) -> Self {
         Self { admin, name }
     }
 
     /// The segments of `persistent/public/u-1/orders/…`.
     pub fn path<'b>(&'b self, suffix: &[&'b str]) -> Vec<&'b str> {
-        path_of(self.name, suffix)
+        topic_path(self.name, suffix)
     }
 
-    pub async fn shape(&self) -> Result<Shape, BrokerError> {
+    pub async fn state(&self) -> Result<TopicState, BrokerError> {
         let stats = self.partition_stats(self.name).await?;
-        Ok(match self.partitions().await? {
-            0 if stats.is_some() => Shape::NonPartitioned,
-            0 => Shape::Absent,
-            count => Shape::Partitioned(count),
+        Ok(match self.partition_count().await? {
+            0 if stats.is_some() => TopicState::NonPartitioned,
+            0 => TopicState::Absent,
+            count => TopicState::Partitioned(count),
         })
     }
 
     /// 0 for a non-partitioned or absent topic. For an absent one, 4.0 returns 0 and 4.2 a 404.
-    pub async fn partitions(&self) -> Result<u32, BrokerError> {
-        let metadata: Option<Partitioned> =
+    pub async fn partition_count(&self) -> Result<u32, BrokerError> {
+        let metadata: Option<PartitionedTopicMetadata> =
             self.admin.get(&self.path(&["partitions"]), &[]).await?;
         Ok(metadata.map_or(0, |metadata| metadata.partitions))
     }
 
     async fn partition_names(&self) -> Result<Vec<String>, BrokerError> {
-        Ok(match self.partitions().await? {
+        Ok(match self.partition_count().await? {
             0 => vec![self.name.to_owned()],
             count => (0..count).map(|index| format!("{}-partition-{index}", self.name)).collect(),
         })
     }
 
     /// The statistics of each partition. Empty if the topic is absent.
-    pub async fn stats(&self) -> Result<Vec<Stats>, BrokerError> {
+    pub async fn stats(&self) -> Result<Vec<TopicStats>, BrokerError> {
         let mut stats = Vec::new();
         for partition in self.partition_names().await? {
             stats.extend(self.partition_stats(&partition).await?);
@@ -71,23 +71,24 @@ impl<'a> Topic<'a> {
         Ok(stats)
     }
 
-    async fn partition_stats(&self, partition: &str) -> Result<Option<Stats>, BrokerError> {
+    async fn partition_stats(&self, partition: &str) -> Result<Option<TopicStats>, BrokerError> {
         let query = [
             // Otherwise the backlog is an estimate after out-of-order acknowledgments.
             ("getPreciseBacklog", "true"),
             ("subscriptionBacklogSize", "false"),
             ("excludePublishers", "true"),
         ];
-        let stats: Option<Stats> = self.admin.get(&path_of(partition, &["stats"]), &query).await?;
-        Ok(stats.map(Stats::without_readers))
+        let stats: Option<TopicStats> =
+            self.admin.get(&topic_path(partition, &["stats"]), &query).await?;
+        Ok(stats.map(TopicStats::without_readers))
     }
 
     /// The name of each partition, with its ledgers and cursors. Empty if the topic is absent.
-    pub async fn internal(&self) -> Result<Vec<(String, Internal)>, BrokerError> {
+    pub async fn internal_stats(&self) -> Result<Vec<(String, InternalStats)>, BrokerError> {
         let mut partitions = Vec::new();
         for partition in self.partition_names().await? {
-            let stats: Option<Internal> =
-                self.admin.get(&path_of(&partition, &["internalStats"]), &[]).await?;
+            let stats: Option<InternalStats> =
+                self.admin.get(&topic_path(&partition, &["internalStats"]), &[]).await?;
             if let Some(stats) = stats {
                 partitions.push((partition, stats));
             }
@@ -97,55 +98,56 @@ impl<'a> Topic<'a> {
 
     /// Fetches one entry, and retries until the deadline: right after a crash, the server's storage
     /// may never respond to a first read.
-    pub async fn entry(
+    pub async fn fetch_entry(
         &self,
         partition: &str,
         id: EntryId,
         deadline: Instant,
-    ) -> Result<(EntryHead, Vec<u8>), BrokerError> {
+    ) -> Result<(EntryMetadata, Vec<u8>), BrokerError> {
         let condition = format!("entry {}:{} of {partition}", id.0, id.1);
         wait::until(&condition, deadline, RETRY_INTERVAL, || async {
             match self.request_entry(partition, id).await {
-                Ok(entry) => Seen::Done(Ok(entry)),
-                Err(FetchError::Transient(error)) => Seen::NotYet(error.to_string()),
-                Err(FetchError::Permanent(error)) => Seen::Done(Err(error)),
+                Ok(entry) => PollOutcome::Done(Ok(entry)),
+                Err(FetchError::Transient(error)) => PollOutcome::NotYet(error.to_string()),
+                Err(FetchError::Permanent(error)) => PollOutcome::Done(Err(error)),
             }
         })
         .await
-        .map_err(|error| trouble("read an entry", &error))?
+        .map_err(|error| broker_error("read an entry", &error))?
     }
 
     async fn request_entry(
         &self,
         partition: &str,
         (ledger, entry): EntryId,
-    ) -> Result<(EntryHead, Vec<u8>), FetchError> {
+    ) -> Result<(EntryMetadata, Vec<u8>), FetchError> {
         let entry_error = |detail: String| {
-            trouble("read an entry", &format!("{partition} {ledger}:{entry}: {detail}"))
+            broker_error("read an entry", &format!("{partition} {ledger}:{entry}: {detail}"))
         };
         let transient = |detail: String| FetchError::Transient(entry_error(detail));
         let permanent = |detail: String| FetchError::Permanent(entry_error(detail));
         let ledger_segment = ledger.to_string();
         let entry_segment = entry.to_string();
-        let path = path_of(partition, &["ledger", &ledger_segment, "entry", &entry_segment]);
-        let response = self.admin.response(Method::GET, &path, &[], None).await;
+        let path = topic_path(partition, &["ledger", &ledger_segment, "entry", &entry_segment]);
+        let response = self.admin.send(Method::GET, &path, &[], None).await;
         let response = response.map_err(FetchError::Transient)?;
         let status = response.status();
         if !status.is_success() {
-            let summary = reply(response).await.map_err(FetchError::Transient)?.shown();
+            let summary = read_response(response).await.map_err(FetchError::Transient)?.summary();
             if status.is_server_error() {
                 return Err(transient(summary));
             }
             return Err(permanent(summary));
         }
-        let mut metadata = EntryHead::of(response.headers()).map_err(permanent)?;
+        let mut metadata = EntryMetadata::from_headers(response.headers()).map_err(permanent)?;
         if metadata.is_undecided() {
             // Whether consumers will receive it is known only when the transaction ends.
             let detail = "the entry's transaction, or an earlier one, is still open";
             return Err(transient(detail.to_owned()));
         }
-        let is_legacy = legacy_properties::are_in(response.headers());
-        let legacy_request = is_legacy.then(|| legacy_properties::Request::of(&response));
+        let is_legacy = legacy_properties::are_in_headers(response.headers());
+        let legacy_request =
+            is_legacy.then(|| legacy_properties::RawRequest::from_response(&response));
         let body = response.bytes().await.map_err(|error| transient(with_causes(&error)))?;
         if let Some(request) = legacy_request {
             metadata.properties = legacy_properties::fetch(&request).await.map_err(transient)?;
@@ -160,7 +162,7 @@ enum FetchError {
 }
 
 /// The segments of an admin path for a topic or partition.
-pub(super) fn path_of<'b>(topic: &'b str, suffix: &[&'b str]) -> Vec<&'b str> {
+pub(super) fn topic_path<'b>(topic: &'b str, suffix: &[&'b str]) -> Vec<&'b str> {
     // After the tenant and the namespace, the name may contain slashes.
     let segments = topic.splitn(3, '/');
     ["persistent"].into_iter().chain(segments).chain(suffix.iter().copied()).collect()
@@ -173,7 +175,7 @@ mod tests {
     use std::net::TcpListener;
 
     use super::super::entry;
-    use super::super::log::RETRY_LIMIT;
+    use super::super::log::RETRY_TIMEOUT;
     use super::*;
     use crate::names::TopicRole;
 
@@ -193,10 +195,10 @@ mod tests {
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
-            let admin = Admin::new(&base).unwrap();
+            let admin = AdminClient::new(&base).unwrap();
             let topic = Topic::new(&admin, "public/u-1/orders");
             let deadline = Instant::now() + Duration::from_secs(2);
-            let result = topic.entry(topic.name, (3, 0), deadline).await;
+            let result = topic.fetch_entry(topic.name, (3, 0), deadline).await;
             result.map(|(_, body)| body).map_err(|error| error.to_string())
         })
     }
@@ -226,7 +228,8 @@ mod tests {
         let expected = crate::names::Properties::from(expected);
         for (response, requests) in PULSAR_3_0.into_iter().zip([2, 1]) {
             let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-            let admin = Admin::new(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+            let admin =
+                AdminClient::new(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
             std::thread::spawn(move || {
                 for _ in 0..requests {
                     let (mut stream, _) = listener.accept().unwrap();
@@ -236,8 +239,8 @@ mod tests {
                 }
             });
             let topic = Topic::new(&admin, "public/default/t");
-            let deadline = Instant::now() + RETRY_LIMIT;
-            let (metadata, body) = topic.entry(topic.name, (3, 8), deadline).await.unwrap();
+            let deadline = Instant::now() + RETRY_TIMEOUT;
+            let (metadata, body) = topic.fetch_entry(topic.name, (3, 8), deadline).await.unwrap();
             let messages =
                 entry::messages(TopicRole::Source, topic.name, (3, 8), metadata, &body).unwrap();
             assert_eq!(messages[0].event.as_deref(), Some("e-0001"));
@@ -263,9 +266,9 @@ mod tests {
     #[test]
     fn a_topic_name_is_split_into_tenant_namespace_and_topic() {
         assert_eq!(
-            path_of("public/u-1/orders", &["stats"]),
+            topic_path("public/u-1/orders", &["stats"]),
             ["persistent", "public", "u-1", "orders", "stats"]
         );
-        assert_eq!(path_of("a/b/c/d", &[]), ["persistent", "a", "b", "c/d"]);
+        assert_eq!(topic_path("a/b/c/d", &[]), ["persistent", "a", "b", "c/d"]);
     }
 }

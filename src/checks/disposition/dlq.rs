@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Account, Disposition, Fate, Fingerprints};
+use super::{Disposition, EventAccount, EventFate, Fingerprints};
 use crate::checks::Scope;
-use crate::checks::observed::{EventAt, message};
+use crate::checks::queries::{EventAndDestination, without_batch_index};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{Event, LogEntry, ReadWhy};
+use crate::evidence::event::{Event, LogEntry, ReadKind};
 use crate::names::{Operation, Position, TopicRole};
 
 /// The state of an event's dead letter.
@@ -54,22 +54,24 @@ pub(super) struct FinalDlq<'a> {
 
 impl<'a> FinalDlq<'a> {
     pub(super) fn new(history: &'a History, scope: &Scope) -> Self {
-        let cursor = |name: &String| history.cursor(TopicRole::DeadLetter, name, ReadWhy::Final);
+        let cursor = |name: &String| history.cursor(TopicRole::DeadLetter, name, ReadKind::Final);
         let redriver_cursor = scope.redriver.as_ref().and_then(cursor);
-        let counts = history.counts(TopicRole::DeadLetter, ReadWhy::Final);
+        let counts = history.topic_counts(TopicRole::DeadLetter, ReadKind::Final);
         let has_subscription = counts.is_some_and(|counts| !counts.subscriptions.is_empty())
             || redriver_cursor.is_some_and(|cursor| *cursor != Cursor::Absent);
         let exists = scope.redriver.is_some()
-            || history.results(Operation::DeadLetter).next().is_some()
+            || history.call_results(Operation::DeadLetter).next().is_some()
             || history.events().any(is_about_dlq);
         let mut publishers = BTreeMap::new();
-        for result in history.results(Operation::DeadLetter) {
+        for result in history.call_results(Operation::DeadLetter) {
             if let Some(position) = &result.position {
-                publishers.insert(message(position), result.process.worker.as_str());
+                publishers.insert(without_batch_index(position), result.process.worker.as_str());
             }
         }
         Self {
-            copies_by_event: history.log(TopicRole::DeadLetter, ReadWhy::Final).map(group_by_event),
+            copies_by_event: history
+                .log_entries(TopicRole::DeadLetter, ReadKind::Final)
+                .map(group_by_event),
             redriver_cursor,
             is_redriver_unread: scope.redriver.is_some() && redriver_cursor.is_none(),
             has_subscription,
@@ -102,16 +104,20 @@ impl<'a> FinalDlq<'a> {
     /// A dead letter belongs to one group, but does not name it. If more groups rely on a dead
     /// letter than there are dead letters, an unknown group lost the event, so all of them become
     /// undecided. Duplicates from the same worker count once.
-    pub(super) fn mark_ambiguous(&self, event: &str, accounts: &mut [(EventAt, Account)]) {
+    pub(super) fn mark_ambiguous(
+        &self,
+        event: &str,
+        accounts: &mut [(EventAndDestination, EventAccount)],
+    ) {
         let only_dead_lettered = BTreeSet::from([Disposition::DeadLettered]);
-        let dead_lettered: Vec<&mut Account> = accounts
+        let dead_lettered: Vec<&mut EventAccount> = accounts
             .iter_mut()
             .map(|(_, account)| account)
             .filter(|account| account.dispositions == only_dead_lettered)
             .collect();
         if dead_lettered.len() > 1 && self.publisher_count(event) < dead_lettered.len() {
             for account in dead_lettered {
-                account.fate = Fate::Undecided(
+                account.fate = EventFate::Undecided(
                     "fewer dead letters than groups or subscriptions with no effect",
                 );
             }
@@ -122,7 +128,7 @@ impl<'a> FinalDlq<'a> {
     fn publisher_count(&self, event: &str) -> usize {
         let copies = self.copies_by_event.as_ref().and_then(|by_event| by_event.get(event));
         let publishers = copies.into_iter().flatten().map(|copy| {
-            let position = message(&copy.position);
+            let position = without_batch_index(&copy.position);
             self.publishers.get(&position).map_or(position.to_string(), |&worker| worker.to_owned())
         });
         publishers.collect::<BTreeSet<_>>().len()

@@ -1,8 +1,8 @@
 //! Compares one table of a run with the same table in both fault-free runs.
 
-use super::diff::{Difference, Mask};
+use super::diff::{ColumnMask, Difference};
 use super::timed_columns::{self, Snapshot};
-use super::times::{Period, SLACK_MS};
+use super::times::{RunPeriod, SLACK_MS};
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
 
@@ -19,10 +19,10 @@ impl Comparison {
     /// Both arrays hold the run first, and then its two references.
     pub(super) fn of(tables: &[Table; 3], histories: [&History; 3], ignore: &[String]) -> Self {
         let [actual, first, second] = tables;
-        let mask = Mask::of(first, second, ignore);
+        let mask = ColumnMask::of(first, second, ignore);
         let mut differences = mask.differences(actual, [first, second], histories[0]);
         let snapshot = |index: usize| {
-            Period::of(histories[index]).map(|period| Snapshot { table: &tables[index], period })
+            RunPeriod::of(histories[index]).map(|period| Snapshot { table: &tables[index], period })
         };
         let mut timed = Vec::new();
         let mut shifted = Vec::new();

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Attribution;
-use crate::checks::counted;
+use super::EventAttribution;
+use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::table::{Row, Table, TableKind, is_within};
 
@@ -20,11 +20,11 @@ type RowId<'a> = Vec<&'a String>;
 #[derive(Debug)]
 pub(super) struct Difference {
     pub text: String,
-    pub events: Attribution,
+    pub events: EventAttribution,
 }
 
 /// The columns whose values are not compared, and whether each must still be set in the same rows.
-pub(super) struct Mask(BTreeMap<String, bool>);
+pub(super) struct ColumnMask(BTreeMap<String, bool>);
 
 pub(super) fn rows(table: &Table) -> &[Row] {
     table.rows.as_deref().unwrap_or_default()
@@ -63,7 +63,7 @@ fn values_by_column<'a>(
     columns
 }
 
-impl Mask {
+impl ColumnMask {
     /// Masks the ignored columns and those that differ between the two fault-free runs. Sequences
     /// start at different values in those runs, so that includes generated keys and their uses.
     pub fn of(first: &Table, second: &Table, ignore: &[String]) -> Self {
@@ -89,7 +89,7 @@ impl Mask {
                 }
             }
         }
-        mask.extend(ignore.iter().filter_map(|name| Some((first.select(name)?, false))));
+        mask.extend(ignore.iter().filter_map(|name| Some((first.resolve_selector(name)?, false))));
         Self(mask)
     }
 
@@ -226,13 +226,13 @@ fn wrong_count(
     let text = format!(
         "{} has {} with {{{}}}, expected {}{}",
         table.label(),
-        counted(actual.len() as u64, noun),
+        format_count(actual.len() as u64, noun),
         fields.join(", "),
         expected.len(),
         writers_suffix(actual)
     );
-    let mut events = Attribution::default();
-    let ids = if actual.len() < expected.len() { &mut events.lost } else { &mut events.doubled };
+    let mut events = EventAttribution::default();
+    let ids = if actual.len() < expected.len() { &mut events.lost } else { &mut events.duplicated };
     ids.extend(expected.iter().flat_map(|row| row.events.iter().cloned()));
     Difference { text, events }
 }
@@ -252,7 +252,7 @@ fn changed_columns(
         let expected_value = expected.get(column).copied().unwrap_or("NULL");
         let mut text =
             format!("{label}.{column} for {key} is {actual_value}, expected {expected_value}");
-        let mut events = Attribution::default();
+        let mut events = EventAttribution::default();
         if let Ok(actual_sum) = actual_value.parse::<i64>()
             && let Ok(expected_sum) = expected_value.parse::<i64>()
             && let Some(event) =
@@ -270,7 +270,7 @@ fn changed_columns(
 /// The first event with each absolute amount.
 fn events_by_amount(history: &History) -> BTreeMap<u64, String> {
     let mut events = BTreeMap::new();
-    for planned in history.planned() {
+    for planned in history.planned_events() {
         if let Some(amount) = planned.amount {
             events.entry(amount.unsigned_abs()).or_insert_with(|| planned.event.clone());
         }
@@ -285,5 +285,5 @@ pub(super) fn is_reordering(table: &Table, reference: &Table, differences: &[Dif
         && table.kind == TableKind::Database
         && table.writes == reference.writes
         && rows(table).len() == rows(reference).len()
-        && differences.iter().all(|difference| difference.events.doubled.is_empty())
+        && differences.iter().all(|difference| difference.events.duplicated.is_empty())
 }

@@ -16,16 +16,16 @@ use serde::{Deserialize, Serialize};
 
 use self::comparison::Comparison;
 use self::diff::{Difference, rows};
-use self::times::{Period, TimedValue};
-use super::finding::{Tally, counted, named};
-use super::observed::final_reads_done;
+use self::times::{RunPeriod, TimedValue};
+use super::finding::{Tally, format_count, format_ids};
+use super::queries::final_reads_done;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind};
 use crate::evidence::event::{Event, SettleStep};
-use crate::names::Grade;
+use crate::names::EvidenceSource;
 use crate::names::id_scope::IdScope;
-use crate::names::settings::SettingNames;
+use crate::names::setting_names::SettingNames;
 
 /// Compares the tables, output topics and DLQ of black-box programs with two fault-free runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -55,9 +55,9 @@ pub struct StateSpec {
 
 /// The events that a comparison found lost or duplicated.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Attribution {
+pub(crate) struct EventAttribution {
     pub(crate) lost: BTreeSet<String>,
-    pub(crate) doubled: BTreeSet<String>,
+    pub(crate) duplicated: BTreeSet<String>,
     /// Whether these events explain every difference.
     pub(crate) is_complete: bool,
     /// Events whose amount equals the error in a sum. They may be either lost or duplicated.
@@ -70,12 +70,12 @@ impl Check for StateSpec {
     }
 
     fn examine(&self, _history: &History, _scope: &Scope) -> Finding {
-        self.tally().unknown("the fault-free runs are missing")
+        self.tally().finish_undecided("the fault-free runs are missing")
     }
 }
 
 /// The service's final tables and topics.
-pub(crate) fn tables(history: &History) -> impl Iterator<Item = &Table> {
+pub(crate) fn recorded_tables(history: &History) -> impl Iterator<Item = &Table> {
     history.events().filter_map(|event| match event {
         Event::Table(table) => Some(table),
         _ => None,
@@ -84,8 +84,8 @@ pub(crate) fn tables(history: &History) -> impl Iterator<Item = &Table> {
 
 /// Whether any recorded value contains a time.
 pub(crate) fn has_times(history: &History) -> bool {
-    let Some(period) = Period::of(history) else { return false };
-    let mut values = tables(history).flat_map(rows).flat_map(|row| row.values.values());
+    let Some(period) = RunPeriod::of(history) else { return false };
+    let mut values = recorded_tables(history).flat_map(rows).flat_map(|row| row.values.values());
     values.any(|value| TimedValue::parse(value, period).has_time())
 }
 
@@ -105,22 +105,28 @@ fn unfinished_reason(history: &History, names: SettingNames) -> Option<String> {
 }
 
 fn dlq_events(history: &History) -> BTreeSet<&String> {
-    let dlqs = tables(history).filter(|table| table.kind == TableKind::Dlq);
+    let dlqs = recorded_tables(history).filter(|table| table.kind == TableKind::Dlq);
     dlqs.flat_map(rows).flat_map(|row| &row.events).collect()
 }
 
 impl StateSpec {
     fn tally(&self) -> Tally {
-        Tally::new(self.name(), String::from("the final state of a fault-free run"), Grade::Ledger)
+        Tally::new(
+            self.name(),
+            String::from("the final state of a fault-free run"),
+            EvidenceSource::Ledger,
+        )
     }
 
     pub(crate) fn ignores(&self, table: &Table) -> bool {
-        self.ignore.iter().any(|name| table.select(name).is_some_and(|column| column.is_empty()))
+        self.ignore
+            .iter()
+            .any(|name| table.resolve_selector(name).is_some_and(|column| column.is_empty()))
     }
 
     /// Whether a difference in this table fails the check.
-    pub(crate) fn decides(&self, table: &Table) -> bool {
-        let is_named = self.tables.iter().any(|name| table.select(name).is_some());
+    pub(crate) fn judges(&self, table: &Table) -> bool {
+        let is_named = self.tables.iter().any(|name| table.resolve_selector(name).is_some());
         !self.ignores(table)
             && (self.tables.is_empty() || is_named || table.kind != TableKind::Database)
     }
@@ -128,17 +134,17 @@ impl StateSpec {
     /// Why a fault-free run cannot serve as a reference.
     fn unusable_reason(&self, reference: &History, names: SettingNames) -> Option<String> {
         for name in self.tables.iter().chain(&self.ignore) {
-            if tables(reference).all(|table| table.select(name).is_none()) {
-                let labels: Vec<String> = tables(reference).map(Table::label).collect();
+            if recorded_tables(reference).all(|table| table.resolve_selector(name).is_none()) {
+                let labels: Vec<String> = recorded_tables(reference).map(Table::label).collect();
                 let setting = if self.tables.contains(name) { names.tables } else { names.ignore };
-                let known = named(&labels);
+                let known = format_ids(&labels);
                 return Some(format!(
                     "unknown table or column `{name}` in {setting}; tables: {known}"
                 ));
             }
         }
-        let is_judged = |table: &&Table| self.decides(table) && table.kind != TableKind::Dlq;
-        let judged: Vec<&Table> = tables(reference).filter(is_judged).collect();
+        let is_judged = |table: &&Table| self.judges(table) && table.kind != TableKind::Dlq;
+        let judged: Vec<&Table> = recorded_tables(reference).filter(is_judged).collect();
         if judged.iter().all(|table| table.writes == 0) {
             return Some(String::from(
                 "the service wrote nothing to the judged tables without faults; check the message \
@@ -150,8 +156,8 @@ impl StateSpec {
             return Some(format!("the service wrote nothing to {} without faults", idle.label()));
         }
         let dead_lettered = dlq_events(reference);
-        let has_dlq = tables(reference).any(|table| table.kind == TableKind::Dlq);
-        let mut poison = reference.planned().filter(|planned| planned.poison && has_dlq);
+        let has_dlq = recorded_tables(reference).any(|table| table.kind == TableKind::Dlq);
+        let mut poison = reference.planned_events().filter(|planned| planned.poison && has_dlq);
         let missing = poison.find(|planned| !dead_lettered.contains(&planned.event))?;
         Some(format!(
             "poison message {} was not found in the DLQ without faults; check the DLQ name, and \
@@ -168,12 +174,12 @@ impl StateSpec {
         references: [&History; 2],
         is_ordered: bool,
         names: SettingNames,
-    ) -> (Finding, Attribution) {
+    ) -> (Finding, EventAttribution) {
         let mut tally = self.tally();
         let histories = [history, references[0], references[1]];
         let unfinished = histories.into_iter().find_map(|run| unfinished_reason(run, names));
         if let Some(reason) = unfinished.or_else(|| self.unusable_reason(references[0], names)) {
-            return (tally.unknown(reason), Attribution::default());
+            return (tally.finish_undecided(reason), EventAttribution::default());
         }
         let mut notes = Vec::new();
         let mut ignored = Vec::new();
@@ -186,34 +192,39 @@ impl StateSpec {
                 continue;
             }
             let comparison = Comparison::of(&versions, histories, &self.ignore);
-            if !self.decides(reference) {
+            if !self.judges(reference) {
                 let warnings = comparison.differences.unwrap_or_default().into_iter().take(3);
                 notes.extend(warnings.map(|difference| format!("; warning: {}", difference.text)));
                 continue;
             }
             ignored.extend(comparison.ignored);
             timed.extend(comparison.timed);
-            rows(reference).iter().for_each(|_| tally.examined());
+            rows(reference).iter().for_each(|_| tally.count_item());
             match comparison.differences {
-                Err(reason) => tally.doubt(format!("{reason}; add it to {}", names.ignore)),
+                Err(reason) => {
+                    tally.mark_check_undecided(format!("{reason}; add it to {}", names.ignore))
+                }
                 Ok(diffs) if !is_ordered && diff::is_reordering(table, reference, &diffs) => {
                     let reason = "the state depends on the delivery order, which is not guaranteed";
-                    tally.doubt(format!("{reason}: {}", diffs[0].text));
+                    tally.mark_check_undecided(format!("{reason}: {}", diffs[0].text));
                 }
                 Ok(diffs) => differences.extend(diffs),
             }
         }
         let diverted = &dlq_events(history) - &dlq_events(references[0]);
         if !diverted.is_empty() && differences.is_empty() {
-            notes.push(format!("; warning: also in the DLQ: {}", named(diverted.iter().copied())));
+            notes.push(format!(
+                "; warning: also in the DLQ: {}",
+                format_ids(diverted.iter().copied())
+            ));
         }
-        let summary = counted(differences.len() as u64, "difference");
+        let summary = format_count(differences.len() as u64, "difference");
         match self.lease_advice(history, references, &differences, names) {
             Ok(advice) => notes.extend(advice),
-            Err(reason) => return (tally.unknown(reason), Attribution::default()),
+            Err(reason) => return (tally.finish_undecided(reason), EventAttribution::default()),
         }
         let attribution = tally_differences(&mut tally, differences, &diverted);
-        let mut finding = tally.decide(summary);
+        let mut finding = tally.finish(summary);
         if !timed.is_empty() {
             notes.push(format!("; compared as times: {}", timed.join(", ")));
         }
@@ -228,11 +239,12 @@ impl StateSpec {
 /// Each table that any of the runs wrote to, as it is in each run. A missing table counts as empty.
 fn written_tables(histories: [&History; 3]) -> Vec<[Table; 3]> {
     let mut seen = BTreeSet::new();
-    let all_tables = histories.into_iter().flat_map(tables);
+    let all_tables = histories.into_iter().flat_map(recorded_tables);
     let written = all_tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
     let versions = |table: &Table| {
         histories.map(|history| {
-            let version = tables(history).find(|version| version.label() == table.label()).cloned();
+            let version =
+                recorded_tables(history).find(|version| version.label() == table.label()).cloned();
             version.unwrap_or_else(|| Table { rows: Some(Vec::new()), writes: 0, ..table.clone() })
         })
     };
@@ -244,23 +256,25 @@ fn tally_differences(
     tally: &mut Tally,
     differences: Vec<Difference>,
     diverted: &BTreeSet<&String>,
-) -> Attribution {
-    let mut total = Attribution { is_complete: true, ..Attribution::default() };
+) -> EventAttribution {
+    let mut total = EventAttribution { is_complete: true, ..EventAttribution::default() };
     for Difference { text, events } in differences {
         let is_explained = !diverted.is_empty()
-            && events.doubled.is_empty()
+            && events.duplicated.is_empty()
             && events.lost.union(&events.off_by_amount).all(|event| diverted.contains(event));
         if is_explained {
-            let dead_letters = named(diverted.iter().copied());
-            tally.doubt(format!("{text}, but the DLQ holds {dead_letters} for a redrive"));
+            let dead_letters = format_ids(diverted.iter().copied());
+            tally.mark_check_undecided(format!(
+                "{text}, but the DLQ holds {dead_letters} for a redrive"
+            ));
             continue;
         }
-        total.is_complete &= !(events.lost.is_empty() && events.doubled.is_empty());
-        tally.breach(text);
-        let affected = events.lost.iter().chain(&events.doubled).chain(&events.off_by_amount);
-        affected.for_each(|event| tally.broken(event));
+        total.is_complete &= !(events.lost.is_empty() && events.duplicated.is_empty());
+        tally.fail_check(text);
+        let affected = events.lost.iter().chain(&events.duplicated).chain(&events.off_by_amount);
+        affected.for_each(|event| tally.fail_event(event));
         total.lost.extend(events.lost);
-        total.doubled.extend(events.doubled);
+        total.duplicated.extend(events.duplicated);
     }
     total
 }

@@ -3,19 +3,19 @@
 
 use std::collections::BTreeSet;
 
-use super::diff::{Difference, Mask, rows};
-use super::times::{Period, TimedValue};
-use super::{StateSpec, tables};
+use super::diff::{ColumnMask, Difference, rows};
+use super::times::{RunPeriod, TimedValue};
+use super::{StateSpec, recorded_tables};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table};
-use crate::names::settings::SettingNames;
+use crate::names::setting_names::SettingNames;
 
 /// The evidence in a run's tables about the work that is missing from them.
 #[derive(Debug, Default)]
-pub(crate) struct Shortfall {
+pub(crate) struct MissingWork {
     /// Every event is still in some table.
-    pub(crate) holds_events: bool,
+    pub(crate) has_all_events: bool,
     /// A table with a row that names an event, is not in its final state, and has a time that
     /// could be a lease.
     pub(crate) leasing_table: Option<String>,
@@ -29,7 +29,7 @@ impl StateSpec {
     /// Whether a judged table has had fewer writes than in every fault-free run.
     pub(crate) fn lacks_writes(&self, actual: &[Table], references: &[&History]) -> bool {
         let wrote_more = |reference: &&History| {
-            tables(reference).filter(|table| self.decides(table)).any(|expected| {
+            recorded_tables(reference).filter(|table| self.judges(table)).any(|expected| {
                 let table = actual.iter().find(|table| table.label() == expected.label());
                 table.map_or(0, |table| table.writes) < expected.writes
             })
@@ -38,15 +38,15 @@ impl StateSpec {
     }
 
     /// `None` unless a judged table differs from the fault-free runs and writes are missing.
-    pub(crate) fn shortfall(
+    pub(crate) fn missing_work(
         &self,
         actual: &[Table],
         references: [&History; 2],
-    ) -> Option<Shortfall> {
+    ) -> Option<MissingWork> {
         if !self.lacks_writes(actual, &references) {
             return None;
         }
-        let period = Period::of(references[0]);
+        let period = RunPeriod::of(references[0]);
         let has_time = |row: &Row| {
             let is_time = |value: &String| {
                 period.is_some_and(|period| TimedValue::parse(value, period).has_time())
@@ -57,11 +57,11 @@ impl StateSpec {
         let mut leasing_table = None;
         for table in actual.iter().filter(|table| !self.ignores(table)) {
             let version_in =
-                |history| tables(history).find(|version| version.label() == table.label());
+                |history| recorded_tables(history).find(|version| version.label() == table.label());
             let [Some(first), Some(second)] = references.map(version_in) else { continue };
-            let mask = Mask::of(first, second, &self.ignore);
+            let mask = ColumnMask::of(first, second, &self.ignore);
             let differences = mask.differences(table, [first, second], references[0]);
-            differs |= self.decides(table) && differences.is_ok_and(|diffs| !diffs.is_empty());
+            differs |= self.judges(table) && differences.is_ok_and(|diffs| !diffs.is_empty());
             let mut unexpected = mask.group(table);
             let expected = mask.group(first);
             unexpected.retain(|values, _| !expected.contains_key(values));
@@ -71,10 +71,10 @@ impl StateSpec {
         }
         let stored = events_in(actual.iter());
         let holds_events =
-            !stored.is_empty() && stored.is_superset(&events_in(tables(references[0])));
+            !stored.is_empty() && stored.is_superset(&events_in(recorded_tables(references[0])));
         // An event that is in no table is lost, whatever becomes of the others.
         let leasing_table = leasing_table.filter(|_| holds_events);
-        differs.then_some(Shortfall { holds_events, leasing_table })
+        differs.then_some(MissingWork { has_all_events: holds_events, leasing_table })
     }
 
     /// A note for a run that differs although its service was still polling. An error if a pending
@@ -97,9 +97,9 @@ impl StateSpec {
              leases last longer, raise {}",
             names.settle
         );
-        let actual: Vec<Table> = tables(history).cloned().collect();
-        let has_duplicate = differences.iter().any(|diff| !diff.events.doubled.is_empty());
-        match self.shortfall(&actual, references).and_then(|missing| missing.leasing_table) {
+        let actual: Vec<Table> = recorded_tables(history).cloned().collect();
+        let has_duplicate = differences.iter().any(|diff| !diff.events.duplicated.is_empty());
+        match self.missing_work(&actual, references).and_then(|missing| missing.leasing_table) {
             Some(table) if !has_duplicate => {
                 Err(format!("{}, but a job may be pending in {table}: {advice}", first.text))
             }

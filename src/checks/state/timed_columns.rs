@@ -1,18 +1,21 @@
 //! Compares the columns that differ between fault-free runs only because they hold times.
 
-use super::diff::{Difference, Mask, identity, rows, writers_suffix};
-use super::times::{Period, TimedValue, Tolerance};
+use super::diff::{ColumnMask, Difference, identity, rows, writers_suffix};
+use super::times::{RunPeriod, TimedValue, Tolerance};
 use crate::evidence::event::table::{Row, Table};
 
 /// A table, and when the unit that wrote it ran.
 #[derive(Clone, Copy)]
 pub(super) struct Snapshot<'a> {
     pub(super) table: &'a Table,
-    pub(super) period: Period,
+    pub(super) period: RunPeriod,
 }
 
 /// The varying columns whose times agree between the two references.
-pub(super) fn comparable<'a>(mask: &'a Mask, [first, second]: [Snapshot<'_>; 2]) -> Vec<&'a str> {
+pub(super) fn comparable<'a>(
+    mask: &'a ColumnMask,
+    [first, second]: [Snapshot<'_>; 2],
+) -> Vec<&'a str> {
     let is_comparable = |column: &&str| {
         let mut values = rows(first.table).iter().filter_map(|row| row.values.get(*column));
         values.any(|value| TimedValue::parse(value, first.period).has_time())
@@ -23,7 +26,7 @@ pub(super) fn comparable<'a>(mask: &'a Mask, [first, second]: [Snapshot<'_>; 2])
 
 /// The times in a column that are further from the reference than the tolerance allows.
 pub(super) fn shifted_times(
-    mask: &Mask,
+    mask: &ColumnMask,
     column: &str,
     [run, reference]: [Snapshot<'_>; 2],
     slack_ms: i64,
@@ -56,7 +59,7 @@ pub(super) fn shifted_times(
     differences
 }
 
-fn sorted_times<'a>(group: &[&'a Row], column: &str, period: Period) -> Vec<TimedValue<'a>> {
+fn sorted_times<'a>(group: &[&'a Row], column: &str, period: RunPeriod) -> Vec<TimedValue<'a>> {
     let values = group.iter().filter_map(|row| row.values.get(column));
     let mut times: Vec<_> = values.map(|value| TimedValue::parse(value, period)).collect();
     times.sort();

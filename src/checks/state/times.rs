@@ -26,12 +26,12 @@ static ISO_8601: LazyLock<Regex> = LazyLock::new(|| {
 
 /// When a unit ran, in milliseconds since 1970.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Period {
+pub(super) struct RunPeriod {
     start_ms: i64,
     end_ms: i64,
 }
 
-impl Period {
+impl RunPeriod {
     pub(super) fn of(history: &History) -> Option<Self> {
         let records = history.records();
         let first = records.first()?;
@@ -55,7 +55,7 @@ pub(super) struct TimedValue<'a> {
 }
 
 impl<'a> TimedValue<'a> {
-    pub(super) fn parse(value: &'a str, period: Period) -> Self {
+    pub(super) fn parse(value: &'a str, period: RunPeriod) -> Self {
         if let Some(ms) = epoch_ms(value, period) {
             return Self { text: Vec::new(), times_ms: vec![ms], value };
         }
@@ -80,7 +80,7 @@ fn iso_ms(text: &str) -> Option<i64> {
 
 /// Reads a number as seconds, or a fraction of them, since 1970. Only a time near the run counts,
 /// because an id or amount can have the same number of digits.
-fn epoch_ms(text: &str, period: Period) -> Option<i64> {
+fn epoch_ms(text: &str, period: RunPeriod) -> Option<i64> {
     let number: f64 = text.parse().ok()?;
     let candidates = [1e3, 1.0, 1e-3, 1e-6].map(|unit_ms| (number * unit_ms).round() as i64);
     let plausible = -YEAR_MS..=3 * YEAR_MS;
@@ -90,8 +90,8 @@ fn epoch_ms(text: &str, period: Period) -> Option<i64> {
 /// How far a time in one run may be from the same time in a reference run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tolerance {
-    pub(super) run: Period,
-    pub(super) reference: Period,
+    pub(super) run: RunPeriod,
+    pub(super) reference: RunPeriod,
     pub(super) slack_ms: i64,
 }
 
@@ -123,8 +123,9 @@ mod tests {
     use super::*;
 
     /// The reference ran for 10 s from 2026-12-26T12:00:00Z, and the other run five minutes later.
-    const REFERENCE: Period = Period { start_ms: 1_798_286_400_000, end_ms: 1_798_286_410_000 };
-    const RUN: Period = Period { start_ms: 1_798_286_700_000, end_ms: 1_798_286_710_000 };
+    const REFERENCE: RunPeriod =
+        RunPeriod { start_ms: 1_798_286_400_000, end_ms: 1_798_286_410_000 };
+    const RUN: RunPeriod = RunPeriod { start_ms: 1_798_286_700_000, end_ms: 1_798_286_710_000 };
 
     fn allows(actual: &str, expected: &str) -> bool {
         let tolerance = Tolerance { run: RUN, reference: REFERENCE, slack_ms: SLACK_MS };
@@ -151,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_date_may_change_by_one_day_if_midnight_can_lie_between_the_runs() {
-        let reference = Period { start_ms: REFERENCE.start_ms - MINUTE_MS, ..REFERENCE };
+        let reference = RunPeriod { start_ms: REFERENCE.start_ms - MINUTE_MS, ..REFERENCE };
         let tolerance = Tolerance { run: RUN, reference, slack_ms: SLACK_MS };
         let [today, tomorrow, later] =
             ["2026-12-26", "2026-12-27", "2026-12-28"].map(|date| TimedValue::parse(date, RUN));

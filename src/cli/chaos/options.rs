@@ -16,11 +16,11 @@ use crate::drivers::chaos::ChaosTest;
 use crate::drivers::chaos::reference::ReferenceWorkers;
 use crate::drivers::chaos::suite::{ChaosSuite, Subject};
 use crate::drivers::service::description::Service;
-use crate::names::{BrokerKind, wire_name};
-use crate::spec::chaos::{Kind, MOST_STEPS};
-use crate::spec::time::Time;
-use crate::suite::handler::MOST_EVENTS;
-use crate::suite::manifest::Manifest;
+use crate::names::{BrokerKind, serialized_name};
+use crate::spec::chaos::{MAX_STEPS, StepKind};
+use crate::spec::duration::DurationSpec;
+use crate::suite::handler::MAX_WORKLOAD_EVENTS;
+use crate::suite::manifest::WorkerManifest;
 use crate::suite::model::SubscriptionType;
 
 /// Keeps the generated suite within the size limits of one file.
@@ -39,14 +39,14 @@ pub(crate) struct ChaosArguments {
     duration: Option<u64>,
     /// Publish this many events. Defaults to 20 for each second of the duration.
     #[arg(long, value_name = "N")]
-    #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MOST_EVENTS)))]
+    #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_WORKLOAD_EVENTS)))]
     events: Option<u32>,
     /// Inject only these kinds of fault, separated by commas. Defaults to all that apply.
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = fault_kind_parser())]
-    faults: Vec<Kind>,
+    faults: Vec<StepKind>,
     /// Schedule this many faults. Defaults to 24, or to more in a long run.
     #[arg(long, value_name = "N")]
-    #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MOST_STEPS)))]
+    #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_STEPS)))]
     fault_count: Option<u32>,
     /// Start this many Kafka brokers. `leader_loss` and `partition` need 3.
     #[arg(long, value_name = "N", default_value_t = 1)]
@@ -114,7 +114,10 @@ struct WorkerOptions {
 }
 
 impl ChaosArguments {
-    pub(super) fn to_test(&self, manifests: &[(Manifest, PathBuf)]) -> Result<ChaosTest, String> {
+    pub(super) fn to_test(
+        &self,
+        manifests: &[(WorkerManifest, PathBuf)],
+    ) -> Result<ChaosTest, String> {
         let Self { shared, service: service_options, .. } = self;
         if let Some(option) = service_options.first_only_for_try() {
             return Err(format!("`chaos` does not support {option}: remove it, or use `try`"));
@@ -159,7 +162,7 @@ impl ChaosArguments {
     fn reference_workers(
         &self,
         broker: BrokerKind,
-        manifests: &[(Manifest, PathBuf)],
+        manifests: &[(WorkerManifest, PathBuf)],
     ) -> ReferenceWorkers {
         let worker = &self.worker;
         let mut clients =
@@ -265,16 +268,16 @@ fn adapt_try_option(argument: Arg) -> Arg {
     }
 }
 
-fn fault_kind_parser() -> impl TypedValueParser<Value = Kind> {
+fn fault_kind_parser() -> impl TypedValueParser<Value = StepKind> {
     static NAMES: LazyLock<Vec<String>> =
-        LazyLock::new(|| Kind::ALL.iter().map(wire_name).collect());
+        LazyLock::new(|| StepKind::ALL.iter().map(serialized_name).collect());
     PossibleValuesParser::new(NAMES.iter().map(String::as_str))
-        .try_map(|name: String| serde_json::from_value::<Kind>(name.into()))
+        .try_map(|name: String| serde_json::from_value::<StepKind>(name.into()))
 }
 
 fn parse_milliseconds(text: &str) -> Result<u64, &'static str> {
     match text.parse() {
-        Ok(Time::Ms(ms)) if ms > 0 => Ok(ms),
+        Ok(DurationSpec::Ms(ms)) if ms > 0 => Ok(ms),
         _ => Err("expected a time such as `90s` or `5m`, up to `1h`"),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::names::{BrokerKind, Role};
-use crate::suite::library::Libraries;
+use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::options::{self, ClientOptions};
 
 const USED_AT: &str = "  used at:
@@ -29,7 +29,7 @@ const WORKER_OPTIONS: &[(&str, &str)] = &[
 ];
 
 /// Every option name, for suggestions.
-pub(super) fn names(libraries: &Libraries) -> Vec<&str> {
+pub(super) fn names(libraries: &ClientLibraries) -> Vec<&str> {
     let mut names: Vec<&str> = WORKER_OPTIONS.iter().map(|(name, _)| *name).collect();
     for (_, _, options) in clients(libraries) {
         for side in [&options.either, &options.consumer, &options.producer] {
@@ -39,7 +39,7 @@ pub(super) fn names(libraries: &Libraries) -> Vec<&str> {
     names
 }
 
-pub(super) fn explain(name: &str, libraries: &Libraries) -> Option<String> {
+pub(super) fn explain(name: &str, libraries: &ClientLibraries) -> Option<String> {
     let known = names(libraries).into_iter().find(|known| known.eq_ignore_ascii_case(name));
     let name = known.unwrap_or(name);
     worker_option(name).or_else(|| client_option(name, libraries))
@@ -47,18 +47,18 @@ pub(super) fn explain(name: &str, libraries: &Libraries) -> Option<String> {
 
 fn worker_option(name: &str) -> Option<String> {
     let (_, about) = WORKER_OPTIONS.iter().find(|(known, _)| *known == name)?;
-    let (values, roles) = options::own(name)?;
+    let (values, roles) = options::find_worker_option(name)?;
     let roles: Vec<String> = roles.iter().map(ToString::to_string).collect();
-    let details = format!("  values: {}\n  roles: {}\n", values.in_words(), roles.join(", "));
+    let details = format!("  values: {}\n  roles: {}\n", values.describe(), roles.join(", "));
     Some(format!("{name}  (worker option)\n  {about}\n{details}{USED_AT}"))
 }
 
-fn client_option(name: &str, libraries: &Libraries) -> Option<String> {
+fn client_option(name: &str, libraries: &ClientLibraries) -> Option<String> {
     let mut lines = BTreeSet::new();
     for (library, broker, options) in clients(libraries) {
         for role in [Role::Consumer, Role::Producer] {
-            if let Some(values) = options.of(broker, role, name) {
-                lines.insert(format!("    {library} ({broker} {role}): {}\n", values.in_words()));
+            if let Some(values) = options.allowed_values(broker, role, name) {
+                lines.insert(format!("    {library} ({broker} {role}): {}\n", values.describe()));
             }
         }
     }
@@ -67,11 +67,11 @@ fn client_option(name: &str, libraries: &Libraries) -> Option<String> {
         .then(|| format!("{name}  (client option)\n  accepted by:\n{lines}{USED_AT}"))
 }
 
-fn clients(libraries: &Libraries) -> Vec<(&str, BrokerKind, &ClientOptions)> {
+fn clients(libraries: &ClientLibraries) -> Vec<(&str, BrokerKind, &ClientOptions)> {
     let mut clients = Vec::new();
     for name in libraries.names() {
         let Some(library) = libraries.get(name) else { continue };
-        for options in library.told().unwrap_or_default() {
+        for options in library.declared_options().unwrap_or_default() {
             clients.push((name, library.broker, options));
         }
     }

@@ -14,7 +14,7 @@ use crate::drivers::service::description::Service;
 use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
 use crate::names::encoding::decode;
-use crate::suite::program::{IDS, ProgramSpec, Sample, placeholders};
+use crate::suite::program::{EVENT_ID_PLACEHOLDERS, ProgramSpec, SampleMessage, placeholders};
 
 const SAMPLES_MAX: usize = 500;
 
@@ -194,21 +194,24 @@ impl ServiceOptions {
     }
 
     /// The sample messages, and whether they are templates.
-    fn sample_messages(&self, message: Option<&String>) -> Result<(Vec<Sample>, bool), String> {
+    fn sample_messages(
+        &self,
+        message: Option<&String>,
+    ) -> Result<(Vec<SampleMessage>, bool), String> {
         let mut samples = match &self.samples {
             Some(path) => read_samples(path)?,
-            None => vec![Sample::default()],
+            None => vec![SampleMessage::default()],
         };
         for sample in &mut samples {
             sample.key = sample.key.take().or_else(|| self.key.clone());
             sample.headers.extend(parse_pairs("--header", &self.header)?);
         }
-        let has_id = |sample: &Sample| {
+        let has_id = |sample: &SampleMessage| {
             let lacks_value = sample.value.is_none() && sample.base64.is_none();
             let has_default_value = lacks_value && message.is_none();
             let templates = sample.templates().chain(message.filter(|_| lacks_value));
             let mut names = templates.flat_map(|template| placeholders(template));
-            has_default_value || names.any(|name| IDS.contains(&name))
+            has_default_value || names.any(|name| EVENT_ID_PLACEHOLDERS.contains(&name))
         };
         let is_template = samples.iter().all(has_id);
         if !is_template && !self.has_samples() {
@@ -217,7 +220,7 @@ impl ServiceOptions {
                  to --key or to a --header",
             ));
         }
-        if samples == [Sample::default()] {
+        if samples == [SampleMessage::default()] {
             samples.clear();
         }
         Ok((samples, is_template))
@@ -243,7 +246,7 @@ impl ServiceOptions {
 
 /// The schema must define every table and column that `--effects` names.
 fn check_program(program: &ProgramSpec, effects: &[String]) -> Result<(), String> {
-    if let Some(problem) = program.problem(true) {
+    if let Some(problem) = program.validation_error(true) {
         return Err(problem);
     }
     let names = effects.iter().flat_map(|name| name.split('.')).filter(|name| *name != "public");
@@ -265,7 +268,7 @@ fn split_command(option: &str, command: Option<&str>) -> Result<Vec<String>, Str
 }
 
 /// Reads a sequence of JSON documents, each a message or an array of messages.
-fn read_samples(path: &Path) -> Result<Vec<Sample>, String> {
+fn read_samples(path: &Path) -> Result<Vec<SampleMessage>, String> {
     let file = path.display();
     let text = std::fs::read(path).map_err(|e| e.to_string()).and_then(|bytes| decode(&bytes));
     let text = text.map_err(|e| format!("cannot read --samples `{file}`: {e}"))?;
@@ -285,7 +288,7 @@ fn read_samples(path: &Path) -> Result<Vec<Sample>, String> {
 }
 
 /// A key, value or header that is not a string is published as its JSON text.
-fn parse_sample(mut message: Value) -> Result<Sample, String> {
+fn parse_sample(mut message: Value) -> Result<SampleMessage, String> {
     for (name, field) in message.as_object_mut().into_iter().flatten() {
         let values: Vec<&mut Value> = match field {
             Value::Object(headers) if name == "headers" => headers.values_mut().collect(),
@@ -295,8 +298,8 @@ fn parse_sample(mut message: Value) -> Result<Sample, String> {
             *value = value.to_string().into();
         }
     }
-    let sample: Sample = serde_json::from_value(message).map_err(|e| e.to_string())?;
-    match sample.problem() {
+    let sample: SampleMessage = serde_json::from_value(message).map_err(|e| e.to_string())?;
+    match sample.validation_error() {
         Some(problem) => Err(problem),
         None => Ok(sample),
     }

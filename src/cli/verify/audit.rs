@@ -8,13 +8,13 @@ use serde_json::{Value, json};
 
 use super::fields::{self, Prose};
 use crate::cli::report::measured;
-use crate::evidence::source::Source;
-use crate::names::{Outcome, wire_name};
+use crate::evidence::source::HistorySource;
+use crate::names::{Outcome, serialized_name};
 use crate::reports::conformance::Conformance;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::Document;
 use crate::saved::parts::SavedRun;
-use crate::saved::{EvidenceError, Verified, combine};
+use crate::saved::{EvidenceError, VerifiedEvidence, combine};
 use crate::verdict::{self, CellReport, REVISION, RunReport};
 
 /// The fields of a cell that verdict rules decide. No correction explains a change in another one.
@@ -50,10 +50,11 @@ impl Audit {
         let run = SavedRun::load(dir)?;
         let mut corrections = BTreeMap::new();
         for part in run.parts.iter().filter(|_| run.revision < REVISION) {
-            let Verified { plan, files, .. } = &part.evidence;
+            let VerifiedEvidence { plan, files, .. } = &part.evidence;
             for cell in &plan.cells {
-                let source = Source::Disk(files);
-                let rules = verdict::corrections::applied(plan, cell, source, run.revision);
+                let source = HistorySource::Disk(files);
+                let rules =
+                    verdict::corrections::applicable_rules(plan, cell, source, run.revision);
                 if !rules.is_empty() {
                     corrections.insert(cell.id.clone(), rules);
                 }
@@ -88,7 +89,7 @@ impl Audit {
             for field in &changed {
                 now[*field] = before[*field].clone();
             }
-            let line = correction(cell, rules, &wire_name(&old.outcome));
+            let line = correction(cell, rules, &serialized_name(&old.outcome));
             found.corrected.push(format!("{line} (changed: {})", changed.join(", ")));
             cell.outcome = old.outcome;
             for (control, old) in cell.controls.iter_mut().zip(&old.controls) {
@@ -121,11 +122,11 @@ impl Audit {
         let (own, hash) = (&stored.results.implementation, &self.run.plan_sha256());
         let mut expected = measured(&self.run, &report, own.clone());
         if is_original {
-            let mut results = Conformance::unmeasured(&report, hash, own.clone());
+            let mut results = Conformance::without_coverage(&report, hash, own.clone());
             // Revision 1 did not quote the command.
             results.run.reproduce = report.run.command.join(" ");
             for ((level, old), now) in results.levels.iter().zip(expected.results.levels.values()) {
-                let (old, now) = (wire_name(&old.result), wire_name(&now.result));
+                let (old, now) = (serialized_name(&old.result), serialized_name(&now.result));
                 if old != now {
                     found.corrected.push(format!(
                         "levels.{level}: corrected rule (a level needs every official scenario): \
@@ -136,7 +137,7 @@ impl Audit {
             expected = ConformanceFile { results, coverage: None };
         }
         let [claimed, expected] =
-            [stored, &expected].map(|file| self.comparable(file.value(), &fields::CONFORMANCE));
+            [stored, &expected].map(|file| self.comparable(file.to_json(), &fields::CONFORMANCE));
         fields::compare("", &claimed, &expected, &mut found.unexplained);
         found
     }
@@ -183,7 +184,7 @@ fn stored_outcome(stored: &Conformance, cell: &CellReport) -> Option<(Outcome, &
 }
 
 fn correction(cell: &CellReport, rules: &[&str], old: &str) -> String {
-    let (id, rules, now) = (&cell.id, rules.join("; "), wire_name(&cell.outcome));
+    let (id, rules, now) = (&cell.id, rules.join("; "), serialized_name(&cell.outcome));
     format!("cells[{id}]: corrected rule ({rules}): was {old}, is now {now}")
 }
 

@@ -18,14 +18,14 @@ use super::planning::defaults::Suites;
 use super::planning::selection::Selection;
 use super::planning::{RunnablePlan, worker_dirs};
 use super::{Error, stderr};
-use crate::evidence::seal::sha256_of;
+use crate::evidence::hashing::sha256_of;
 use crate::names::Outcome;
-use crate::plan::fingerprint::Key;
+use crate::plan::fingerprint::ScenarioKey;
 use crate::suite::Problem;
 use crate::suite::pins::is_pin;
-use crate::suite::problem::Words;
+use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
-use crate::workers::releases::Unobtainable;
+use crate::workers::releases::WorkerBuildError;
 
 pub(crate) struct BisectRequest {
     /// The server or client library, named as for `--pin`.
@@ -60,7 +60,7 @@ struct Bisection<'a> {
     target: Target,
     suites: Suites,
     /// The scenarios that fail only at the bad end. `None` until that end has run.
-    watched: Option<BTreeSet<Key>>,
+    watched: Option<BTreeSet<ScenarioKey>>,
 }
 
 pub(crate) async fn run(request: &BisectRequest) -> Result<BisectResult, Error> {
@@ -155,7 +155,7 @@ impl Bisection<'_> {
     }
 
     /// Returns the scenarios that fail only at the bad end, and that end's results.
-    async fn confirm_ends(&mut self) -> Result<(BTreeSet<Key>, VersionResults), Error> {
+    async fn confirm_ends(&mut self) -> Result<(BTreeSet<ScenarioKey>, VersionResults), Error> {
         let BisectRequest { good, bad, .. } = self.request;
         let bad_results = self.confirm("--bad", bad, Outcome::Fail).await?;
         let failed = bad_results.scenarios_with(Outcome::Fail);
@@ -204,13 +204,14 @@ impl Bisection<'_> {
         for cell in &mut plan.cells {
             // A declared range of versions must not decide the search for that range.
             cell.known.clear();
-            let key = Key::of(&cell.id, &cell.broker.to_string(), &cell.client.library);
+            let key =
+                ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library);
             let is_watched = self.watched.as_ref().is_none_or(|keys| keys.contains(&key));
             if is_watched && affected_units.contains(&cell.subject) {
                 cells.insert(cell.id.clone());
             }
         }
-        Ok(RunnablePlan { plan: plan.only(&cells), manifests })
+        Ok(RunnablePlan { plan: plan.keep_cells(&cells), manifests })
     }
 
     async fn test(&self, version: &str) -> Result<VersionResults, Untested> {
@@ -229,7 +230,7 @@ impl Bisection<'_> {
         };
         match unless_interrupted(self.target.obtain(version, options.images)).await {
             Some(Ok(())) => {}
-            Some(Err(Unobtainable::Other(error))) => {
+            Some(Err(WorkerBuildError::Other(error))) => {
                 return Err(Untested::Fatal(Error::Inconclusive(error.to_string())));
             }
             Some(Err(error)) => return Err(Untested::Skipped(error.to_string())),
@@ -267,7 +268,7 @@ fn attribute_to_option(option: &str, name: &str, version: &str, problems: &mut [
     for problem in problems {
         let is_about_end = problem.file == "--pin" && problem.rendered.contains(&quoted_pin);
         if is_about_end && problem.rule != Rule::DuplicateItem {
-            let words = Words::new(problem.message.clone()).help(problem.help.to_string());
+            let words = ProblemDetails::new(problem.message.clone()).help(problem.help.to_string());
             *problem = Problem::at(problem.rule, option, version, 0..version.len(), words);
         }
     }

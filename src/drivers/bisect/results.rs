@@ -4,22 +4,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::search::Mark;
 use crate::names::Outcome;
-use crate::plan::fingerprint::Key;
+use crate::plan::fingerprint::ScenarioKey;
 use crate::verdict::CellReport;
 
 /// The worst outcome of each scenario over its repetitions, with the cell and the reason.
-pub(super) struct VersionResults(BTreeMap<Key, (Outcome, String)>);
+pub(super) struct VersionResults(BTreeMap<ScenarioKey, (Outcome, String)>);
 
 impl VersionResults {
     pub(super) fn of(cells: &[CellReport]) -> Self {
         Self::worst(cells.iter().map(|cell| {
-            let key = Key::of(&cell.id, &cell.broker.to_string(), &cell.client.library);
+            let key =
+                ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library);
             (key, (cell.outcome, format!("{}: {}", cell.id, cell.reason)))
         }))
     }
 
-    fn worst(cells: impl Iterator<Item = (Key, (Outcome, String))>) -> Self {
-        let mut worst: BTreeMap<Key, (Outcome, String)> = BTreeMap::new();
+    fn worst(cells: impl Iterator<Item = (ScenarioKey, (Outcome, String))>) -> Self {
+        let mut worst: BTreeMap<ScenarioKey, (Outcome, String)> = BTreeMap::new();
         for (key, result) in cells {
             if worst.get(&key).is_none_or(|earlier| result.0 < earlier.0) {
                 worst.insert(key, result);
@@ -28,7 +29,7 @@ impl VersionResults {
         Self(worst)
     }
 
-    pub(super) fn scenarios_with(&self, outcome: Outcome) -> BTreeSet<Key> {
+    pub(super) fn scenarios_with(&self, outcome: Outcome) -> BTreeSet<ScenarioKey> {
         let matching = self.0.iter().filter(|(_, (worst, _))| *worst == outcome);
         matching.map(|(key, _)| key.clone()).collect()
     }
@@ -39,8 +40,8 @@ impl VersionResults {
     }
 
     /// One failure makes a version bad. It is good only if every watched scenario passed.
-    pub(super) fn mark(&self, watched: &BTreeSet<Key>) -> (Mark, String) {
-        let result = |key: &Key| match self.0.get(key) {
+    pub(super) fn mark(&self, watched: &BTreeSet<ScenarioKey>) -> (Mark, String) {
+        let result = |key: &ScenarioKey| match self.0.get(key) {
             Some(result) => result.clone(),
             None => (Outcome::Unsupported, format!("{} does not support this version", key.name)),
         };
@@ -59,7 +60,7 @@ mod tests {
 
     #[test]
     fn a_version_is_good_only_if_every_watched_repetition_passes() {
-        let key = |cell: &str| Key::of(cell, "kafka", "rdkafka");
+        let key = |cell: &str| ScenarioKey::from_cell_id(cell, "kafka", "rdkafka");
         let watched = BTreeSet::from(["a", "b"].map(key));
         for (cells, expected) in [
             (vec![("a", Pass), ("b", Pass), ("other", Fail)], Mark::Good),

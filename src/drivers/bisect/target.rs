@@ -4,24 +4,25 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::checks::PinSubject;
+use crate::containers::engine::DockerEngine;
+use crate::containers::image;
+use crate::containers::image::ImageChoice;
 use crate::drivers::planning::worker_dirs;
 use crate::env::EnvError;
-use crate::env::engine::Engine;
-use crate::env::image::{self, ImageChoice};
 use crate::names::ServerKind;
 use crate::plan::Unit;
 use crate::run::servers;
 use crate::suite::Problem;
-use crate::suite::manifest::Manifest;
-use crate::suite::problem::{Words, suggest};
+use crate::suite::manifest::WorkerManifest;
+use crate::suite::problem::{ProblemDetails, suggest};
 use crate::suite::rule::Rule;
-use crate::workers::releases::{self, Unobtainable};
+use crate::workers::releases::{self, WorkerBuildError};
 
 const SERVERS: [ServerKind; 3] = [ServerKind::Kafka, ServerKind::Pulsar, ServerKind::Postgres];
 
 pub(super) enum Target {
     Server(ServerKind),
-    Library { library: String, manifest: Box<Manifest>, dir: PathBuf },
+    Library { library: String, manifest: Box<WorkerManifest>, dir: PathBuf },
 }
 
 impl Target {
@@ -39,9 +40,9 @@ impl Target {
             }
             known.extend(manifest.libraries().map(str::to_owned));
         }
-        let words = Words::new(format!("unknown server or client library `{name}`"))
+        let words = ProblemDetails::new(format!("unknown server or client library `{name}`"))
             .help(suggest(name, known.iter().map(String::as_str)));
-        Err(vec![Problem::of_request(Rule::BadPin, words)])
+        Err(vec![Problem::in_request(Rule::BadPin, words)])
     }
 
     pub(super) fn is_used_by(&self, unit: &Unit) -> bool {
@@ -53,9 +54,9 @@ impl Target {
 
     pub(super) async fn releases(&self) -> Result<Vec<String>, EnvError> {
         match self {
-            Self::Server(server) => image::releases(*server).await,
+            Self::Server(server) => image::list_releases(*server).await,
             Self::Library { library, manifest, dir } => {
-                releases::published(manifest, dir, library).await
+                releases::list_versions(manifest, dir, library).await
             }
         }
     }
@@ -64,14 +65,14 @@ impl Target {
         &self,
         version: &str,
         images: ImageChoice,
-    ) -> Result<(), Unobtainable> {
-        let engine = Engine::connect().await.map_err(Unobtainable::Other)?;
+    ) -> Result<(), WorkerBuildError> {
+        let engine = DockerEngine::connect().await.map_err(WorkerBuildError::Other)?;
         match self {
             Self::Server(server) => servers::obtain(*server, version, &engine, images)
                 .await
-                .map_err(Unobtainable::Fetch),
+                .map_err(WorkerBuildError::Fetch),
             Self::Library { library, manifest, dir } => {
-                releases::obtain(manifest, dir, library, version).await
+                releases::fetch_and_build(manifest, dir, library, version).await
             }
         }
     }

@@ -16,10 +16,10 @@ use crate::checks::sums::SumsSpec;
 use crate::checks::{Bound, CheckSpec};
 use crate::drivers::generated::scenario::{CONSUMER, PRODUCER, Scenario, failing_consumer, worker};
 use crate::names::{BrokerKind, EventSet, Role};
-use crate::suite::change::Defect;
-use crate::suite::handler::{Behaviour, Selection};
-use crate::suite::model::{Presence, ProviderSpec, SubscriptionType, WorkerSpec};
-use crate::suite::vocabulary::WITHOUT_DATABASE;
+use crate::suite::control_spec::Defect;
+use crate::suite::handler::{EventSelector, HandlerAction};
+use crate::suite::model::{PaymentProviderSpec, ResourcePresence, SubscriptionType, WorkerSpec};
+use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
 
 /// The patterns that handle the events of a key in order, and that can do so in batches.
 const SEQUENTIAL_PATTERNS: [&str; 7] = [
@@ -55,8 +55,8 @@ impl ReferenceWorkers {
         scenario.checks = self.checks(events);
         let mut consumer = worker(Role::Consumer);
         if self.has_poison {
-            consumer = failing_consumer(Selection::Poison, Behaviour::FailForGood, 3);
-            scenario.set_dlq(Presence::Created, Presence::Created);
+            consumer = failing_consumer(EventSelector::Poison, HandlerAction::FailForGood, 3);
+            scenario.set_dlq(ResourcePresence::Created, ResourcePresence::Created);
         }
         consumer.pattern = Some(self.pattern.clone());
         let mut producer = worker(Role::Producer);
@@ -65,11 +65,11 @@ impl ReferenceWorkers {
         self.set_options(&mut producer, producer_defaults, &self.producer_options);
         scenario.workers.extend([(CONSUMER, consumer), (PRODUCER, producer)]);
         if matches!(self.pattern_check(), Some(CheckSpec::Charges(_))) {
-            scenario.topology.provider = Some(ProviderSpec { silent: None, late: None });
+            scenario.topology.provider = Some(PaymentProviderSpec { silent: None, late: None });
         }
         // The default control needs a `chaos` fault, changes the consumer to this pattern, and is
         // caught by a missing effect.
-        if !has_faults || self.pattern == WITHOUT_DATABASE || self.may_skip_effects() {
+        if !has_faults || self.pattern == PATTERN_WITHOUT_DATABASE || self.may_skip_effects() {
             let affected = self.processed_events();
             let change =
                 scenario.add_control("two-effects", Defect::WrongExpectation, "effects", affected);

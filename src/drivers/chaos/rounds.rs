@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use super::ChaosTest;
 use super::shrink::{Case, Failure, Shrinker};
 use super::violation::Violation;
-use crate::checks::counted;
+use crate::checks::format_count;
 use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
 use crate::drivers::pipeline::{Pipeline, interrupt};
 use crate::drivers::{generated, planning, stderr};
@@ -28,7 +28,11 @@ pub(crate) struct FailedSeed<'a> {
 }
 
 fn describe(Case { events, steps }: &Case) -> String {
-    format!("{} and {}", counted(steps.len() as u64, "fault"), counted((*events).into(), "event"))
+    format!(
+        "{} and {}",
+        format_count(steps.len() as u64, "fault"),
+        format_count((*events).into(), "event")
+    )
 }
 
 impl FailedSeed<'_> {
@@ -47,7 +51,7 @@ impl FailedSeed<'_> {
             let limit = time_left();
             let candidates = shrinker.next_round();
             if let Some(limit) = limit.filter(|_| !candidates.is_empty()) {
-                let count = counted(candidates.len() as u64, "candidate");
+                let count = format_count(candidates.len() as u64, "candidate");
                 let seconds = limit.as_secs();
                 self.note(&format!("{}; trying {count}, {seconds} s left", describe(&best)));
                 for failure in self.run_candidates(round, &candidates, limit).await? {
@@ -164,7 +168,7 @@ impl FailedSeed<'_> {
         if replays.is_empty() {
             return String::from("the reproduction rate was not measured: no replay finished");
         }
-        let runs = counted(replays.len() as u64, "fresh run");
+        let runs = format_count(replays.len() as u64, "fresh run");
         let rate = format!("reproduced in {} of {runs}", self.reproductions(replays));
         match replays.iter().filter(|cell| cell.outcome == Outcome::Inconclusive).count() {
             0 => rate,

@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use crate::spec::chaos::{Aim, Kind, Step};
+use crate::spec::chaos::{Step, StepFrame, StepKind};
 
 /// A workload of this size is not reduced further.
 pub(super) const SMALL_WORKLOAD: u32 = 20;
@@ -81,8 +81,10 @@ impl Failure {
             // A timed fault hit some frame by chance. Aiming at that frame makes it repeatable.
             let aims = match (step.at, step.fault) {
                 (Some(at), _) => vec![at],
-                (None, Kind::Kill) => vec![Aim::AfterCommit, Aim::BeforeCommit, Aim::AfterAck],
-                (None, _) => vec![Aim::BeforeCommit],
+                (None, StepKind::Kill) => {
+                    vec![StepFrame::AfterCommit, StepFrame::BeforeCommit, StepFrame::AfterAck]
+                }
+                (None, _) => vec![StepFrame::BeforeCommit],
             };
             for aim in aims {
                 let same_kind = singles.iter().filter(|(_, single)| single.fault == step.fault);
@@ -189,12 +191,12 @@ mod tests {
 
     use super::*;
     use crate::names::BrokerKind;
-    use crate::spec::chaos::{ChaosSpec, Setting};
+    use crate::spec::chaos::{ChaosSpec, Environment};
 
     fn scheduled(seed: u64, count: u32, events: u32) -> Case {
         let spec = ChaosSpec { seed: Some(seed), count: Some(count), ..ChaosSpec::default() };
         let setting =
-            Setting { broker: BrokerKind::Kafka, nodes: 3, processes: 2, can_scale: true };
+            Environment { broker: BrokerKind::Kafka, nodes: 3, processes: 2, can_scale: true };
         Case { events, steps: spec.schedule(setting, events) }
     }
 
@@ -231,10 +233,11 @@ mod tests {
 
     #[test]
     fn kills_do_not_crowd_out_a_restart_near_the_affected_events() {
-        let mut steps: Vec<Step> = (1..=5).map(|n| Step::new(Kind::Kill, 100 + n)).collect();
-        steps[3].at = Some(Aim::BeforeAck);
-        steps[4] = Step::new(Kind::DatabaseRestart, 105);
-        let fails = |case: &Case| case.steps.iter().any(|step| step.fault == Kind::DatabaseRestart);
+        let mut steps: Vec<Step> = (1..=5).map(|n| Step::new(StepKind::Kill, 100 + n)).collect();
+        steps[3].at = Some(StepFrame::BeforeAck);
+        steps[4] = Step::new(StepKind::DatabaseRestart, 105);
+        let fails =
+            |case: &Case| case.steps.iter().any(|step| step.fault == StepKind::DatabaseRestart);
         let (shrinker, _) = shrink(Case { events: 600, steps }, (100..140).collect(), fails);
         assert!(shrinker.tried[..5].iter().any(fails), "{:?}", shrinker.tried);
     }
@@ -253,7 +256,7 @@ mod tests {
         ) {
             let case = scheduled(seed, 18, events);
             let is_cause =
-                |step: &Step| step.fault == Kind::Kill && step.at == Some(Aim::AfterAck);
+                |step: &Step| step.fault == StepKind::Kill && step.at == Some(StepFrame::AfterAck);
             let affected = case.steps.iter().filter(|step| is_cause(step)).map(|step| step.event);
             let fails = |case: &Case| case.steps.iter().any(is_cause);
             let (shrinker, rounds) = shrink(case.clone(), affected.collect(), fails);
@@ -267,11 +270,11 @@ mod tests {
             (least, spare) in (1..500_u32, 0..100_000_u32),
         ) {
             let case = scheduled(seed, 30, least + spare);
-            let mut kinds: Vec<Kind> = causes.iter().map(|n| case.steps[*n].fault).collect();
+            let mut kinds: Vec<StepKind> = causes.iter().map(|n| case.steps[*n].fault).collect();
             kinds.sort();
             kinds.dedup();
             let fails = |case: &Case| {
-                let has = |kind: &Kind| case.steps.iter().any(|step| step.fault == *kind);
+                let has = |kind: &StepKind| case.steps.iter().any(|step| step.fault == *kind);
                 case.events >= least && kinds.iter().all(has)
             };
             let best = shrink(case, Vec::new(), fails).0.best().case.clone();

@@ -12,8 +12,8 @@ use crate::drivers::generated::scenario::{CONSUMER, FLOW, Limits, Scenario};
 use crate::drivers::generated::yaml;
 use crate::drivers::service::description::Service;
 use crate::spec::FaultSpec;
-use crate::spec::chaos::{COVERING_STEPS, ChaosSpec, Kind, MOST_STEPS};
-use crate::spec::time::Time;
+use crate::spec::chaos::{COVERING_STEPS, ChaosSpec, MAX_STEPS, StepKind};
+use crate::spec::duration::DurationSpec;
 
 const DEFAULT_KEYS: u32 = 1024;
 /// The `order` check needs two events of a key, also in a run that is interrupted early.
@@ -34,7 +34,7 @@ pub(crate) struct ChaosSuite {
     /// `None` publishes at full speed.
     pub duration_ms: Option<u64>,
     /// Empty allows every kind that applies.
-    pub faults: Vec<Kind>,
+    pub faults: Vec<StepKind>,
     pub fault_count: Option<u32>,
     pub nodes: u32,
     pub partitions: u32,
@@ -56,7 +56,7 @@ impl ChaosSuite {
     /// The YAML of one scenario for each seed.
     pub(super) fn seeded(&self) -> String {
         let scaled = self.duration_ms.map_or(self.events / 16_000, |ms| (ms / 4000) as u32);
-        let count = self.fault_count.unwrap_or(scaled.clamp(COVERING_STEPS, MOST_STEPS));
+        let count = self.fault_count.unwrap_or(scaled.clamp(COVERING_STEPS, MAX_STEPS));
         let mut scenarios = Vec::new();
         for seed in &self.seeds {
             let schedule = ChaosSpec {
@@ -92,7 +92,9 @@ impl ChaosSuite {
             scenario.faults.push(FaultSpec::Chaos(schedule));
             scenario.checks.push(CheckSpec::Offsets(OffsetsSpec::default()));
             if let Some(ms) = self.recover_within_ms {
-                scenario.checks.push(CheckSpec::Recovery(RecoverySpec { within: Time::Ms(ms) }));
+                scenario
+                    .checks
+                    .push(CheckSpec::Recovery(RecoverySpec { within: DurationSpec::Ms(ms) }));
             }
         }
         scenario.topology.partitions = self.partitions;
@@ -135,7 +137,7 @@ fn empty_schedule(duration_ms: Option<u64>) -> ChaosSpec {
         id: String::from("chaos"),
         worker: CONSUMER.to_owned(),
         in_phase: FLOW.to_owned(),
-        duration: duration_ms.map(Time::Ms),
+        duration: duration_ms.map(DurationSpec::Ms),
         ..ChaosSpec::default()
     }
 }

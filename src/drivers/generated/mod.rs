@@ -8,7 +8,7 @@ use std::{fs, io};
 
 use super::pipeline::options::RunOptions;
 use super::stderr;
-use crate::evidence::seal::sha256_of;
+use crate::evidence::hashing::sha256_of;
 use crate::plan::Request;
 
 pub(super) const PINS: &str = include_str!("../../../suites/pins.yaml");

@@ -7,12 +7,12 @@ use serde::Serialize;
 use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, EventSet, Level, Role};
 use crate::spec::FaultSpec;
-use crate::spec::swap::End;
-use crate::suite::change::{Change, ControlSpec, Defect};
-use crate::suite::handler::{Behaviour, HandlerRule, Selection};
+use crate::spec::swap::UpgradeSide;
+use crate::suite::control_spec::{ControlOverrides, ControlSpec, Defect};
+use crate::suite::handler::{EventSelector, HandlerAction, HandlerRule};
 use crate::suite::model::{
     DeadLetterMode, DeadLetterSpec, DeadLetterTopology, Destination, OnDeadLetterFailure, Phase,
-    Presence, SubscriptionType, Topology, Until, WorkerSpec, Workload,
+    PhaseEndCondition, ResourcePresence, SubscriptionType, Topology, WorkerSpec, Workload,
 };
 
 pub(crate) const CONSUMER: &str = "consumer";
@@ -93,7 +93,7 @@ impl Scenario {
         }
     }
 
-    pub(crate) fn set_dlq(&mut self, topic: Presence, subscription: Presence) {
+    pub(crate) fn set_dlq(&mut self, topic: ResourcePresence, subscription: ResourcePresence) {
         self.topology.dead_letter =
             Some(DeadLetterTopology { topic, subscription, partitions: None });
     }
@@ -105,7 +105,7 @@ impl Scenario {
         defect: Defect,
         caught_by: &str,
         affected: EventSet,
-    ) -> &mut Change {
+    ) -> &mut ControlOverrides {
         let index = self.controls.len();
         self.controls.push(ControlSpec {
             id: id.to_owned(),
@@ -113,7 +113,7 @@ impl Scenario {
             caught_by: caught_by.to_owned(),
             strikes: affected,
             brokers: Vec::new(),
-            change: Change {
+            change: ControlOverrides {
                 workers: BTreeMap::new(),
                 faults: BTreeMap::new(),
                 lies: Vec::new(),
@@ -135,7 +135,7 @@ pub(crate) fn worker(role: Role) -> WorkerSpec {
         role,
         pattern: None,
         program: None,
-        client: End::New,
+        client: UpgradeSide::New,
         destination: None,
         count: 1,
         options: BTreeMap::new(),
@@ -150,8 +150,8 @@ pub(crate) fn worker(role: Role) -> WorkerSpec {
 
 /// A reference consumer that fails on these events, and then publishes them to the DLQ.
 pub(crate) fn failing_consumer(
-    events: Selection,
-    failure: Behaviour,
+    events: EventSelector,
+    failure: HandlerAction,
     max_deliveries: u32,
 ) -> WorkerSpec {
     WorkerSpec {
@@ -165,7 +165,7 @@ pub(crate) fn failing_consumer(
     }
 }
 
-pub(crate) fn phase(name: &str, start: &[&str], until: Until, stop: &[&str]) -> Phase {
+pub(crate) fn phase(name: &str, start: &[&str], until: PhaseEndCondition, stop: &[&str]) -> Phase {
     Phase {
         name: name.to_owned(),
         start: start.iter().copied().map(str::to_owned).collect(),

@@ -7,10 +7,10 @@ use std::str::FromStr;
 use super::output_dir;
 use crate::drivers::stderr;
 use crate::plan::Plan;
-use crate::plan::fingerprint::{Fingerprints, Key};
+use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
 use crate::reports;
-use crate::reports::diff::{Aspect, Diff, Report, Terms};
-use crate::saved::limit::Limit;
+use crate::reports::diff::{Aspect, Diff, DiffOptions, Report};
+use crate::saved::limit::SizeLimit;
 use crate::saved::parts;
 
 const NEEDS_PLAN: &str =
@@ -32,21 +32,24 @@ impl ComparedRun {
             matching.flat_map(|plan| &plan.cells).map(|cell| &cell.id).collect();
         let has_plan =
             !planned.is_empty() && report.cells.iter().all(|cell| planned.contains(&cell.id));
-        let fingerprints =
-            if has_plan { Some(parts::fingerprints(plans)) } else { Fingerprints::of_suites(hash) };
+        let fingerprints = if has_plan {
+            Some(parts::fingerprints(plans))
+        } else {
+            Fingerprints::from_suite_hash(hash)
+        };
         Self { report, fingerprints }
     }
 
     /// Reads a `report.json`, or the one in an output directory.
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
-        let path = if path.is_dir() { path.join(reports::JSON) } else { path.to_owned() };
-        let text = Limit::REPORT.text(&path).map_err(|e| e.to_string())?;
+        let path = if path.is_dir() { path.join(reports::JSON_FILE) } else { path.to_owned() };
+        let text = SizeLimit::REPORT.read_text(&path).map_err(|e| e.to_string())?;
         let report = text.parse::<Report>().map_err(|e| format!("{}: {e}", path.display()))?;
-        let plans = parts::plans(output_dir::directory_of(&path)).unwrap_or_default();
+        let plans = parts::read_plans(output_dir::directory_of(&path)).unwrap_or_default();
         Ok(Self::new(report, &plans))
     }
 
-    pub(crate) fn diff(&self, new: &Self, terms: &Terms) -> Diff {
+    pub(crate) fn diff(&self, new: &Self, terms: &DiffOptions) -> Diff {
         let fingerprints = self.fingerprints.as_ref().zip(new.fingerprints.as_ref());
         if fingerprints.is_none() && self.report.run.suite_hash != new.report.run.suite_hash {
             stderr::message(NEEDS_PLAN);
@@ -56,13 +59,15 @@ impl ComparedRun {
 
     fn shares_a_scenario(&self, plan: &Plan) -> bool {
         let Some(before) = &self.fingerprints else { return false };
-        let now = Fingerprints::of(plan);
+        let now = Fingerprints::from_plan(plan);
         let reported = self.report.cells.iter();
-        let reported =
-            reported.map(|cell| Key::of(&cell.id, &cell.broker.name, &cell.client.family));
+        let reported = reported.map(|cell| {
+            ScenarioKey::from_cell_id(&cell.id, &cell.broker.name, &cell.client.family)
+        });
         let planned = plan.cells.iter();
-        let planned =
-            planned.map(|cell| Key::of(&cell.id, &cell.broker.to_string(), &cell.client.library));
+        let planned = planned.map(|cell| {
+            ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library)
+        });
         reported.chain(planned).any(|key| before.agree(&now, &key))
     }
 }
@@ -82,14 +87,14 @@ impl FromStr for BaselineReport {
 
 impl BaselineReport {
     /// Fails unless the plan has the baseline's profile and seed, and one of its scenarios.
-    pub fn fits(&self, plan: &Plan) -> Result<(), String> {
+    pub fn check_comparable(&self, plan: &Plan) -> Result<(), String> {
         let baseline = &self.0;
         let planned = [
             (Aspect::Suites, plan.suite_hash.clone()),
             (Aspect::Profile, plan.profile.clone()),
             (Aspect::Seed, plan.seed.to_string()),
         ];
-        let mut differences = baseline.report.run.differs_from(planned, &BTreeSet::new());
+        let mut differences = baseline.report.run.differences_from(planned, &BTreeSet::new());
         differences.retain(|difference| {
             difference.what != Aspect::Suites || !baseline.shares_a_scenario(plan)
         });
@@ -97,7 +102,7 @@ impl BaselineReport {
             return Ok(());
         }
         let mut lines: Vec<_> =
-            differences.iter().map(|difference| difference.sentence()).collect();
+            differences.iter().map(|difference| difference.describe()).collect();
         if baseline.fingerprints.is_none() && baseline.report.run.suite_hash != plan.suite_hash {
             lines.push(NEEDS_PLAN.to_owned());
         }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::options::OnFailure;
-use crate::evidence::source::{Files, Source};
+use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::evidence::store::history_path;
 use crate::plan::Plan;
 use crate::run::execute::{AfterUnit, Onward};
@@ -16,7 +16,7 @@ use crate::verdict::{self, RunRecord};
 #[derive(Debug)]
 pub struct FirstFailure {
     plan: Plan,
-    histories: Files,
+    histories: HistoryFiles,
     /// The run record from before the first unit.
     run: RunRecord,
     state: Mutex<State>,
@@ -39,7 +39,7 @@ pub fn after_unit(first_failure: &Arc<FirstFailure>, on_failure: OnFailure) -> A
 
 impl FirstFailure {
     /// `out` is the run's output directory.
-    pub fn of(plan: &Plan, out: &Path, run: RunRecord) -> Self {
+    pub fn new(plan: &Plan, out: &Path, run: RunRecord) -> Self {
         let histories = plan.units.iter().map(|unit| {
             (unit.id.clone(), Ok(out.join(history_path(&unit.id, unit.workload.events))))
         });
@@ -51,7 +51,7 @@ impl FirstFailure {
     }
 
     /// The id of the cell that failed first.
-    pub fn cell(&self) -> Option<String> {
+    pub fn failed_cell(&self) -> Option<String> {
         self.state().failed_cell.clone()
     }
 
@@ -61,13 +61,13 @@ impl FirstFailure {
         state.ended_units.insert(unit.to_owned());
         if state.failed_cell.is_none() {
             let mut complete = self.plan.cells.iter().filter(|cell| {
-                let mut needed = cell.subjects().cloned().chain(cell.baselines());
+                let mut needed = cell.subject_ids().cloned().chain(cell.baseline_ids());
                 needed.clone().any(|id| id == unit)
                     && needed.all(|id| state.ended_units.contains(&id))
             });
-            let source = Source::Disk(&self.histories);
-            let failed =
-                complete.find(|cell| verdict::fails_from(&self.plan, cell, &self.run, source));
+            let source = HistorySource::Disk(&self.histories);
+            let failed = complete
+                .find(|cell| verdict::cell_has_failed_from(&self.plan, cell, &self.run, source));
             state.failed_cell = failed.map(|cell| cell.id.clone());
         }
         if state.failed_cell.is_some() { Onward::StartNoMore } else { Onward::Continue }

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
+use crate::containers::cleanup::{CleanupScope, remove_dead_runs};
+use crate::containers::engine::DockerEngine;
 use crate::drivers::stderr;
-use crate::env::engine::Engine;
-use crate::env::sweep::{SweepScope, sweep};
 
 /// One channel for the whole process, so that no signal is lost between two listeners.
 static INTERRUPTED: OnceLock<watch::Sender<bool>> = OnceLock::new();
@@ -76,8 +76,8 @@ pub async fn unless_interrupted<T>(work: impl Future<Output = T>) -> Option<T> {
         _ = signal.wait_for(|received| *received) => {}
     }
     // Dropping the work released its run lock, so its containers now belong to a dead run.
-    if let Ok(engine) = Engine::connect().await
-        && let Err(error) = sweep(&engine, SweepScope::DeadRuns).await
+    if let Ok(engine) = DockerEngine::connect().await
+        && let Err(error) = remove_dead_runs(&engine, CleanupScope::DeadRuns).await
     {
         stderr::message(&error.to_string());
     }

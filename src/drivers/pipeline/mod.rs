@@ -30,19 +30,19 @@ use self::record::RecordWriter;
 use self::second_stage::SecondStage;
 use super::planning::{RunnablePlan, secrets};
 use super::{Error, stderr};
-use crate::checks::counted;
+use crate::checks::format_count;
+use crate::containers::cleanup::{CleanupScope, remove_dead_runs};
+use crate::containers::engine::DockerEngine;
+use crate::containers::image::recipes_folder;
 use crate::env::EnvError;
-use crate::env::engine::Engine;
-use crate::env::image::recipes_folder;
-use crate::env::ports::Ports;
+use crate::env::ports::PortAllocator;
 use crate::env::run_lock::RunLock;
-use crate::env::settings::Settings;
-use crate::env::sweep::{SweepScope, sweep};
+use crate::env::settings::ServerSettings;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{Setup, execute_saving};
 use crate::run::servers::BootSetup;
-use crate::saved::{self, PLAN};
+use crate::saved::{self, PLAN_FILE};
 use crate::verdict::RunReport;
 
 /// One run of a plan.
@@ -74,7 +74,7 @@ impl<'a> Pipeline<'a> {
     pub(crate) async fn run(self) -> Result<FinishedRun, Error> {
         let epoch = Instant::now();
         let plan = &self.runnable.plan;
-        let settings = Settings::from_environment().map_err(Error::Environment)?;
+        let settings = ServerSettings::from_environment().map_err(Error::Environment)?;
         let missing = secrets::missing_variables(plan);
         if !missing.is_empty() {
             return Err(Error::Usage(format!("{}\nnothing was run", missing.join("\n"))));
@@ -89,13 +89,13 @@ impl<'a> Pipeline<'a> {
 
     async fn execute_and_judge(
         mut self,
-        settings: Settings,
+        settings: ServerSettings,
         out: &Path,
         epoch: Instant,
     ) -> Result<FinishedRun, String> {
         let Self { runnable, options, .. } = self;
         let plan = &runnable.plan;
-        let run_lock = RunLock::take(options.keep).map_err(|e| e.to_string())?;
+        let run_lock = RunLock::acquire(options.keep).map_err(|e| e.to_string())?;
         let _reaper = Reaper::start(run_lock.id(), out);
         let mut record = record::start(&run_lock, self.command.clone(), options.known);
         let (notices, progress_task) = progress::start(options.progress, plan);
@@ -112,7 +112,7 @@ impl<'a> Pipeline<'a> {
             run: run_lock.id().to_owned(),
             labels: run_lock.labels(),
             keep: options.keep,
-            ports: Ports::new(settings.ports.clone()),
+            ports: PortAllocator::new(settings.ports.clone()),
             settings: settings.clone(),
             cancel: cancel.clone(),
         };
@@ -121,9 +121,9 @@ impl<'a> Pipeline<'a> {
 
         previous_run::set_aside(out)
             .map_err(|e| format!("cannot set the previous run aside: {e}"))?;
-        record.plan_sha256 = output_dir::write(out, PLAN, plan).map_err(|e| e.to_string())?;
+        record.plan_sha256 = output_dir::write(out, PLAN_FILE, plan).map_err(|e| e.to_string())?;
         record.host = record::host(engine.as_ref().ok());
-        let first_failure = Arc::new(FirstFailure::of(plan, out, record.clone()));
+        let first_failure = Arc::new(FirstFailure::new(plan, out, record.clone()));
         let (next, extended_plan_sha256) =
             self.second_stage.take().map(|stage| (stage.next, stage.plan_sha256)).unzip();
         let record_writer = RecordWriter { out, initial: record, extended_plan_sha256, epoch };
@@ -147,7 +147,7 @@ impl<'a> Pipeline<'a> {
         let executed =
             execute_saving(plan, setup, notices, &save).await.map_err(|e| e.to_string())?;
         progress_task.await.map_err(|e| e.to_string())?;
-        record_writer.save_final(executed, first_failure.cell())?;
+        record_writer.save_final(executed, first_failure.failed_cell())?;
         drop(run_lock);
         judge_and_report(out)
     }
@@ -171,8 +171,8 @@ impl<'a> Pipeline<'a> {
 async fn connect_and_clean_up(
     notices: &ProgressSender,
     cancel: &mut watch::Receiver<bool>,
-) -> Result<Engine, EnvError> {
-    let engine = Engine::connect_for_servers().await;
+) -> Result<DockerEngine, EnvError> {
+    let engine = DockerEngine::connect_for_servers().await;
     match &engine {
         Ok(engine) => tokio::select! {
             () = clean_up_dead_runs(engine, notices) => {}
@@ -184,15 +184,15 @@ async fn connect_and_clean_up(
     engine
 }
 
-async fn clean_up_dead_runs(engine: &Engine, notices: &ProgressSender) {
-    match sweep(engine, SweepScope::DeadRuns).await {
+async fn clean_up_dead_runs(engine: &DockerEngine, notices: &ProgressSender) {
+    match remove_dead_runs(engine, CleanupScope::DeadRuns).await {
         Ok(removed) if removed.runs.is_empty() => {}
         Ok(removed) => {
             let text = format!(
                 "cleaned up after {} ({}, {})",
-                counted(removed.runs.len() as u64, "earlier run"),
-                counted(removed.containers as u64, "container"),
-                counted(removed.volumes as u64, "volume")
+                format_count(removed.runs.len() as u64, "earlier run"),
+                format_count(removed.containers as u64, "container"),
+                format_count(removed.volumes as u64, "volume")
             );
             progress::note(notices, &text);
         }

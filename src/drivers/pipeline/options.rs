@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::baseline::BaselineReport;
-use crate::env::image::ImageChoice;
+use crate::containers::image::ImageChoice;
 use crate::env::run_lock::Keep;
 
 #[derive(Debug, Clone)]

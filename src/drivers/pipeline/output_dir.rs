@@ -11,11 +11,11 @@ use serde::de::DeserializeOwned;
 use super::{output_files, previous_run};
 use crate::drivers::planning::secrets::redact;
 use crate::drivers::stderr;
-use crate::env::settings::{JUNIT_NAMES, junit_names};
-use crate::evidence::seal::sha256_of;
+use crate::env::settings::{JUNIT_NAMES, parse_junit_names};
+use crate::evidence::hashing::sha256_of;
 use crate::plan::Plan;
 use crate::reports;
-use crate::saved::{EvidenceError, REVISION_KEY, RUN, UNFINISHED_KEY, error};
+use crate::saved::{EvidenceError, REVISION_KEY, RUN_FILE, UNFINISHED_KEY, evidence_error};
 use crate::verdict::{REVISION, RunRecord, RunReport};
 
 /// Locked while a run writes into the directory.
@@ -27,7 +27,7 @@ pub fn write<T: Serialize + DeserializeOwned>(
     name: &str,
     value: &T,
 ) -> Result<String, EvidenceError> {
-    let redacted = redact(value).map_err(|e| error(&dir.join(name), e))?;
+    let redacted = redact(value).map_err(|e| evidence_error(&dir.join(name), e))?;
     write_json(dir, name, redacted.as_ref().unwrap_or(value))
 }
 
@@ -37,28 +37,28 @@ pub(super) fn write_record(
     run: &RunRecord,
     is_final: bool,
 ) -> Result<String, EvidenceError> {
-    let path = dir.join(RUN);
-    let redacted = redact(run).map_err(|e| error(&path, e))?;
-    let mut value =
-        serde_json::to_value(redacted.as_ref().unwrap_or(run)).map_err(|e| error(&path, e))?;
+    let path = dir.join(RUN_FILE);
+    let redacted = redact(run).map_err(|e| evidence_error(&path, e))?;
+    let mut value = serde_json::to_value(redacted.as_ref().unwrap_or(run))
+        .map_err(|e| evidence_error(&path, e))?;
     value[REVISION_KEY] = REVISION.into();
     if !is_final {
         value[UNFINISHED_KEY] = true.into();
     }
-    write_json(dir, RUN, &value)
+    write_json(dir, RUN_FILE, &value)
 }
 
 fn write_json(dir: &Path, name: &str, value: &impl Serialize) -> Result<String, EvidenceError> {
     let path = dir.join(name);
-    let text = serde_json::to_string_pretty(value).map_err(|e| error(&path, e))? + "\n";
-    reports::write_atomically(dir, name, &text).map_err(|e| error(&path, e))?;
+    let text = serde_json::to_string_pretty(value).map_err(|e| evidence_error(&path, e))? + "\n";
+    reports::write_atomically(dir, name, &text).map_err(|e| evidence_error(&path, e))?;
     Ok(sha256_of(text.as_bytes()))
 }
 
 /// Writes the report files, with the JUnit test names that the environment selects.
 pub(crate) fn write_reports(dir: &Path, report: &RunReport) -> io::Result<()> {
-    let names = junit_names(std::env::var(JUNIT_NAMES).ok()).map_err(io::Error::other)?;
-    reports::write_named(dir, report, names, output_files::check_writable)
+    let names = parse_junit_names(std::env::var(JUNIT_NAMES).ok()).map_err(io::Error::other)?;
+    reports::write_all_with(dir, report, names, output_files::check_writable)
 }
 
 /// An output directory that is locked until this value is dropped.
@@ -72,25 +72,26 @@ pub struct OutputDirectory {
 /// if the directory is in use, or has other files and no run.
 pub fn claim(dir: &Path) -> Result<OutputDirectory, EvidenceError> {
     if dir.exists() && !dir.is_dir() {
-        return Err(error(dir, "it is a file; specify a directory"));
+        return Err(evidence_error(dir, "it is a file; specify a directory"));
     }
-    fs::create_dir_all(dir).map_err(|e| error(dir, e))?;
-    let dir = dir.canonicalize().map_err(|e| error(dir, e))?;
-    let is_empty = is_empty_except_for_lock(&dir).map_err(|e| error(&dir, e))?;
+    fs::create_dir_all(dir).map_err(|e| evidence_error(dir, e))?;
+    let dir = dir.canonicalize().map_err(|e| evidence_error(dir, e))?;
+    let is_empty = is_empty_except_for_lock(&dir).map_err(|e| evidence_error(&dir, e))?;
     if !is_empty && !output_files::has_run(&dir) && !previous_run::is_pending(&dir) {
         let reason = "it contains a merged run or files that are not ackproof output; use a new or \
                       empty directory";
-        return Err(error(&dir, reason));
+        return Err(evidence_error(&dir, reason));
     }
     lock(dir)
 }
 
 /// Locks an existing directory, and restores the output that a killed run had set aside.
 pub(crate) fn lock(dir: PathBuf) -> Result<OutputDirectory, EvidenceError> {
-    let lock = File::create(dir.join(LOCK)).map_err(|e| error(&dir, e))?;
-    let lock = Flock::lock(lock, FlockArg::LockExclusiveNonblock)
-        .map_err(|_| error(&dir, "it is in use by another run; use a different directory"))?;
-    previous_run::restore(&dir).map_err(|e| error(&dir, e))?;
+    let lock = File::create(dir.join(LOCK)).map_err(|e| evidence_error(&dir, e))?;
+    let lock = Flock::lock(lock, FlockArg::LockExclusiveNonblock).map_err(|_| {
+        evidence_error(&dir, "it is in use by another run; use a different directory")
+    })?;
+    previous_run::restore(&dir).map_err(|e| evidence_error(&dir, e))?;
     Ok(OutputDirectory { path: dir, _lock: lock })
 }
 
@@ -98,17 +99,17 @@ impl OutputDirectory {
     /// Removes the files of an earlier run, and no others.
     pub fn clear(&self) -> Result<(), EvidenceError> {
         let files = output_files::all(&self.path);
-        output_files::remove(&self.path, &files).map_err(|e| error(&self.path, e))
+        output_files::remove(&self.path, &files).map_err(|e| evidence_error(&self.path, e))
     }
 
     /// Fails if a run of this plan would overwrite a file that ackproof did not write.
     pub(super) fn check_writable(self, plan: &Plan) -> Result<Self, EvidenceError> {
-        let plan = serde_json::to_value(plan).map_err(|e| error(&self.path, e))?;
+        let plan = serde_json::to_value(plan).map_err(|e| evidence_error(&self.path, e))?;
         for dir in [&self.path, &self.path.join(previous_run::FAILED_ATTEMPT)] {
             if dir.is_file() {
-                return Err(error(dir, "it is not ackproof output; move it"));
+                return Err(evidence_error(dir, "it is not ackproof output; move it"));
             }
-            output_files::check_run_writable(dir, &plan).map_err(|e| error(dir, e))?;
+            output_files::check_run_writable(dir, &plan).map_err(|e| evidence_error(dir, e))?;
         }
         Ok(self)
     }

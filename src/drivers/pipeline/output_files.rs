@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::names::ServerKind;
-use crate::reports::conformance::CONFORMANCE;
-use crate::reports::{self, JSON, JUNIT, PAGE, SUMMARY};
-use crate::saved::{PLAN, RUN, read};
+use crate::reports::conformance::CONFORMANCE_FILE;
+use crate::reports::{self, HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE};
+use crate::saved::{PLAN_FILE, RUN_FILE, read_json};
 
 /// Bytes at the start of a document that are searched for its signature.
 const SIGNATURE_BYTES: u64 = 16 * 1024;
@@ -19,18 +19,18 @@ const SIGNATURE_BYTES: u64 = 16 * 1024;
 /// Text that every release writes near the start of a document.
 fn signature(name: &str) -> Option<&'static [&'static str]> {
     match name {
-        JUNIT => Some(&["<testsuites name=\"ackproof\""]),
-        JSON => Some(&["\"run\":", "\"started\":", "\"ackproof\":"]),
-        SUMMARY => Some(&["# ackproof: ", " inconclusive, "]),
-        PAGE => Some(&["<title>ackproof: ", "default-src 'none'"]),
-        CONFORMANCE => Some(&["\nimplementation:", "\n  ackproof: "]),
+        JUNIT_FILE => Some(&["<testsuites name=\"ackproof\""]),
+        JSON_FILE => Some(&["\"run\":", "\"started\":", "\"ackproof\":"]),
+        SUMMARY_FILE => Some(&["# ackproof: ", " inconclusive, "]),
+        HTML_FILE => Some(&["<title>ackproof: ", "default-src 'none'"]),
+        CONFORMANCE_FILE => Some(&["\nimplementation:", "\n  ackproof: "]),
         _ => None,
     }
 }
 
 /// Whether a run of any version wrote to this directory.
 pub(super) fn has_run(dir: &Path) -> bool {
-    let plan = read::<Value>(&dir.join(PLAN));
+    let plan = read_json::<Value>(&dir.join(PLAN_FILE));
     plan.is_ok_and(|plan| plan["suite_hash"].is_string() && plan["units"].is_array())
 }
 
@@ -62,7 +62,9 @@ pub(crate) fn check_writable(dir: &Path, name: &str) -> io::Result<()> {
 
 /// Like [`check_writable`], for every file that a run of this plan writes.
 pub(super) fn check_run_writable(dir: &Path, plan: &Value) -> io::Result<()> {
-    reports::files().chain([PLAN, RUN]).try_for_each(|name| check_writable(dir, name))?;
+    reports::file_names()
+        .chain([PLAN_FILE, RUN_FILE])
+        .try_for_each(|name| check_writable(dir, name))?;
     let earlier: BTreeSet<PathBuf> = evidence(dir).into_iter().collect();
     let overwritten = histories_and_logs(dir, plan, &Value::Null);
     let foreign = overwritten.into_iter().find(|file| !earlier.contains(file));
@@ -75,7 +77,7 @@ pub(super) fn check_run_writable(dir: &Path, plan: &Value) -> io::Result<()> {
 
 /// The reports and the conformance document, relative to `dir`.
 pub(crate) fn documents(dir: &Path) -> Vec<PathBuf> {
-    let names = reports::files().chain([CONFORMANCE]);
+    let names = reports::file_names().chain([CONFORMANCE_FILE]);
     names.filter(|name| is_ackproof_output(dir, name)).map(PathBuf::from).collect()
 }
 
@@ -84,9 +86,10 @@ pub(crate) fn evidence(dir: &Path) -> Vec<PathBuf> {
     if !has_run(dir) {
         return Vec::new();
     }
-    let [plan, run] = [PLAN, RUN].map(|name| read::<Value>(&dir.join(name)).unwrap_or_default());
+    let [plan, run] =
+        [PLAN_FILE, RUN_FILE].map(|name| read_json::<Value>(&dir.join(name)).unwrap_or_default());
     let mut files = histories_and_logs(dir, &plan, &run);
-    let existing = [RUN, PLAN].into_iter().filter(|name| dir.join(name).is_file());
+    let existing = [RUN_FILE, PLAN_FILE].into_iter().filter(|name| dir.join(name).is_file());
     files.extend(existing.map(PathBuf::from));
     files
 }
@@ -103,7 +106,7 @@ fn histories_and_logs(dir: &Path, plan: &Value, run: &Value) -> Vec<PathBuf> {
     let mut pins = BTreeSet::new();
     collect_versions(&plan["units"], &mut pins);
     let mut files = list_files(dir, "histories", |name| {
-        crate::evidence::store::unit_of(name).is_some_and(|unit| units.contains(unit))
+        crate::evidence::store::unit_of_file(name).is_some_and(|unit| units.contains(unit))
     });
     files.extend(list_files(dir, "logs", |name| {
         let server = name.strip_suffix(".log").and_then(|stem| stem.split_once('-'));

@@ -7,18 +7,19 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::containers::content_hash::hash_server_files;
+use crate::containers::engine::DockerEngine;
+use crate::containers::image;
+use crate::containers::image::{ImageChoice, ResolvedImage};
 use crate::drivers::planning::RunnablePlan;
 use crate::env::EnvError;
 use crate::env::checkout::embedded;
-use crate::env::content::content;
-use crate::env::engine::Engine;
-use crate::env::image::{self, ImageChoice, ResolvedImage};
 use crate::plan::{Plan, ServerKey};
 use crate::run::servers::{NO_ADDRESSES, server_spec};
-use crate::suite::parse::document;
-use crate::workers::build::lock_hash;
-use crate::workers::releases::Unobtainable;
-use crate::workers::resolve::resolve;
+use crate::suite::parse::parse_document;
+use crate::workers::build::lock_files_hash;
+use crate::workers::releases::WorkerBuildError;
+use crate::workers::resolve::resolve_client_version;
 
 /// The format version. Any other is rejected.
 const VERSION: u32 = 1;
@@ -64,7 +65,7 @@ impl Lock {
     pub fn read(path: &Path) -> Result<Self, String> {
         let error = |reason: String| format!("{}: {reason}; {}", path.display(), relock_hint(path));
         let text = fs::read_to_string(path).map_err(|e| error(e.to_string()))?;
-        let lock: Self = document(&text).map_err(error)?;
+        let lock: Self = parse_document(&text).map_err(error)?;
         match lock.version {
             VERSION => Ok(lock),
             version => Err(error(format!("unsupported version {version}, expected {VERSION}"))),
@@ -72,7 +73,7 @@ impl Lock {
     }
 
     /// Writes these entries to the file, and keeps the entries of other pins.
-    pub fn add_to(self, path: &Path) -> Result<(), String> {
+    pub fn merge_into(self, path: &Path) -> Result<(), String> {
         let mut merged = if path.exists() { Self::read(path)? } else { Self::default() };
         merged.version = VERSION;
         merged.servers.extend(self.servers);
@@ -85,7 +86,7 @@ impl Lock {
     }
 
     /// A message for each entry of `actual` that this lock lacks or has with another value.
-    pub fn differs_from(&self, actual: &Self) -> Vec<String> {
+    pub fn differences(&self, actual: &Self) -> Vec<String> {
         let servers = actual.servers.iter().filter_map(|(pin, hash)| match self.servers.get(pin) {
             Some(locked) if locked == hash => None,
             Some(locked) => Some(format!("{pin}: expected sha256 {locked}, found {hash}")),
@@ -124,7 +125,7 @@ pub fn path_for(paths: &[PathBuf]) -> PathBuf {
 
 /// Hashes the images and workers that a plan would use on this machine.
 pub async fn inspect(
-    engine: &Engine,
+    engine: &DockerEngine,
     runnable: &RunnablePlan,
     choice: ImageChoice,
     labels: &BTreeMap<String, String>,
@@ -134,7 +135,7 @@ pub async fn inspect(
 
 /// Like [`inspect`], with the image behind each entry of `Lock::servers`.
 async fn inspect_with_images(
-    engine: &Engine,
+    engine: &DockerEngine,
     runnable: &RunnablePlan,
     choice: ImageChoice,
     labels: &BTreeMap<String, String>,
@@ -145,15 +146,17 @@ async fn inspect_with_images(
     for key in distinct_servers(&runnable.plan) {
         let spec = server_spec(&key, NO_ADDRESSES)?;
         let image = image::resolve(engine, &spec, choice, recipes.as_deref()).await?;
-        let hash = content(engine, &image, &spec, labels).await?;
+        let hash = hash_server_files(engine, &image, &spec, labels).await?;
         let pin = format!("{}-{}", key.kind, key.pin);
         lock.servers.insert(pin.clone(), hash);
         images.insert(pin, image);
     }
     for (manifest, dir) in runnable.needed_manifests() {
         let context = format!("lock files of worker {}", manifest.name);
-        let (resolved, source) = resolve(manifest, dir).await.map_err(Unobtainable::into_error)?;
-        let lock_files = lock_hash(&resolved, &source).map_err(|e| EnvError::new(context, e))?;
+        let (resolved, source) =
+            resolve_client_version(manifest, dir).await.map_err(WorkerBuildError::into_error)?;
+        let lock_files =
+            lock_files_hash(&resolved, &source).map_err(|e| EnvError::new(context, e))?;
         let clients = manifest.clients.values();
         let clients = clients.map(|client| (client.library.clone(), client.version.clone()));
         let worker = WorkerLock { clients: clients.collect(), lock_files };
@@ -166,7 +169,7 @@ async fn inspect_with_images(
 fn distinct_servers(plan: &Plan) -> BTreeSet<ServerKey> {
     let keys = plan.units.iter().flat_map(|unit| [&unit.server, &unit.database]);
     let without_settings = keys.flat_map(ServerKey::versions).map(|mut key| {
-        key.settings.retain(|name, _| crate::plan::images::is_entry(name));
+        key.settings.retain(|name, _| crate::plan::images::is_image_setting(name));
         ServerKey { nodes: 1, ..key }
     });
     without_settings.collect()
@@ -174,7 +177,7 @@ fn distinct_servers(plan: &Plan) -> BTreeSet<ServerKey> {
 
 /// `--locked`: fails unless the plan's images and workers match the lock file at `path`.
 pub async fn verify(
-    engine: &Engine,
+    engine: &DockerEngine,
     runnable: &RunnablePlan,
     choice: ImageChoice,
     labels: &BTreeMap<String, String>,
@@ -183,7 +186,7 @@ pub async fn verify(
     let locked = Lock::read(path)?;
     let inspected = inspect_with_images(engine, runnable, choice, labels).await;
     let (actual, images) = inspected.map_err(|e| e.to_string())?;
-    let mut differences = locked.differs_from(&actual);
+    let mut differences = locked.differences(&actual);
     if differences.is_empty() {
         return Ok(());
     }
@@ -203,7 +206,7 @@ fn published_image_notes(
     actual: &Lock,
     images: &BTreeMap<String, ResolvedImage>,
 ) -> Vec<String> {
-    let built_in: Lock = document(BUILT_IN).unwrap_or_default();
+    let built_in: Lock = parse_document(BUILT_IN).unwrap_or_default();
     let mut notes = Vec::new();
     for (pin, image) in images {
         let Some(expected) = locked.servers.get(pin) else { continue };
@@ -247,8 +250,8 @@ mod tests {
     #[test]
     fn every_difference_is_named() {
         let locked = lock("aa", "0.39.0", "ff");
-        assert_eq!(locked.differs_from(&locked), [""; 0]);
-        let differences = |actual: &Lock| locked.differs_from(actual).join("|");
+        assert_eq!(locked.differences(&locked), [""; 0]);
+        let differences = |actual: &Lock| locked.differences(actual).join("|");
         let kafka = "kafka-4.3.1: expected sha256 aa, found bb";
         assert_eq!(differences(&lock("bb", "0.39.0", "ff")), kafka);
         let client = "worker rust: expected rdkafka 0.39.0, found 0.38.0";
@@ -256,16 +259,16 @@ mod tests {
         let files = "worker rust: lock files have sha256 ee, expected ff";
         assert_eq!(differences(&lock("aa", "0.39.0", "ee")), files);
         let nothing = Lock { version: VERSION, ..Lock::default() };
-        let missing = nothing.differs_from(&locked).join("|");
+        let missing = nothing.differences(&locked).join("|");
         assert!(missing.contains("kafka-4.3.1: missing from the lock file, found sha256 aa"));
         assert!(missing.contains("worker rust: missing from the lock file"));
         // The lock may have entries that this plan does not need.
-        assert_eq!(locked.differs_from(&nothing), [""; 0]);
+        assert_eq!(locked.differences(&nothing), [""; 0]);
     }
 
     #[test]
     fn the_built_in_lock_explains_why_a_published_image_differs() {
-        let built_in: Lock = document(BUILT_IN).unwrap();
+        let built_in: Lock = parse_document(BUILT_IN).unwrap();
         let notes = |locked: &Lock, actual: &Lock, source: &'static str| {
             let name = String::from("apache/kafka:4.3.1");
             let image = ResolvedImage { name, digest: String::new(), source };
@@ -289,10 +292,10 @@ mod tests {
         let path = path_for(&[inside]);
         assert_eq!(path, dir.path().join(FILE_NAME));
         assert!(Lock::read(&path).unwrap_err().contains("images --lock"));
-        lock("aa", "0.39.0", "ff").add_to(&path).unwrap();
+        lock("aa", "0.39.0", "ff").merge_into(&path).unwrap();
         let mut older_kafka = lock("bb", "0.39.0", "ff");
         older_kafka.servers = BTreeMap::from([(String::from("kafka-4.1.2"), String::from("cc"))]);
-        older_kafka.add_to(&path).unwrap();
+        older_kafka.merge_into(&path).unwrap();
         let both = Lock::read(&path).unwrap();
         assert_eq!((both.servers["kafka-4.3.1"].as_str(), both.servers.len()), ("aa", 2));
         fs::write(&path, r#"{"version": 9, "servers": {}, "workers": {}}"#).unwrap();
@@ -303,6 +306,6 @@ mod tests {
         let error = Lock::read(&path).unwrap_err();
         assert!(error.contains("duplicate"), "{error}");
         fs::write(&path, "{").unwrap();
-        assert!(Lock::read(&path).is_err() && lock("aa", "0", "f").add_to(&path).is_err());
+        assert!(Lock::read(&path).is_err() && lock("aa", "0", "f").merge_into(&path).is_err());
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::env::ledger::script;
+use crate::effects::postgres::sql_script;
 use crate::plan::Plan;
 use crate::suite::program::ProgramSpec;
 
@@ -61,7 +61,7 @@ fn check_schema(schema: &str, effects: &BTreeMap<String, String>) -> Result<(), 
     if schema.is_empty() {
         return Ok(());
     }
-    let statements = script::read(schema)?.into_iter().flat_map(|file| file.statements);
+    let statements = sql_script::read_scripts(schema)?.into_iter().flat_map(|file| file.statements);
     let sql: String = statements.map(|statement| statement.sql.to_lowercase()).collect();
     for name in effects.iter().flat_map(|(table, column)| [table, column]) {
         let unqualified = name.rsplit('.').next().unwrap_or(name).trim_matches('"');

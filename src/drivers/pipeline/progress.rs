@@ -24,7 +24,7 @@ pub(super) fn start(output: ProgressOutput, plan: &Plan) -> (ProgressSender, Joi
     let (notices, mut events) = mpsc::unbounded_channel();
     let task = tokio::spawn(async move {
         while let Some(event) = events.recv().await {
-            display.tell(&event);
+            display.show(&event);
         }
         display.finish();
     });
@@ -52,5 +52,5 @@ fn choose_display(output: ProgressOutput, plan: &Plan) -> Progress {
 
 fn unit_ids(cell: &Cell) -> Vec<String> {
     let controls = cell.controls.iter().map(|control| &control.unit);
-    cell.subjects().cloned().chain(cell.baselines()).chain(controls.cloned()).collect()
+    cell.subject_ids().cloned().chain(cell.baseline_ids()).chain(controls.cloned()).collect()
 }

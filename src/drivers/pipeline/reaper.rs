@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use super::{output_dir, previous_run};
-use crate::env::run_lock::{is_free, lock_of};
-use crate::env::sweep;
-use crate::wait::{self, Seen};
+use crate::containers::cleanup;
+use crate::env::run_lock::{is_unlocked, lock_path};
+use crate::wait::{self, PollOutcome};
 
 /// The `argv[0]` that makes the executable act as a reaper.
 const NAME: &str = "ackproof-reaper";
@@ -65,17 +65,19 @@ pub(crate) fn run_if_reaper() -> Option<bool> {
 }
 
 async fn reap(run: &str, out: &Path) -> bool {
-    if !wait_for_release(|| is_free(&lock_of(run))).await {
+    if !wait_for_release(|| is_unlocked(&lock_path(run))).await {
         return false;
     }
     // Locking restores the previous run. If a new run has the lock, it has done so already.
     let restore = || !previous_run::is_pending(out) || output_dir::lock(out.to_owned()).is_ok();
     wait_for_release(restore).await;
-    sweep::killed_run(run).await
+    cleanup::remove_killed_run(run).await
 }
 
 async fn wait_for_release(condition: impl Fn() -> bool) -> bool {
-    let poll = || async { if condition() { Seen::Done(()) } else { Seen::NotYet("held".into()) } };
+    let poll = || async {
+        if condition() { PollOutcome::Done(()) } else { PollOutcome::NotYet("held".into()) }
+    };
     let deadline = Instant::now() + RELEASE_TIMEOUT;
     wait::until("a lock", deadline, Duration::from_millis(10), poll).await.is_ok()
 }

@@ -7,9 +7,9 @@ use std::time::Instant;
 
 use super::options::KnownDeviations;
 use super::{output_dir, previous_run};
-use crate::env::engine::Engine;
+use crate::containers::engine::DockerEngine;
 use crate::env::run_lock::RunLock;
-use crate::evidence::secrets::hide;
+use crate::evidence::secrets::redact;
 use crate::run::execute::Executed;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::saved::RUN_VERSION;
@@ -23,7 +23,7 @@ pub fn start(lock: &RunLock, command: Vec<String>, known: KnownDeviations) -> Ru
         id: lock.id().to_owned(),
         started: jiff::Timestamp::now().to_string(),
         ackproof: env!("CARGO_PKG_VERSION").to_owned(),
-        command: command.iter().map(|word| hide(word).into_owned()).collect(),
+        command: command.iter().map(|word| redact(word).into_owned()).collect(),
         host: host(None),
         duration_ms: 0,
         cancelled: false,
@@ -37,7 +37,7 @@ pub fn start(lock: &RunLock, command: Vec<String>, known: KnownDeviations) -> Ru
 }
 
 /// Describes this machine and its container engine.
-pub fn host(engine: Option<&Engine>) -> Host {
+pub fn host(engine: Option<&DockerEngine>) -> Host {
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
     let memory_kib: u64 = read("/proc/meminfo")
         .lines()

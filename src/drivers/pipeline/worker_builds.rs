@@ -12,7 +12,7 @@ use crate::env::EnvError;
 use crate::reports::progress::ProgressEvent;
 use crate::run::ProgressSender;
 use crate::run::execute::ReadyWorker;
-use crate::suite::manifest::Manifest;
+use crate::suite::manifest::WorkerManifest;
 use crate::wait::millis;
 use crate::workers::build;
 
@@ -40,7 +40,7 @@ pub(super) async fn build_all(
 }
 
 async fn build_worker(
-    manifest: &Manifest,
+    manifest: &WorkerManifest,
     dir: &Path,
     cancel: &mut watch::Receiver<bool>,
 ) -> Result<ReadyWorker, EnvError> {

@@ -6,16 +6,16 @@ use super::worker_dirs::WorkerManifests;
 use crate::drivers::stderr;
 use crate::names::BrokerKind;
 use crate::plan::{Plan, Request};
-use crate::suite::manifest::{self, Manifest};
+use crate::suite::manifest::{self, WorkerManifest};
 use crate::suite::pins::is_pin;
-use crate::suite::problem::Words;
+use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
-use crate::suite::{Loaded, Problem, notation};
+use crate::suite::{LoadedFiles, Problem, notation};
 
 /// Adds the variants and sets the request's manifests. Removes `@PATH` from its client pins.
 /// The planner reports a published version that no worker supports.
 pub(super) fn add_for_request(
-    loaded: &Loaded,
+    loaded: &LoadedFiles,
     request: &mut Request,
     workers: &mut WorkerManifests,
 ) -> Result<(), Vec<Problem>> {
@@ -66,14 +66,14 @@ pub(crate) fn add_for_rerun(
     Ok(())
 }
 
-fn is_local(manifest: &Manifest) -> bool {
-    manifest.unresolved().is_some_and(|(_, releases)| releases.local.is_some())
+fn is_local(manifest: &WorkerManifest) -> bool {
+    manifest.unresolved_client().is_some_and(|(_, releases)| releases.local.is_some())
 }
 
 /// Adds the variant for one `--pin` value, and returns the value for the planner.
 fn add_pin(workers: &mut WorkerManifests, pin: &str) -> Result<String, Vec<Problem>> {
     let (name, value) = pin.split_once('=').unwrap_or_default();
-    let value = notation::version(value).unwrap_or(value);
+    let value = notation::strip_version_prefix(value).unwrap_or(value);
     let Some((_, client)) = workers.iter().find_map(|(worker, _)| worker.client_named(name)) else {
         return Ok(pin.to_owned());
     };
@@ -93,7 +93,7 @@ fn add_pin(workers: &mut WorkerManifests, pin: &str) -> Result<String, Vec<Probl
         return Ok(pin.to_owned());
     }
     let problem = |message: String, help: String| {
-        let words = Words::new(message).help(help);
+        let words = ProblemDetails::new(message).help(help);
         vec![Problem::at(Rule::BadPin, "--pin", pin, name.len() + 1..pin.len(), words)]
     };
     let usage = format!("use {name}=VERSION@PATH, with the version that the build reports");
@@ -129,7 +129,7 @@ fn add_variant(
         if worker.is_usual && worker.client_named(name).is_some() {
             // Only the file still has the version placeholders.
             let template = manifest::load(&dir.join("worker.yaml"))?;
-            if let Some(variant) = template.pinned(name, version, local) {
+            if let Some(variant) = template.pinned_variant(name, version, local) {
                 variants.push((variant, dir.clone()));
             }
         }

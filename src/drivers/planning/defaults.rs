@@ -10,9 +10,9 @@ use crate::env::checkout;
 use crate::names::{BrokerKind, ServerKind};
 use crate::plan::Request;
 use crate::spec::FaultSpec;
-use crate::suite::problem::{Words, refuse_errors};
+use crate::suite::problem::{ProblemDetails, fail_on_errors};
 use crate::suite::rule::Rule;
-use crate::suite::{self, Loaded, Problem};
+use crate::suite::{self, LoadedFiles, Problem};
 
 pub(crate) const SUITES: &str = "suites";
 const PINS: &str = "pins.yaml";
@@ -20,7 +20,7 @@ const DEFAULT_SET: &str = "current";
 
 /// The suites that a command works on.
 pub(crate) struct Suites {
-    pub(crate) loaded: Loaded,
+    pub(crate) loaded: LoadedFiles,
     /// The user's files and directories.
     paths: Vec<PathBuf>,
     /// The directory of the built-in suites, if they are in use.
@@ -36,8 +36,11 @@ impl Suites {
         if paths.is_empty() {
             paths.extend(local_path());
         }
-        let user =
-            if paths.is_empty() { Loaded::default() } else { planning::load(&paths, &workers) };
+        let user = if paths.is_empty() {
+            LoadedFiles::default()
+        } else {
+            planning::load(&paths, &workers)
+        };
         let only_pins = user.suites.is_empty() && user.problems.is_empty() && !user.pins.is_empty();
         if !paths.is_empty() && !only_pins {
             return Self { loaded: user, paths, built_in: None };
@@ -45,9 +48,9 @@ impl Suites {
         let Some(dir) = checkout::root().map(|root| root.join(SUITES)) else {
             let message = "no suites found, and the built-in suites are unavailable";
             let help = "pass a suite directory, or check ACKPROOF_ROOT and ACKPROOF_CACHE";
-            let words = Words::new(message).help(help.to_owned());
-            let problems = vec![Problem::of_request(Rule::NoSuiteFile, words)];
-            return Self { loaded: Loaded { problems, ..user }, paths, built_in: None };
+            let words = ProblemDetails::new(message).help(help.to_owned());
+            let problems = vec![Problem::in_request(Rule::NoSuiteFile, words)];
+            return Self { loaded: LoadedFiles { problems, ..user }, paths, built_in: None };
         };
         if only_pins {
             let files: Vec<_> = user.pins.iter().map(|read| read.source.display.as_str()).collect();
@@ -62,7 +65,7 @@ impl Suites {
 
     /// Returns the warnings, or the problems if there is an error.
     pub(crate) fn validate(&self) -> Result<Vec<Problem>, Vec<Problem>> {
-        refuse_errors(suite::validate(&self.loaded))
+        fail_on_errors(suite::validate(&self.loaded))
     }
 
     /// Builds the plan. The default is the Rust worker and the workers of pinned libraries, or all
@@ -135,14 +138,14 @@ pub(crate) fn local_path() -> Option<PathBuf> {
         .find(|path| path.symlink_metadata().is_ok())
 }
 
-fn add_pins_file(loaded: &mut Loaded, path: &Path) {
+fn add_pins_file(loaded: &mut LoadedFiles, path: &Path) {
     let added = suite::load(&[path]);
     loaded.pins.extend(added.pins);
     loaded.problems.extend(added.problems);
 }
 
 /// Gives upgrade scenarios without any path the `paths.yaml` beside their file.
-pub(super) fn add_upgrade_paths(loaded: &mut Loaded) {
+pub(super) fn add_upgrade_paths(loaded: &mut LoadedFiles) {
     let mut pins = loaded.pins.iter().map(|read| &read.file);
     let has_paths = pins.any(|file| !file.paths.is_empty() || !file.client_paths.is_empty());
     if has_paths || !loaded.problems.is_empty() {
@@ -164,12 +167,12 @@ pub(super) fn add_upgrade_paths(loaded: &mut Loaded) {
 }
 
 /// False if a file could not be read, because that may be the pins file.
-fn lacks_pin_sets(loaded: &Loaded) -> bool {
+fn lacks_pin_sets(loaded: &LoadedFiles) -> bool {
     loaded.problems.is_empty() && loaded.pins.iter().all(|read| read.file.sets.is_empty())
 }
 
 /// Gives suites without a pin set the nearest pins file, or else the built-in pins.
-pub(super) fn add_pin_sets<P: AsRef<Path>>(loaded: &mut Loaded, paths: &[P]) {
+pub(super) fn add_pin_sets<P: AsRef<Path>>(loaded: &mut LoadedFiles, paths: &[P]) {
     if loaded.suites.is_empty() || !lacks_pin_sets(loaded) {
         return;
     }
@@ -198,7 +201,7 @@ pub(super) fn add_pin_sets<P: AsRef<Path>>(loaded: &mut Loaded, paths: &[P]) {
 }
 
 /// Selects the set `current`, or else every set, and leaves out the brokers that have no version.
-pub(super) fn complete_versions(loaded: &Loaded, request: &mut Request) {
+pub(super) fn complete_versions(loaded: &LoadedFiles, request: &mut Request) {
     let sets = || loaded.pins.iter().flat_map(|read| &read.file.sets);
     if request.sets.is_empty() {
         request.sets = if sets().any(|(name, _)| name == DEFAULT_SET) {
@@ -209,7 +212,8 @@ pub(super) fn complete_versions(loaded: &Loaded, request: &mut Request) {
     }
     for pin in &mut request.overrides {
         let Some((name, version)) = pin.split_once('=') else { continue };
-        *pin = format!("{name}={}", suite::notation::version(version).unwrap_or(version));
+        *pin =
+            format!("{name}={}", suite::notation::strip_version_prefix(version).unwrap_or(version));
     }
     // Only the built-in suites pass validation with a broker that is not pinned.
     let selected: Vec<_> = sets().filter(|(name, _)| request.sets.contains(name)).collect();
@@ -228,7 +232,7 @@ pub(super) fn complete_versions(loaded: &Loaded, request: &mut Request) {
 
 /// Adds the user's files. Each section of their pins replaces the whole built-in section, so that a
 /// run cannot fall back to a set of versions that the user did not list.
-fn overlay(mut built_in: Loaded, user: Loaded) -> Loaded {
+fn overlay(mut built_in: LoadedFiles, user: LoadedFiles) -> LoadedFiles {
     for pins in built_in.pins.iter_mut().map(|read| &mut read.file) {
         for replacement in user.pins.iter().map(|read| &read.file) {
             if !replacement.sets.is_empty() {
@@ -255,7 +259,7 @@ fn overlay(mut built_in: Loaded, user: Loaded) -> Loaded {
         built_in.profiles.retain(|read| read.file.name.value != profile.file.name.value);
     }
     for manifest in &user.manifests {
-        built_in.libraries.learn(&manifest.file);
+        built_in.libraries.add_manifest(&manifest.file);
     }
     built_in.pins.extend(user.pins);
     built_in.profiles.extend(user.profiles);

@@ -18,10 +18,10 @@ use self::worker_dirs::{WORKERS_DIR, WorkerManifests, manifest_paths};
 use super::stderr;
 use crate::env::checkout;
 use crate::plan::{self, Plan, Request, Unit};
-use crate::suite::library::Libraries;
-use crate::suite::manifest::{self, Manifest};
-use crate::suite::problem::refuse_errors;
-use crate::suite::{self, Loaded, Problem};
+use crate::suite::client_libraries::ClientLibraries;
+use crate::suite::manifest::{self, WorkerManifest};
+use crate::suite::problem::fail_on_errors;
+use crate::suite::{self, LoadedFiles, Problem};
 
 /// Applies if the request has neither a profile nor a filter.
 const DEFAULT_PROFILE: &str = "quick";
@@ -31,20 +31,21 @@ const DEFAULT_PROFILE: &str = "quick";
 pub struct RunnablePlan {
     pub plan: Plan,
     /// Each manifest with its worker's directory.
-    pub manifests: Vec<(Manifest, PathBuf)>,
+    pub manifests: Vec<(WorkerManifest, PathBuf)>,
 }
 
 impl RunnablePlan {
     /// The manifests of the workers that some unit starts.
-    pub(super) fn needed_manifests(&self) -> Vec<&(Manifest, PathBuf)> {
-        let needed: BTreeSet<&String> = self.plan.units.iter().flat_map(Unit::manifests).collect();
+    pub(super) fn needed_manifests(&self) -> Vec<&(WorkerManifest, PathBuf)> {
+        let needed: BTreeSet<&String> =
+            self.plan.units.iter().flat_map(Unit::manifest_names).collect();
         self.manifests.iter().filter(|(manifest, _)| needed.contains(&manifest.name)).collect()
     }
 }
 
 /// Loads suites, and supplies what the pure loader cannot know: the default pins, the workers'
 /// client libraries, and today's date for expiry dates.
-pub fn load<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Loaded {
+pub fn load<P: AsRef<Path>>(paths: &[P], workers: &Path) -> LoadedFiles {
     let (mut loaded, notes) = suite::load_with_notes(paths);
     for note in notes {
         stderr::message(&note);
@@ -54,13 +55,13 @@ pub fn load<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Loaded {
     add_libraries(&mut loaded.libraries, paths, workers);
     suite::respell_options(&mut loaded);
     let today = TimeZone::UTC.to_datetime(Timestamp::now()).date();
-    loaded.problems.extend(suite::endless(&loaded, today));
+    loaded.problems.extend(suite::validate_expiry_dates(&loaded, today));
     loaded
 }
 
 /// Prints the warnings, or returns the problems if there is an error.
-fn validate(loaded: &Loaded) -> Result<(), Vec<Problem>> {
-    stderr::problems(&refuse_errors(suite::validate(loaded))?);
+fn validate(loaded: &LoadedFiles) -> Result<(), Vec<Problem>> {
+    stderr::problems(&fail_on_errors(suite::validate(loaded))?);
     Ok(())
 }
 
@@ -74,7 +75,7 @@ pub(super) fn validate_texts(files: &[(&str, &str)], workers: &Path) -> Result<(
 
 /// Adds the client libraries of the selected workers, and of all workers in a checkout that
 /// contains them or the suites. A suite can have options for workers that are not selected.
-fn add_libraries<P: AsRef<Path>>(libraries: &mut Libraries, paths: &[P], workers: &Path) {
+fn add_libraries<P: AsRef<Path>>(libraries: &mut ClientLibraries, paths: &[P], workers: &Path) {
     let mut dirs = BTreeSet::from_iter(workers.canonicalize().ok());
     for path in paths.iter().map(AsRef::as_ref).chain([workers]) {
         let Ok(path) = path.canonicalize() else { continue };
@@ -85,9 +86,9 @@ fn add_libraries<P: AsRef<Path>>(libraries: &mut Libraries, paths: &[P], workers
     for path in &nearby {
         // An invalid manifest is reported when its worker is used.
         let Ok(manifest) = manifest::load(path) else { continue };
-        libraries.learn(&manifest);
+        libraries.add_manifest(&manifest);
         if selected.contains(path) {
-            libraries.select(&manifest);
+            libraries.mark_selected(&manifest);
         }
     }
     // Exported suites name the libraries of every built-in worker.
@@ -97,7 +98,7 @@ fn add_libraries<P: AsRef<Path>>(libraries: &mut Libraries, paths: &[P], workers
         if std::fs::read(&path).is_ok_and(|bytes| !parsed.contains(&bytes))
             && let Ok(manifest) = manifest::load(&path)
         {
-            libraries.learn_fallback(manifest);
+            libraries.add_fallback_manifest(manifest);
         }
     }
 }
@@ -113,7 +114,7 @@ pub fn plan_files(
 
 /// Validates and plans the files. Fails with all their problems, or else with the request's.
 pub fn plan_loaded(
-    loaded: &Loaded,
+    loaded: &LoadedFiles,
     workers: &Path,
     request: Request,
 ) -> Result<RunnablePlan, Vec<Problem>> {
@@ -125,7 +126,7 @@ pub fn plan_loaded(
 
 /// Plans files that are known to be valid.
 pub(super) fn plan_validated(
-    loaded: &Loaded,
+    loaded: &LoadedFiles,
     workers: &Path,
     request: Request,
 ) -> Result<RunnablePlan, Vec<Problem>> {
@@ -133,7 +134,7 @@ pub(super) fn plan_validated(
 }
 
 fn plan_with_manifests(
-    loaded: &Loaded,
+    loaded: &LoadedFiles,
     mut manifests: WorkerManifests,
     mut request: Request,
 ) -> Result<RunnablePlan, Vec<Problem>> {
@@ -143,7 +144,7 @@ fn plan_with_manifests(
         request.profile = Some(DEFAULT_PROFILE.to_owned());
     }
     client_pins::add_for_request(loaded, &mut request, &mut manifests)?;
-    let has_producer_library = |manifest: &Manifest| {
+    let has_producer_library = |manifest: &WorkerManifest| {
         manifest.libraries().any(|library| Some(library) == request.producer.as_deref())
     };
     if request.producer.is_some()

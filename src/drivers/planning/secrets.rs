@@ -25,7 +25,7 @@ fn for_each_process(
             visit(&mut [], options);
         }
     }
-    crate::plan::images::each_process(plan, visit);
+    crate::plan::images::visit_image_commands(plan, visit);
 }
 
 /// Registers the plan's secrets for redaction, and replaces literal ones with references.
@@ -33,14 +33,14 @@ pub(crate) fn externalize(mut plan: Plan) -> Plan {
     let names = plan.units.iter().flat_map(|unit| {
         unit.workers.keys().chain(unit.topology.destinations.keys()).chain([&unit.id])
     });
-    secrets::keep_identifiers(names.chain(plan.cells.iter().map(|cell| &cell.id)).cloned());
+    secrets::protect_identifiers(names.chain(plan.cells.iter().map(|cell| &cell.id)).cloned());
     // One process can repeat the secret of a later one under a harmless name.
     for_each_process(&mut plan, |command, env| secrets::register_process(command, env));
     for_each_process(&mut plan, |command, env| {
         secrets::externalize(command, env);
     });
     for (name, value) in plan.cells.iter_mut().flat_map(|cell| &mut cell.values) {
-        *value = secrets::hide_setting(name, value);
+        *value = secrets::redact_setting(name, value);
     }
     plan
 }
@@ -56,7 +56,7 @@ pub(crate) fn missing_variables(plan: &Plan) -> Vec<String> {
     let mut missing = BTreeSet::new();
     for_each_process(&mut plan, |command, env| {
         for text in command.iter().chain(env.values()) {
-            missing.extend(secrets::unresolved(text));
+            missing.extend(secrets::unresolved_references(text));
         }
     });
     missing.into_iter().collect()
@@ -65,7 +65,7 @@ pub(crate) fn missing_variables(plan: &Plan) -> Vec<String> {
 /// Applies the user's redaction patterns, if there are any. `None` if the value is unchanged.
 pub(crate) fn redact<T: Serialize + DeserializeOwned>(value: &T) -> Result<Option<T>, String> {
     let json = serde_json::to_value(value).map_err(|error| error.to_string())?;
-    secrets::without_own(&json).map(serde_json::from_value::<T>).transpose().map_err(|error| {
+    secrets::redact_document(&json).map(serde_json::from_value::<T>).transpose().map_err(|error| {
         format!("a pattern in {REDACTION_VARIABLE} redacts a required value: {error}; narrow it")
     })
 }

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use super::defaults::Suites;
 use super::{RunnablePlan, unused_pins};
-use crate::brokers::external::file::ClusterFile;
+use crate::brokers::external::cluster_file::ClusterFile;
 use crate::drivers::run_command::RunCommand;
-use crate::plan::{Request, Subjects, external};
+use crate::plan::{Request, SubjectMode, external};
 use crate::suite::Problem;
-use crate::suite::problem::Words;
+use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
 
 #[derive(Debug, Clone)]
@@ -59,7 +59,10 @@ impl Selection {
     /// Pins the cluster's version, and restricts the plan to what the cluster can run.
     fn plan_for_cluster(&self, suites: &Suites, path: &str) -> Result<RunnablePlan, Vec<Problem>> {
         let problem = |rule: Rule, message: String| {
-            vec![Problem::of_request(rule, Words::new(format!("--cluster {path}: {message}")))]
+            vec![Problem::in_request(
+                rule,
+                ProblemDetails::new(format!("--cluster {path}: {message}")),
+            )]
         };
         let cluster = ClusterFile::read(Path::new(path))
             .map_err(|message| problem(Rule::BadOption, message))?;
@@ -93,6 +96,6 @@ impl Selection {
             .option("--seed", [request.seed])
             .option("--repeat", [request.repeat])
             .option("--filter", cells.iter().map(|id| format!("id({id})")))
-            .flag("--only-controls", request.subjects == Subjects::OnlyControls)
+            .flag("--only-controls", request.subjects == SubjectMode::OnlyControls)
     }
 }

@@ -5,13 +5,13 @@ use super::RunnablePlan;
 use crate::drivers::stderr;
 use crate::names::BrokerKind;
 use crate::plan::{self, Plan, Request};
-use crate::suite::problem::Words;
+use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
-use crate::suite::{Loaded, Problem, notation};
+use crate::suite::{LoadedFiles, Problem, notation};
 
 /// Warns about each unused pin. A client set is an error if none of its pins applies.
 pub(super) fn check(
-    loaded: &Loaded,
+    loaded: &LoadedFiles,
     request: &Request,
     runnable: &RunnablePlan,
 ) -> Result<(), Vec<Problem>> {
@@ -20,7 +20,7 @@ pub(super) fn check(
         manifests: runnable.manifests.iter().map(|(manifest, _)| manifest.clone()).collect(),
         ..request.clone()
     };
-    for pin in plan::idle_pins(&runnable.plan, &request) {
+    for pin in plan::unused_pin_overrides(&runnable.plan, &request) {
         stderr::message(&format!(
             "--pin {pin} has no effect: no selected cell uses that version (upgrade scenarios \
              take their versions from `paths`)"
@@ -38,12 +38,12 @@ pub(super) fn check(
 fn plain_pin(pin: &str) -> String {
     let Some((name, value)) = pin.split_once('=') else { return pin.to_owned() };
     let version = value.split_once('@').map_or(value, |(version, _)| version);
-    format!("{name}={}", notation::version(version).unwrap_or(version))
+    format!("{name}={}", notation::strip_version_prefix(version).unwrap_or(version))
 }
 
 fn check_client_set(
     name: &str,
-    loaded: &Loaded,
+    loaded: &LoadedFiles,
     request: &Request,
     plan: &Plan,
 ) -> Option<Problem> {
@@ -70,7 +70,10 @@ fn check_client_set(
         } else {
             "select a worker for its libraries with --workers, or remove it from --clients"
         };
-        return Some(Problem::of_request(Rule::BadPin, Words::new(message).help(help.to_owned())));
+        return Some(Problem::in_request(
+            Rule::BadPin,
+            ProblemDetails::new(message).help(help.to_owned()),
+        ));
     }
     for reason in reasons {
         stderr::message(&format!("warning: a pin of --clients {name} has no effect: {reason}"));

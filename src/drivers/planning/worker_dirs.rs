@@ -5,15 +5,15 @@ use std::path::{Path, PathBuf};
 use crate::env::checkout::{self, embedded};
 use crate::env::settings;
 use crate::suite::Problem;
-use crate::suite::manifest::{self, Manifest};
-use crate::suite::problem::Words;
+use crate::suite::manifest::{self, WorkerManifest};
+use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
 
 /// The directory of the workers in an ackproof checkout.
 pub const WORKERS_DIR: &str = "fixtures/workers";
 
 /// Each manifest with its worker's directory.
-pub(crate) type WorkerManifests = Vec<(Manifest, PathBuf)>;
+pub(crate) type WorkerManifests = Vec<(WorkerManifest, PathBuf)>;
 
 /// [`WORKERS_DIR`] in the working directory, or else the directory of all built-in workers.
 pub fn all() -> PathBuf {
@@ -23,7 +23,7 @@ pub fn all() -> PathBuf {
 /// The directory of all workers, if ackproof runs from a checkout.
 pub(super) fn in_checkout() -> Option<PathBuf> {
     let is_local = !manifest_paths(Path::new(WORKERS_DIR)).is_empty();
-    (is_local || settings::folder(settings::ROOT).is_some()).then(all)
+    (is_local || settings::folder_from_variable(settings::ROOT).is_some()).then(all)
 }
 
 /// Every worker of a checkout, or else the Rust worker, which needs no toolchain.
@@ -59,7 +59,9 @@ pub(crate) fn to_argument(dir: &Path) -> String {
 }
 
 /// The first matching built-in worker, with its default client versions.
-pub fn find_built_in(matches: impl Fn(&Manifest) -> bool) -> Option<(Manifest, PathBuf)> {
+pub fn find_built_in(
+    matches: impl Fn(&WorkerManifest) -> bool,
+) -> Option<(WorkerManifest, PathBuf)> {
     let workers = manifests(&all(), "--workers").unwrap_or_default();
     workers.into_iter().find(|(manifest, _)| manifest.is_usual && matches(manifest))
 }
@@ -79,7 +81,7 @@ pub fn manifest_paths(dir: &Path) -> Vec<PathBuf> {
 
 /// Loads the manifests in a directory, with one variant for each client version. If there is none,
 /// the problem names `option`, the flag that gave the directory.
-pub fn manifests(dir: &Path, option: &str) -> Result<Vec<(Manifest, PathBuf)>, Vec<Problem>> {
+pub fn manifests(dir: &Path, option: &str) -> Result<Vec<(WorkerManifest, PathBuf)>, Vec<Problem>> {
     let mut manifests = Vec::new();
     let mut problems = Vec::new();
     for path in manifest_paths(dir) {
@@ -96,7 +98,7 @@ pub fn manifests(dir: &Path, option: &str) -> Result<Vec<(Manifest, PathBuf)>, V
         let message = format!("no worker.yaml in {} or its subdirectories", dir.display());
         let names = built_in_names().join(", ");
         let help = format!("set {option} to a worker directory or a built-in worker: {names}");
-        problems.push(Problem::of_request(Rule::NoWorker, Words::new(message).help(help)));
+        problems.push(Problem::in_request(Rule::NoWorker, ProblemDetails::new(message).help(help)));
     }
     if problems.is_empty() { Ok(manifests) } else { Err(problems) }
 }

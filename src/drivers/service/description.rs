@@ -6,7 +6,7 @@ use crate::checks::drained::DrainedSpec;
 use crate::checks::state::StateSpec;
 use crate::drivers::generated::scenario::{CONSUMER, FLOW, PRODUCER, Scenario, phase, worker};
 use crate::names::{BrokerKind, Role};
-use crate::suite::model::{Presence, SubscriptionType, Until, WorkerSpec};
+use crate::suite::model::{PhaseEndCondition, ResourcePresence, SubscriptionType, WorkerSpec};
 use crate::suite::program::ProgramSpec;
 
 pub(super) const RELAY: &str = "relay";
@@ -35,7 +35,7 @@ impl Service {
         let mut scenario =
             Scenario::new(id, self.broker, &destination, SubscriptionType::Shared, self.events);
         if self.consumer.dlq.is_some() {
-            scenario.set_dlq(Presence::Created, Presence::Created);
+            scenario.set_dlq(ResourcePresence::Created, ResourcePresence::Created);
         }
         let consumer = WorkerSpec {
             program: Some(self.consumer.clone()),
@@ -48,7 +48,8 @@ impl Service {
             let relay = WorkerSpec { program: self.relay.clone(), ..worker(Role::Relay) };
             scenario.workers.insert(RELAY, relay);
         }
-        scenario.phases = vec![phase(FLOW, &self.workers_and(PRODUCER), Until::Drained, &[])];
+        scenario.phases =
+            vec![phase(FLOW, &self.workers_and(PRODUCER), PhaseEndCondition::Drained, &[])];
         scenario.checks =
             vec![CheckSpec::State(self.state.clone()), CheckSpec::Drained(DrainedSpec {})];
         scenario

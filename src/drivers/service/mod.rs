@@ -20,7 +20,7 @@ use super::planning::{self, RunnablePlan};
 use super::run_command::RunCommand;
 use crate::checks::FindingResult;
 use crate::evidence::History;
-use crate::names::settings::SettingNames;
+use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan};
 
 const FAULT_FREE: &str = "try/fault-free";
@@ -102,7 +102,7 @@ impl ServiceTest {
                 || self.only.iter().any(|name| id.starts_with(&format!("try/{name}")))
         };
         let selected = plan.cells.iter().map(|cell| cell.id.clone()).filter(is_selected).collect();
-        let mut plan = plan.only(&selected);
+        let mut plan = plan.keep_cells(&selected);
         if plan.cells.is_empty() {
             return Err(String::from("--only matches no scenario of this service"));
         }
@@ -146,5 +146,5 @@ fn fault_free_stage(draft: RunnablePlan) -> Result<RunnablePlan, String> {
         ..first_cell.clone()
     };
     let ids = BTreeSet::from([cell.id.clone()]);
-    Ok(RunnablePlan { plan: Plan { cells: vec![cell], ..plan }.only(&ids), manifests })
+    Ok(RunnablePlan { plan: Plan { cells: vec![cell], ..plan }.keep_cells(&ids), manifests })
 }

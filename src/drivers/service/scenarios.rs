@@ -11,21 +11,25 @@ use crate::drivers::generated::scenario::{
 };
 use crate::names::{BrokerKind, EventSet, Level, Role, ServerKind};
 use crate::spec::FaultSpec;
-use crate::spec::cut::Server;
+use crate::spec::cut::ServerRole;
+use crate::spec::duration::DurationSpec;
 use crate::spec::frame::FrameAction::{
     DieAfter, DieBefore, HandOver, Hold, Sever, Swallow, Terminate,
 };
-use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec, FrameTrigger, Since, Which};
-use crate::spec::restart::{HowDown, RestartSpec};
-use crate::spec::time::Time;
-use crate::spec::withhold::{Piece, WithholdSpec};
-use crate::suite::change::Defect;
-use crate::suite::handler::{Behaviour, Selection};
-use crate::suite::model::{Again, AgainPayload, Presence, Share, Until, WorkerSpec};
+use crate::spec::frame::{
+    AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec, FrameTrigger,
+};
+use crate::spec::restart::{RestartSpec, ShutdownMode};
+use crate::spec::withhold::{WithheldResource, WithholdSpec};
+use crate::suite::control_spec::Defect;
+use crate::suite::handler::{EventSelector, HandlerAction};
+use crate::suite::model::{
+    PhaseEndCondition, RepeatPayload, RepeatPublish, ResourcePresence, WorkerSpec, WorkloadSubset,
+};
 
 const FAULT_ID: &str = "fault";
 /// Longer than the usual auto-commit interval of 5 s.
-const HANG: Time = Time::Ms(7000);
+const HANG: DurationSpec = DurationSpec::Ms(7000);
 const COMMITS_MAX: u32 = 8;
 
 pub(super) struct Scenarios<'a> {
@@ -89,7 +93,8 @@ impl Scenarios<'_> {
     fn published_twice(&self) -> Scenario {
         let mut scenario = self.without_fault("published-twice", "An event is published twice");
         let event = self.service.target_event();
-        scenario.workload.again = vec![Again { event, payload: AgainPayload::Same, key: None }];
+        scenario.workload.again =
+            vec![RepeatPublish { event, payload: RepeatPayload::Same, key: None }];
         scenario
     }
 
@@ -133,7 +138,7 @@ impl Scenarios<'_> {
     }
 
     fn ack_faults(&self) -> Vec<Scenario> {
-        let target = Which::Event(self.service.target_event());
+        let target = FrameSelector::Event(self.service.target_event());
         let at = |frame: &str| self.at_broker(CONSUMER, frame, target);
         let before = frame_fault(at("Ack"), Swallow);
         let after = match &self.traffic.ack_response {
@@ -157,11 +162,11 @@ impl Scenarios<'_> {
         let event = self.service.target_event().min(self.service.events - 1).max(1);
         let restart = FaultSpec::Restart(RestartSpec {
             id: FAULT_ID.to_owned(),
-            target: Server::Broker,
-            how: HowDown::Killed,
+            target: ServerRole::Broker,
+            how: ShutdownMode::Killed,
             in_phase: FLOW.to_owned(),
-            at: Some(self.at_broker(CONSUMER, frame, Which::Event(event))),
-            down_for: Time::Ms(1000),
+            at: Some(self.at_broker(CONSUMER, frame, FrameSelector::Event(event))),
+            down_for: DurationSpec::Ms(1000),
             alone_for: None,
         });
         let title = "The broker is killed and restarted";
@@ -171,15 +176,15 @@ impl Scenarios<'_> {
     /// The kill comes before any write: a batch may be complete by the time of its offset commit.
     fn new_group(&self) -> Scenario {
         let first_work = match self.traffic.commits {
-            0 => self.at_broker(CONSUMER, "Ack", Which::Event(1)),
+            0 => self.at_broker(CONSUMER, "Ack", FrameSelector::Event(1)),
             _ => self.at_database("Statement", 1, 1),
         };
         let title = "Killed before a new group's first offset commit";
         let mut scenario = self.without_fault("new-group", title);
         scenario.faults = vec![
-            withhold("no-offsets", Piece::Subscription, None),
+            withhold("no-offsets", WithheldResource::Subscription, None),
             // The hang lets the backlog be complete before the service starts again.
-            kill_while_hanging(first_work, Time::Ms(2000)),
+            kill_while_hanging(first_work, DurationSpec::Ms(2000)),
         ];
         self.delay_last_event(scenario)
     }
@@ -192,16 +197,16 @@ impl Scenarios<'_> {
             return scenario;
         }
         let producer = |events: Vec<u32>| WorkerSpec {
-            publishes: Some(Share::Events(events)),
+            publishes: Some(WorkloadSubset::Events(events)),
             ..self.service.producer_worker()
         };
         scenario.workers.insert(PRODUCER, producer((1..last).collect()));
         scenario.workers.insert("second-producer", producer(vec![last]));
         let start = self.service.workers_and(PRODUCER);
         scenario.phases = vec![
-            phase(FLOW, &start, Until::Exited(PRODUCER.to_owned()), &[]),
-            phase("recover", &[], Until::FaultsDone, &[]),
-            phase("later", &["second-producer"], Until::Drained, &[]),
+            phase(FLOW, &start, PhaseEndCondition::Exited(PRODUCER.to_owned()), &[]),
+            phase("recover", &[], PhaseEndCondition::FaultsDone, &[]),
+            phase("later", &["second-producer"], PhaseEndCondition::Drained, &[]),
         ];
         scenario
     }
@@ -209,18 +214,18 @@ impl Scenarios<'_> {
     fn missing_dlq(&self) -> Scenario {
         let mut scenario;
         if self.service.broker.semantics().needs_subscription {
-            let fault = withhold(FAULT_ID, Piece::DeadLetterSubscription, None);
+            let fault = withhold(FAULT_ID, WithheldResource::DeadLetterSubscription, None);
             scenario = self.with_fault("missing-dlq", "The DLQ has no subscription", fault);
-            scenario.set_dlq(Presence::Created, Presence::Absent);
+            scenario.set_dlq(ResourcePresence::Created, ResourcePresence::Absent);
         } else {
-            let fault = withhold(FAULT_ID, Piece::DeadLetterTopic, Some("heal"));
+            let fault = withhold(FAULT_ID, WithheldResource::DeadLetterTopic, Some("heal"));
             scenario = self.with_fault("missing-dlq", "The DLQ topic is missing", fault);
-            scenario.set_dlq(Presence::Absent, Presence::Absent);
+            scenario.set_dlq(ResourcePresence::Absent, ResourcePresence::Absent);
             // The restart discards a dead letter that was only buffered in memory.
             let start = self.service.workers_and(PRODUCER);
             scenario.phases = vec![
-                phase(FLOW, &start, Until::DeadLetterRefused, &[CONSUMER]),
-                phase("heal", &[CONSUMER], Until::Drained, &[]),
+                phase(FLOW, &start, PhaseEndCondition::DeadLetterRefused, &[CONSUMER]),
+                phase("heal", &[CONSUMER], PhaseEndCondition::Drained, &[]),
             ];
         }
         scenario.workload.events += 1;
@@ -233,7 +238,7 @@ impl Scenarios<'_> {
             BrokerKind::Kafka => ["ProduceRequest", "ProduceResponse"],
             BrokerKind::Pulsar => ["Send", "SendReceipt"],
         };
-        let at = |frame: &str| self.at_broker(publisher, frame, Which::Nth(1));
+        let at = |frame: &str| self.at_broker(publisher, frame, FrameSelector::Nth(1));
         let before = kill_while_hanging(at(request), HANG);
         let after = frame_fault(at(response), DieBefore);
         [("before", before), ("after", after)].map(|(side, fault)| {
@@ -254,12 +259,17 @@ impl Scenarios<'_> {
             let broken = WorkerSpec {
                 pattern: Some(String::from("inbox")),
                 destination: Some(service.destination()),
-                ..failing_consumer(Selection::All, Behaviour::Fail, 1)
+                ..failing_consumer(EventSelector::All, HandlerAction::Fail, 1)
             };
             scenario.workers.extend([("redriver", redriver), ("broken", broken)]);
             scenario.phases = vec![
-                phase("fail", &["broken", PRODUCER], Until::Drained, &["broken"]),
-                phase("redrive", &service.workers_and("redriver"), Until::Redriven, &[]),
+                phase("fail", &["broken", PRODUCER], PhaseEndCondition::Drained, &["broken"]),
+                phase(
+                    "redrive",
+                    &service.workers_and("redriver"),
+                    PhaseEndCondition::Redriven,
+                    &[],
+                ),
             ];
             scenario
         })
@@ -287,15 +297,15 @@ impl Scenarios<'_> {
     /// Triggers on the `nth` such frame of an event, or of the workload if the SQL has no ids.
     fn at_database(&self, frame: &str, event: u32, nth: u32) -> FrameTrigger {
         let which = match (self.traffic.sql_has_event_id, frame) {
-            (true, "Statement") => Which::Event(event),
-            (true, _) => Which::During(Since { event, nth }),
-            (false, _) => Which::Since(Since { event: 1, nth }),
+            (true, "Statement") => FrameSelector::Event(event),
+            (true, _) => FrameSelector::During(FramePosition { event, nth }),
+            (false, _) => FrameSelector::Since(FramePosition { event: 1, nth }),
         };
         let frame = BTreeMap::from([(ServerKind::Postgres, frame.to_owned())]);
         FrameTrigger { worker: CONSUMER.to_owned(), frame, which }
     }
 
-    fn at_broker(&self, worker: &str, frame: &str, which: Which) -> FrameTrigger {
+    fn at_broker(&self, worker: &str, frame: &str, which: FrameSelector) -> FrameTrigger {
         let frame = BTreeMap::from([(ServerKind::from(self.service.broker), frame.to_owned())]);
         FrameTrigger { worker: worker.to_owned(), frame, which }
     }
@@ -310,7 +320,7 @@ fn frame_fault(trigger: FrameTrigger, action: FrameAction) -> FaultSpec {
 }
 
 /// Discards the frame, and kills the worker after it has waited this long for a response.
-fn kill_while_hanging(trigger: FrameTrigger, wait: Time) -> FaultSpec {
+fn kill_while_hanging(trigger: FrameTrigger, wait: DurationSpec) -> FaultSpec {
     FaultSpec::Frame(FrameSpec { held_for: Some(wait), ..frame_spec(trigger, Swallow) })
 }
 
@@ -322,7 +332,7 @@ fn frame_spec(trigger: FrameTrigger, action: FrameAction) -> FrameSpec {
     FrameSpec { id: FAULT_ID.to_owned(), worker, frame, which, action, held_for: None, then }
 }
 
-fn withhold(id: &str, piece: Piece, heal_in: Option<&str>) -> FaultSpec {
+fn withhold(id: &str, piece: WithheldResource, heal_in: Option<&str>) -> FaultSpec {
     let heal_in = heal_in.map(str::to_owned);
     FaultSpec::Withhold(WithholdSpec { id: id.to_owned(), piece, heal_in })
 }

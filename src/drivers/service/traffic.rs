@@ -4,10 +4,10 @@ use super::description::Service;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::event_id::event_id;
-use crate::names::{ServerKind, goes_by};
+use crate::names::{ServerKind, kind_matches};
 use crate::run::admission::fixed_port;
 use crate::run::subjects::service::consumption::has_group;
-use crate::wire::{Handling, answer_to, is_acknowledgment};
+use crate::wire::{EventFrameFilter, is_acknowledgment, response_kind_for};
 
 #[derive(Debug)]
 pub(super) struct Traffic {
@@ -41,7 +41,11 @@ impl Traffic {
         let fewest_commits = runs.min_by_key(|run| run.commits).unwrap_or(Self::TYPICAL);
         Self {
             has_fixed_port: fixed_port(histories).is_some(),
-            acknowledges: histories.iter().flat_map(History::self_managed).next().is_none(),
+            acknowledges: histories
+                .iter()
+                .flat_map(History::self_managed_destinations)
+                .next()
+                .is_none(),
             has_group: has_group(histories, service.broker),
             ..fewest_commits
         }
@@ -49,13 +53,13 @@ impl Traffic {
 
     fn of_run(service: &Service, history: &History) -> Self {
         let target = event_id(service.target_event());
-        let mut handling = Handling::default();
+        let mut handling = EventFrameFilter::default();
         let mut traffic = Self { commits: 0, sql_has_event_id: false, ..Self::TYPICAL };
         let mut all_commits = 0_u32;
         let is_start_up = |record: &&Event| !matches!(record, Event::Subscribed { .. });
         for record in history.events().skip_while(is_start_up) {
             let Event::FramePassed { server, frame, events, .. } = record else { continue };
-            let commits = u32::from(goes_by(frame, "Commit"));
+            let commits = u32::from(kind_matches(frame, "Commit"));
             all_commits += commits;
             if !handling.includes(&target, *server, frame, events) {
                 continue;
@@ -63,7 +67,7 @@ impl Traffic {
             traffic.commits += commits;
             traffic.sql_has_event_id |= *server == ServerKind::Postgres && events.contains(&target);
             if *server == ServerKind::Kafka && is_acknowledgment(*server, frame) {
-                traffic.ack_response = answer_to(*server, frame);
+                traffic.ack_response = response_kind_for(*server, frame);
             }
         }
         if !traffic.sql_has_event_id {

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use nix::fcntl::{Flock, FlockArg};
 
-use crate::evidence::seal::sha256_of;
+use crate::evidence::hashing::sha256_of;
 
 pub(crate) static FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/embedded.rs"));
 

@@ -4,12 +4,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::{ContainerState, Exit, Process};
-use crate::names::{Point, Position};
+use crate::names::{Failpoint, Position};
 
 /// When a probe was taken, relative to its fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum ProbeWhen {
+pub enum ProbeTiming {
     /// The worker is paused at the failpoint, and the fault has not been injected yet.
     Before,
     /// The fault is over. For a kill, the process has been reaped.
@@ -19,10 +19,10 @@ pub enum ProbeWhen {
 /// The state of one event around a fault, as the runner read it from the database and the broker.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Probe {
+pub struct FaultProbe {
     /// The id of the fault.
     pub fault: String,
-    pub when: ProbeWhen,
+    pub when: ProbeTiming,
     pub event: String,
     pub destination: String,
     /// The event's committed rows: a consumer's effects, an outbox application's orders, or the
@@ -51,7 +51,7 @@ pub struct FaultStep {
 pub enum FaultStage {
     /// The fault's trigger fired. `point` is `None` unless a failpoint triggered it. All fields are
     /// `None` if the start of a phase did.
-    Triggered { process: Option<Process>, point: Option<Point>, event: Option<String> },
+    Triggered { process: Option<Process>, point: Option<Failpoint>, event: Option<String> },
     /// A process was signalled through its pidfd, and was reaped.
     Killed { process: Process, signal: i32, exit: Exit },
     /// A process was sent SIGSTOP. `proof` is its state in the kernel, or an error.
@@ -61,7 +61,7 @@ pub enum FaultStage {
     Held { process: Process, held_us: u64, until: String, reached: bool },
     /// A barrier at a failpoint released its handlers.
     Gathered {
-        point: Point,
+        point: Failpoint,
         /// The processes that were paused at the barrier.
         held: Vec<Process>,
         /// The processes that PostgreSQL showed waiting for a lock of a paused one.

@@ -14,7 +14,7 @@ pub struct Process {
 impl Process {
     /// Whether it belongs to this worker of the scenario. The instances of a worker `name` are
     /// called `name-1`, `name-2` and so on.
-    pub fn is_of(&self, worker: &str) -> bool {
+    pub fn belongs_to(&self, worker: &str) -> bool {
         let Some(suffix) = self.worker.strip_prefix(worker) else { return false };
         let instance = suffix.strip_prefix('-');
         suffix.is_empty() || instance.is_some_and(|number| number.parse::<u32>().is_ok())
@@ -51,7 +51,7 @@ mod tests {
     #[test]
     fn a_process_belongs_to_its_worker_but_not_to_similar_names() {
         let is_of = |process: &str, worker: &str| {
-            Process { worker: process.to_owned(), incarnation: 1 }.is_of(worker)
+            Process { worker: process.to_owned(), incarnation: 1 }.belongs_to(worker)
         };
         assert!(is_of("shop", "shop") && is_of("shop-2", "shop"));
         for name in ["shop-old", "shops", "shop2", "old-shop", "shop-1-2"] {

@@ -20,13 +20,13 @@ pub struct AuditRow {
     pub destination: String,
     /// The row, as JSON.
     pub values: String,
-    pub why: ReadWhy,
+    pub why: ReadKind,
 }
 
 /// Which of the runner's reads of the database and the broker a record belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum ReadWhy {
+pub enum ReadKind {
     /// A read during the scenario, such as at the end of a phase. A fault can still be active.
     During,
     /// The read of the final state, after the workers have stopped.
@@ -40,7 +40,7 @@ pub enum ReadWhy {
 #[serde(deny_unknown_fields)]
 pub struct LogEntry {
     pub topic: TopicRole,
-    pub why: ReadWhy,
+    pub why: ReadKind,
     pub position: Position,
     /// The event id, if the message has one in the place that the scenario declares.
     pub event: Option<String>,
@@ -61,7 +61,7 @@ pub struct LogEntry {
 #[serde(deny_unknown_fields)]
 pub struct TopicCounts {
     pub topic: TopicRole,
-    pub why: ReadWhy,
+    pub why: ReadKind,
     pub exists: bool,
     /// Messages published since the topic was loaded (Pulsar's `msgInCounter`).
     pub messages_in: Option<u64>,

@@ -52,7 +52,7 @@ impl Table {
 
     /// Resolves `[SCHEMA.]TABLE[.COLUMN]`, ignoring quotes and case. Returns the lower-case column,
     /// which is empty for the whole table.
-    pub(crate) fn select(&self, selector: &str) -> Option<String> {
+    pub(crate) fn resolve_selector(&self, selector: &str) -> Option<String> {
         let selector = selector.replace('"', "").to_lowercase();
         let schema = if self.schema.is_empty() { "public" } else { &self.schema };
         [format!("{schema}.{}", self.name), self.name.clone()].iter().find_map(|name| {

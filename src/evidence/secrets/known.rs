@@ -65,7 +65,7 @@ pub(super) fn register_setting(name: &str, value: &str) {
 }
 
 /// Stops searching for values that are part of these names, which link a plan to its files.
-pub(crate) fn keep_identifiers(names: impl Iterator<Item = String>) {
+pub(crate) fn protect_identifiers(names: impl Iterator<Item = String>) {
     let mut identifiers = IDENTIFIERS.write().unwrap_or_else(PoisonError::into_inner);
     identifiers.extend(names);
     let mut values = VALUES.write().unwrap_or_else(PoisonError::into_inner);

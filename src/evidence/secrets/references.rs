@@ -26,7 +26,7 @@ fn variables() -> MutexGuard<'static, Variables> {
 }
 
 /// Keeps an inherited variable for `resolve_references`, and redacts its secrets.
-pub(crate) fn inherit(name: String, value: String) {
+pub(crate) fn inherit_variable(name: String, value: String) {
     known::register_setting(&name, &value);
     variables().inherited.insert(name, value);
 }
@@ -63,12 +63,12 @@ fn lookup(name: &str) -> Result<String, String> {
 }
 
 /// An error for each reference that cannot be resolved.
-pub(crate) fn unresolved(text: &str) -> Vec<String> {
+pub(crate) fn unresolved_references(text: &str) -> Vec<String> {
     references(text).filter_map(|(name, _)| lookup(name).err()).collect()
 }
 
 /// Substitutes each `{env:NAME}`. Substituted values are not scanned for further references.
-pub(crate) fn resolve(text: &str) -> Result<String, String> {
+pub(crate) fn resolve_references(text: &str) -> Result<String, String> {
     let mut resolved = String::new();
     let mut from = 0;
     for (name, range) in references(text) {
@@ -106,7 +106,7 @@ pub(crate) fn register_process(command: &[String], env: &BTreeMap<String, String
     for (name, text, start) in settings(command, env) {
         variables().reserved.extend(references(&text).map(|(name, _)| name.to_owned()));
         // Planning does not need the variables. A run reports those that are missing.
-        let value = resolve(&text[start..]).unwrap_or_else(|_| text[start..].to_owned());
+        let value = resolve_references(&text[start..]).unwrap_or_else(|_| text[start..].to_owned());
         for (_, range) in literal_secrets(&name, &value) {
             register(&value[range]);
         }

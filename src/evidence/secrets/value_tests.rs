@@ -23,7 +23,7 @@ fn a_known_value_is_redacted_in_every_escaping() {
         "Zq1%26%22%c3%bc+/x",
         "Zq1&amp;&quot;&#252; &#x2F;x",
     ] {
-        assert_eq!(hide(&format!("got {form}.")), "got ***.", "{form}");
+        assert_eq!(redact(&format!("got {form}.")), "got ***.", "{form}");
         assert_eq!(recorded(&json!({"error": form})), json!({"error": "***"}));
     }
 }
@@ -32,7 +32,7 @@ fn a_known_value_is_redacted_in_every_escaping() {
 fn overlapping_and_multiline_values_leave_no_remainder() {
     register("Zq2aaaa1111");
     register("aaaa1111Zq2\nZq2secondLine");
-    assert_eq!(hide("Zq2aaaa1111Zq2, Zq2secondLine"), "***, ***");
+    assert_eq!(redact("Zq2aaaa1111Zq2, Zq2secondLine"), "***, ***");
 }
 
 #[test]
@@ -40,11 +40,11 @@ fn ordinary_values_do_not_change_evidence() {
     for value in ["", "30", "postgres", "zebra-crossing", "zebra2024"] {
         register(value);
     }
-    keep_identifiers(std::iter::once(String::from("own/zebra2024")));
+    protect_identifiers(std::iter::once(String::from("own/zebra2024")));
     let event = json!({"what": "postgres 30", "phase": "zebra-crossing", "unit": "own/zebra2024"});
     assert_eq!(recorded(&event), event);
-    assert_eq!(without_own(&json!("SELECT zebra-crossing")), None);
-    assert_eq!(hide("zebra-crossing, zebra-crossings"), "***, zebra-crossings");
+    assert_eq!(redact_document(&json!("SELECT zebra-crossing")), None);
+    assert_eq!(redact("zebra-crossing, zebra-crossings"), "***, zebra-crossings");
 }
 
 #[test]
@@ -88,10 +88,10 @@ fn literals_become_references_that_resolve_to_the_original() {
     assert_eq!(externalize(&mut command, &mut env), needed);
     for (name, original, stored) in cases {
         assert_eq!(env[name], stored);
-        assert_eq!(resolve(stored).expect("remembered"), original);
+        assert_eq!(resolve_references(stored).expect("remembered"), original);
     }
     assert!(!command.concat().contains("Zq4"), "{command:?}");
-    assert_eq!(command.map(|word| resolve(&word).expect("remembered")), words);
+    assert_eq!(command.map(|word| resolve_references(&word).expect("remembered")), words);
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn placeholders_and_ordinary_settings_are_not_replaced() {
     ] {
         let mut env = BTreeMap::from([(name.to_owned(), value.to_owned())]);
         assert!(externalize(&mut [], &mut env).is_empty(), "{env:?}");
-        assert_eq!(resolve(&env[name]).expect("no references"), value);
+        assert_eq!(resolve_references(&env[name]).expect("no references"), value);
     }
 }
 
@@ -115,5 +115,5 @@ fn placeholders_and_ordinary_settings_are_not_replaced() {
 fn a_literal_does_not_shadow_a_variable_of_the_user() {
     let mut command = ["--zq6-token", "Zq6", "{env:ZQ6_TOKEN}"].map(String::from);
     assert_eq!(externalize(&mut command, &mut BTreeMap::new()), ["ZQ6_TOKEN", "ZQ6_TOKEN_2"]);
-    assert!(resolve(&command[2]).expect_err("unset").contains("`ZQ6_TOKEN` is not set"));
+    assert!(resolve_references(&command[2]).expect_err("unset").contains("`ZQ6_TOKEN` is not set"));
 }

@@ -4,8 +4,8 @@
 use std::ops::Range;
 
 use super::{Expr, FLAG, Field, Predicate};
-use crate::suite::pins::glob;
-use crate::suite::problem::{Problem, Words, suggest};
+use crate::suite::pins::compile_glob;
+use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
 
 /// Limits the nesting of parentheses and negations, because each level uses the stack.
@@ -66,7 +66,7 @@ impl Parser<'_> {
     fn report(&mut self, span: Span, message: impl Into<String>, help: Option<String>) {
         if self.problems.len() < MAX_PROBLEMS && !self.is_aborted {
             let offset = span.start;
-            let diagnostic = Words::new(message).help(help);
+            let diagnostic = ProblemDetails::new(message).help(help);
             let problem = Problem::at(Rule::BadFilter, FLAG, self.text, span, diagnostic);
             self.problems.push((offset, problem));
         }
@@ -192,7 +192,7 @@ impl Parser<'_> {
             self.report(parentheses, "an empty glob matches nothing", help);
             return Expr::None;
         }
-        match glob(pattern) {
+        match compile_glob(pattern) {
             Ok(glob) => {
                 let pattern = pattern.to_owned();
                 Expr::Predicate(Predicate { field, pattern, glob, span: argument })

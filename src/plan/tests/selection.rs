@@ -17,7 +17,7 @@ fn filtered(filters: &[&str]) -> Vec<String> {
 fn assert_has_exactly_the_needed_units(plan: &Plan) {
     let mut used = BTreeSet::new();
     for cell in &plan.cells {
-        used.extend(cell.subjects().chain([&cell.baseline]));
+        used.extend(cell.subject_ids().chain([&cell.baseline]));
         used.extend(cell.controls.iter().map(|control| &control.unit));
     }
     assert_eq!(plan.units.iter().map(|unit| &unit.id).collect::<BTreeSet<_>>(), used);
@@ -135,7 +135,7 @@ fn repetitions_have_separate_cells_and_subjects_but_share_controls() {
     let filters = vec![format!("id({})", thrice.cells[1].id)];
     let alone = plan(&Request { repeat, filters, ..request() });
     assert_eq!(alone.cells, thrice.cells[1..2]);
-    let subjects = Subjects::OnlyControls;
+    let subjects = SubjectMode::OnlyControls;
     let controls = plan(&Request { repeat, subjects, ..request() });
     assert_has_exactly_the_needed_units(&controls);
     assert!(controls.cells[1].id.ends_with("#2") && controls.cells[1].id.contains('~'));
@@ -162,8 +162,10 @@ fn a_scenario_with_repeat_is_one_cell_with_a_unit_for_each_run() {
     let id = &cell.subject;
     assert_eq!(rate.others, [format!("{id}+run-2"), format!("{id}+run-3")]);
     assert_eq!(rate.at_least, 3);
-    let units: Vec<&Unit> =
-        cell.subjects().map(|id| plan.units.iter().find(|unit| unit.id == *id).unwrap()).collect();
+    let units: Vec<&Unit> = cell
+        .subject_ids()
+        .map(|id| plan.units.iter().find(|unit| unit.id == *id).unwrap())
+        .collect();
     let seeds: BTreeSet<u64> = units.iter().map(|unit| unit.seed).collect();
     assert_eq!(seeds.len(), 3);
     assert!(units.iter().all(|unit| unit.kind == UnitKind::Subject));
@@ -171,11 +173,14 @@ fn a_scenario_with_repeat_is_one_cell_with_a_unit_for_each_run() {
     // The scenario's seed overrides the plan's seed, but only for the subject's units.
     let reseeded = planned(&Request { seed: 8, ..request.clone() });
     let seed = |plan: &Plan, id: &str| plan.units.iter().find(|unit| unit.id == id).unwrap().seed;
-    assert!(cell.subjects().all(|id| seed(&plan, id) == seed(&reseeded, id)));
+    assert!(cell.subject_ids().all(|id| seed(&plan, id) == seed(&reseeded, id)));
     assert_ne!(seed(&plan, &cell.baseline), seed(&reseeded, &cell.baseline));
-    assert_eq!(plan.clone().only(&BTreeSet::from([cell.id.clone()])).cells[0].rate, cell.rate);
+    assert_eq!(
+        plan.clone().keep_cells(&BTreeSet::from([cell.id.clone()])).cells[0].rate,
+        cell.rate
+    );
     // A control runs only once.
-    let subjects = Subjects::OnlyControls;
+    let subjects = SubjectMode::OnlyControls;
     assert!(planned(&Request { subjects, ..request }).cells.iter().all(|cell| cell.rate.is_none()));
 }
 
@@ -185,7 +190,7 @@ fn the_plan_lists_the_cells_that_without_excludes() {
     let part = plan(&Request { without: vec!["pulsar".into()], ..request() });
     assert_has_exactly_the_needed_units(&part);
     assert!(part.cells.iter().all(|cell| cell.broker == BrokerKind::Kafka));
-    let [LeftOut { word, cells }] = &part.left_out[..] else { panic!("{:?}", part.left_out) };
+    let [ExcludedCells { word, cells }] = &part.left_out[..] else { panic!("{:?}", part.left_out) };
     assert_eq!(word, "pulsar");
     let mut together: Vec<String> = ids(&part).into_iter().chain(cells.clone()).collect();
     let mut whole = ids(&all);
@@ -227,7 +232,7 @@ fn profiles_can_select_scenarios_by_level() {
 fn a_reduced_plan_keeps_the_units_of_its_cells() {
     let all = plan(&request());
     let wanted = BTreeSet::from([all.cells[1].id.clone()]);
-    let part = all.clone().only(&wanted);
+    let part = all.clone().keep_cells(&wanted);
     assert_eq!(part.cells, all.cells[1..2]);
     assert_has_exactly_the_needed_units(&part);
 }
@@ -245,7 +250,7 @@ fn an_override_changes_the_pin_of_every_set() {
 fn a_pin_that_no_cell_uses_is_reported() {
     let overrides = ["kafka=4.4.0", "pulsar=4.0.7"].map(str::to_owned).to_vec();
     let request = Request { overrides, ..request() };
-    assert_eq!(idle_pins(&plan(&request), &request), [""; 0]);
+    assert_eq!(unused_pin_overrides(&plan(&request), &request), [""; 0]);
     let request = Request { filters: vec!["broker(kafka)".to_owned()], ..request };
-    assert_eq!(idle_pins(&plan(&request), &request), ["pulsar=4.0.7"]);
+    assert_eq!(unused_pin_overrides(&plan(&request), &request), ["pulsar=4.0.7"]);
 }

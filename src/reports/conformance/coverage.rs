@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Conformance, LevelResult};
 use crate::names::{Level, Outcome};
-use crate::plan::fingerprint::{Fingerprints, Key};
-use crate::plan::official::Official;
+use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
+use crate::plan::official::OfficialSet;
 use crate::reports::control_kinds::breaks_system;
 use crate::verdict::{CellReport, RunReport};
 
@@ -41,11 +41,12 @@ impl Coverage {
         tested: Option<&Fingerprints>,
         revision: u32,
     ) -> Self {
-        let official = Official::of_run(&report.run.suite_hash, revision);
+        let official = OfficialSet::for_run(&report.run.suite_hash, revision);
         let mut coverage = Self::default();
         let mut covered = BTreeSet::new();
         for cell in &report.cells {
-            let key = Key::of(&cell.id, &cell.broker.to_string(), &cell.client.library);
+            let key =
+                ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library);
             if tested.is_some_and(|tested| is_official(cell, &key, tested, &official)) {
                 covered.insert(format!("{}+{}", key.name, cell.client.library));
             } else {
@@ -94,8 +95,13 @@ impl Coverage {
     }
 }
 
-fn is_official(cell: &CellReport, key: &Key, tested: &Fingerprints, official: &Official) -> bool {
-    let is_unchanged = |key: &Key| tested.get(key) == official.fingerprint(key);
+fn is_official(
+    cell: &CellReport,
+    key: &ScenarioKey,
+    tested: &Fingerprints,
+    official: &OfficialSet,
+) -> bool {
+    let is_unchanged = |key: &ScenarioKey| tested.get(key) == official.fingerprint(key);
     // An unsupported cell runs nothing; the document lists it with the missing capability.
     let is_unsupported = cell.outcome == Outcome::Unsupported;
     let scenarios: Vec<&str> = official.scenarios(cell.level, cell.broker);

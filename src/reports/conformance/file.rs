@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::coverage::Coverage;
 use super::{Conformance, Implementation};
 use crate::plan::fingerprint::Fingerprints;
-use crate::suite::parse::{document, yaml};
+use crate::suite::parse::{parse_document, to_yaml};
 use crate::verdict::RunReport;
 
 pub(crate) struct ConformanceFile {
@@ -24,7 +24,7 @@ struct CoverageSection {
 }
 
 impl ConformanceFile {
-    pub(crate) fn of(
+    pub(crate) fn from_report(
         report: &RunReport,
         tested: &Fingerprints,
         plan_sha256: &str,
@@ -32,32 +32,32 @@ impl ConformanceFile {
         implementation: Implementation,
     ) -> Self {
         let coverage = Coverage::measure(report, Some(tested), revision);
-        let results =
-            coverage.apply(report, Conformance::unmeasured(report, plan_sha256, implementation));
+        let results = coverage
+            .apply(report, Conformance::without_coverage(report, plan_sha256, implementation));
         Self { results, coverage: Some(coverage) }
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let results = document(text)?;
-        let CoverageSection { coverage } = document(text)?;
+        let results = parse_document(text)?;
+        let CoverageSection { coverage } = parse_document(text)?;
         let file = Self { results, coverage };
-        let keys: BTreeMap<String, IgnoredAny> = document(text)?;
-        let known_fields = file.value();
+        let keys: BTreeMap<String, IgnoredAny> = parse_document(text)?;
+        let known_fields = file.to_json();
         if let Some(key) = keys.keys().find(|key| known_fields.get(key.as_str()).is_none()) {
             return Err(format!("unknown field `{key}`"));
         }
         Ok(file)
     }
 
-    pub(crate) fn text(&self) -> Result<String, String> {
-        let mut text = yaml(&self.results)?;
+    pub(crate) fn to_yaml(&self) -> Result<String, String> {
+        let mut text = to_yaml(&self.results)?;
         if self.coverage.is_some() {
-            text.push_str(&yaml(&CoverageSection { coverage: self.coverage.clone() })?);
+            text.push_str(&to_yaml(&CoverageSection { coverage: self.coverage.clone() })?);
         }
         Ok(text)
     }
 
-    pub(crate) fn value(&self) -> Value {
+    pub(crate) fn to_json(&self) -> Value {
         let mut value = json!(self.results);
         value["coverage"] = json!(self.coverage);
         value

@@ -75,7 +75,7 @@ pub struct Budgets(BTreeMap<String, Limit>);
 
 impl Budgets {
     /// The requested budgets, and `+0` for `duplicates` and `lost` unless they have one.
-    pub fn with(requested: &[Budget]) -> Self {
+    pub fn with_defaults(requested: &[Budget]) -> Self {
         let defaults = NO_GROWTH_BY_DEFAULT.map(|name| (name.to_owned(), Limit::Increase(0)));
         let requested = requested.iter().map(|budget| (budget.number.clone(), budget.limit));
         Self(defaults.into_iter().chain(requested).collect())
@@ -107,7 +107,9 @@ mod tests {
 
     fn exceeds(budget: &str, old: Option<u64>, new: Option<u64>) -> bool {
         let budget: Budget = budget.parse().unwrap();
-        Budgets::with(std::slice::from_ref(&budget)).exceeded(&budget.number, old, new).is_some()
+        Budgets::with_defaults(std::slice::from_ref(&budget))
+            .exceeded(&budget.number, old, new)
+            .is_some()
     }
 
     #[test]
@@ -135,7 +137,7 @@ mod tests {
 
     #[test]
     fn lost_events_have_a_default_budget_but_deliveries_do_not() {
-        let budgets = Budgets::with(&[]);
+        let budgets = Budgets::with_defaults(&[]);
         assert_eq!(budgets.exceeded("lost", Some(0), Some(1)).as_deref(), Some("+0"));
         assert_eq!(budgets.exceeded("deliveries", Some(0), Some(99)), None);
     }

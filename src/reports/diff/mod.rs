@@ -2,12 +2,14 @@
 //! regressed. A cell that is missing or newly inconclusive makes the runs not comparable.
 
 mod budget;
-mod edited;
-mod people;
+mod edited_scenarios;
 mod read;
+mod render;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use budget::{Budget, Budgets};
+pub use read::{Cell, Report, Run};
 use serde::Serialize;
 
 use super::json::FindingPart;
@@ -15,14 +17,11 @@ use crate::checks::FindingResult;
 use crate::names::{Cause, Outcome};
 use crate::plan::fingerprint::Fingerprints;
 
-pub use budget::{Budget, Budgets};
-pub use read::{Cell, Report, Run};
-
 /// Version of the JSON format.
 pub const DIFF_VERSION: u32 = 1;
 
 #[derive(Debug)]
-pub struct Terms {
+pub struct DiffOptions {
     pub budgets: Budgets,
     /// The differences between the runs that `--accept` allows.
     pub accepted: BTreeSet<Aspect>,
@@ -50,11 +49,11 @@ pub struct Diff {
     pub verdict: Verdict,
     pub old: Run,
     pub new: Run,
-    pub differs_in: Vec<Difference>,
+    pub differs_in: Vec<RunDifference>,
     /// The number of cells with each transition.
     pub summary: BTreeMap<Transition, usize>,
     /// Worst first. Empty if the runs cannot be compared at all.
-    pub cells: Vec<Change>,
+    pub cells: Vec<CellChange>,
 }
 
 /// The result of a comparison, worst first.
@@ -70,7 +69,7 @@ pub enum Verdict {
 
 /// A difference in an aspect that both runs should share.
 #[derive(Debug, Serialize)]
-pub struct Difference {
+pub struct RunDifference {
     pub what: Aspect,
     pub old: String,
     pub new: String,
@@ -99,21 +98,21 @@ pub enum Transition {
 
 /// One cell in both runs.
 #[derive(Debug, Serialize)]
-pub struct Change {
+pub struct CellChange {
     pub transition: Transition,
     pub verdict: Verdict,
     pub property: String,
-    pub old: Option<Side>,
-    pub new: Option<Side>,
+    pub old: Option<CellResult>,
+    pub new: Option<CellResult>,
     /// The checks that failed in the new run.
     pub violated: Vec<FindingPart>,
     /// The metrics that changed or are over budget.
-    pub numbers: Vec<Number>,
+    pub numbers: Vec<MetricChange>,
 }
 
 /// A cell in one of the runs.
 #[derive(Debug, Clone, Serialize)]
-pub struct Side {
+pub struct CellResult {
     pub cell: String,
     pub server: Pin,
     pub client: Pin,
@@ -133,7 +132,7 @@ pub struct Pin {
 
 /// A metric in both runs, named as in `report.json`. A value is null if it was not observed.
 #[derive(Debug, Serialize)]
-pub struct Number {
+pub struct MetricChange {
     pub name: String,
     pub old: Option<u64>,
     pub new: Option<u64>,
@@ -142,10 +141,10 @@ pub struct Number {
 }
 
 /// The values that must match for two runs to have executed the same scenarios.
-pub type Basis = [(Aspect, String); 3];
+pub type RunBasis = [(Aspect, String); 3];
 
 impl Run {
-    fn basis(&self) -> Basis {
+    fn basis(&self) -> RunBasis {
         [
             (Aspect::Suites, self.suite_hash.clone()),
             (Aspect::Profile, self.profile.clone()),
@@ -154,12 +153,16 @@ impl Run {
     }
 
     /// The differences from another run, which may be only planned.
-    pub fn differs_from(&self, new_basis: Basis, accepted: &BTreeSet<Aspect>) -> Vec<Difference> {
+    pub fn differences_from(
+        &self,
+        new_basis: RunBasis,
+        accepted: &BTreeSet<Aspect>,
+    ) -> Vec<RunDifference> {
         let mut differences = Vec::new();
         for ((aspect, old), (new_aspect, new)) in self.basis().into_iter().zip(new_basis) {
             if aspect != new_aspect || old != new {
                 let is_accepted = accepted.contains(&aspect);
-                differences.push(Difference { what: aspect, old, new, is_accepted });
+                differences.push(RunDifference { what: aspect, old, new, is_accepted });
             }
         }
         differences
@@ -167,9 +170,9 @@ impl Run {
 }
 
 impl Diff {
-    pub fn of(old: &Report, new: &Report, options: &Terms) -> Self {
-        let old_fingerprints = Fingerprints::of_suites(&old.run.suite_hash);
-        let new_fingerprints = Fingerprints::of_suites(&new.run.suite_hash);
+    pub fn compare(old: &Report, new: &Report, options: &DiffOptions) -> Self {
+        let old_fingerprints = Fingerprints::from_suite_hash(&old.run.suite_hash);
+        let new_fingerprints = Fingerprints::from_suite_hash(&new.run.suite_hash);
         let fingerprints = old_fingerprints.as_ref().zip(new_fingerprints.as_ref());
         Self::with_fingerprints(old, new, options, fingerprints)
     }
@@ -178,20 +181,20 @@ impl Diff {
     pub(crate) fn with_fingerprints(
         old: &Report,
         new: &Report,
-        options: &Terms,
+        options: &DiffOptions,
         fingerprints: Option<(&Fingerprints, &Fingerprints)>,
     ) -> Self {
         let fingerprints = fingerprints.filter(|_| old.run.suite_hash != new.run.suite_hash);
-        let mut differs_in = old.run.differs_from(new.run.basis(), &options.accepted);
+        let mut differs_in = old.run.differences_from(new.run.basis(), &options.accepted);
         differs_in.retain(|difference| difference.what != Aspect::Suites || fingerprints.is_none());
         let is_comparable = differs_in.iter().all(|difference| difference.is_accepted);
         let mut cells = if is_comparable { cell_changes(old, new, options) } else { Vec::new() };
         if let Some((before, after)) = fingerprints {
-            differs_in.extend(edited::exclude(&mut cells, before, after, options));
+            differs_in.extend(edited_scenarios::exclude(&mut cells, before, after, options));
         }
         differs_in.extend(early_end_difference(old, new));
         cells.sort_by_key(|change| (change.verdict, change.transition));
-        let any_conclusive = cells.iter().any(Change::is_conclusive);
+        let any_conclusive = cells.iter().any(CellChange::is_conclusive);
         let verdict = match cells.iter().map(|change| change.verdict).min() {
             Some(Verdict::Regression) => Verdict::Regression,
             Some(worst) if any_conclusive && !new.ended_early() => worst,
@@ -208,9 +211,9 @@ impl Diff {
 }
 
 /// A new run that ended early may have missed a regression. An old one cannot hide any.
-fn early_end_difference(old: &Report, new: &Report) -> Option<Difference> {
+fn early_end_difference(old: &Report, new: &Report) -> Option<RunDifference> {
     let ending = |report: &Report| if report.ended_early() { "ended early" } else { "finished" };
-    (old.ended_early() || new.ended_early()).then(|| Difference {
+    (old.ended_early() || new.ended_early()).then(|| RunDifference {
         what: Aspect::Missing,
         old: ending(old).to_owned(),
         new: ending(new).to_owned(),
@@ -219,16 +222,16 @@ fn early_end_difference(old: &Report, new: &Report) -> Option<Difference> {
 }
 
 /// One change for each new cell, and one for each old cell that no new cell matches.
-fn cell_changes(old: &Report, new: &Report, options: &Terms) -> Vec<Change> {
+fn cell_changes(old: &Report, new: &Report, options: &DiffOptions) -> Vec<CellChange> {
     let mut matched_ids = BTreeSet::new();
     let mut changes = Vec::new();
     for new_cell in &new.cells {
         let old_cell = closest_match(&old.cells, new_cell);
         matched_ids.extend(old_cell.map(|cell| &cell.id));
-        changes.push(Change::between(old_cell, Some(new_cell), options));
+        changes.push(CellChange::between(old_cell, Some(new_cell), options));
     }
     let unmatched = old.cells.iter().filter(|cell| !matched_ids.contains(&cell.id));
-    changes.extend(unmatched.map(|cell| Change::between(Some(cell), None, options)));
+    changes.extend(unmatched.map(|cell| CellChange::between(Some(cell), None, options)));
     changes
 }
 
@@ -258,8 +261,8 @@ fn counts_as_pass(outcome: Outcome) -> bool {
     matches!(outcome, Outcome::Pass | Outcome::Known)
 }
 
-impl Change {
-    fn between(old: Option<&Cell>, new: Option<&Cell>, options: &Terms) -> Self {
+impl CellChange {
+    fn between(old: Option<&Cell>, new: Option<&Cell>, options: &DiffOptions) -> Self {
         let (transition, metrics) = match (old, new) {
             (Some(old), Some(new)) => {
                 (transition(old, new), changed_metrics(old, new, &options.budgets))
@@ -282,8 +285,8 @@ impl Change {
             transition,
             verdict,
             property: new.or(old).map(|cell| cell.property.clone()).unwrap_or_default(),
-            old: old.map(Side::from_cell),
-            new: new.map(Side::from_cell),
+            old: old.map(CellResult::from_cell),
+            new: new.map(CellResult::from_cell),
             violated: new.into_iter().flat_map(failed_findings).cloned().collect(),
             numbers: metrics,
         }
@@ -292,12 +295,12 @@ impl Change {
     /// Whether the cell has a conclusive outcome in both runs.
     fn is_conclusive(&self) -> bool {
         let conclusive =
-            |side: &Side| counts_as_pass(side.outcome) || side.outcome == Outcome::Fail;
+            |side: &CellResult| counts_as_pass(side.outcome) || side.outcome == Outcome::Fail;
         self.old.as_ref().is_some_and(conclusive) && self.new.as_ref().is_some_and(conclusive)
     }
 }
 
-impl Side {
+impl CellResult {
     fn from_cell(cell: &Cell) -> Self {
         let pin = |name: &str, version: &str| Pin { name: name.into(), version: version.into() };
         Self {
@@ -339,16 +342,19 @@ fn failed_findings(cell: &Cell) -> impl Iterator<Item = &FindingPart> {
     cell.findings.iter().filter(|finding| finding.outcome == FindingResult::Violated)
 }
 
-fn changed_metrics(old: &Cell, new: &Cell, budgets: &Budgets) -> Vec<Number> {
+fn changed_metrics(old: &Cell, new: &Cell, budgets: &Budgets) -> Vec<MetricChange> {
     // A failure matters more than its metrics, so budgets apply only if the cell passed twice.
     let budgets_apply = counts_as_pass(old.outcome) && counts_as_pass(new.outcome);
     let mut metrics = Vec::new();
-    for (name, after) in new.numbers() {
-        let before = old.number(name);
+    for (name, after) in new.metrics() {
+        let before = old.metric(name);
         let beyond = if budgets_apply { budgets.exceeded(name, before, after) } else { None };
         if before != after || beyond.is_some() {
-            metrics.push(Number { name: name.clone(), old: before, new: after, beyond });
+            metrics.push(MetricChange { name: name.clone(), old: before, new: after, beyond });
         }
     }
     metrics
 }
+
+#[cfg(not(test))]
+pub use crate::compat::reports::diff::*;

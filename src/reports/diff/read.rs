@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::names::{Cause, Outcome};
 use crate::reports::json::FindingPart;
-use crate::reports::story::variant;
-use crate::verdict::{Graded, REPORT_VERSION};
+use crate::reports::wording::variant_suffix;
+use crate::verdict::{REPORT_VERSION, SourcedCount};
 
 /// The oldest version that has these fields.
 const OLDEST_VERSION: u32 = 2;
@@ -43,7 +43,7 @@ pub struct Cell {
     pub reason: String,
     pub findings: Vec<FindingPart>,
     pub reproduce: String,
-    counts: BTreeMap<String, Option<Graded>>,
+    counts: BTreeMap<String, Option<SourcedCount>>,
     /// Durations in milliseconds.
     ages: BTreeMap<String, Option<u64>>,
     /// Whether its run ended early. `Run` and `Report` are public and cannot gain a field.
@@ -119,18 +119,18 @@ impl FromStr for Report {
 
 impl Cell {
     /// The counts, then the durations, by name. A value is `None` if it was not observed.
-    pub fn numbers(&self) -> impl Iterator<Item = (&String, Option<u64>)> {
+    pub fn metrics(&self) -> impl Iterator<Item = (&String, Option<u64>)> {
         let counts = self.counts.iter().map(|(name, count)| (name, count.map(|count| count.value)));
         counts.chain(self.ages.iter().map(|(name, ms)| (name, *ms)))
     }
 
     /// `None` if the metric was not observed, or if this report does not have it.
-    pub fn number(&self, name: &str) -> Option<u64> {
-        self.numbers().find(|(metric, _)| *metric == name)?.1
+    pub fn metric(&self, name: &str) -> Option<u64> {
+        self.metrics().find(|(metric, _)| *metric == name)?.1
     }
 
     /// The part of the id that names a control or repetition, such as `~no-inbox` or `#2`, if any.
     pub fn variant(&self) -> &str {
-        variant(&self.id)
+        variant_suffix(&self.id)
     }
 }

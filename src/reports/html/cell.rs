@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 
 use super::{badge, diagram, plots};
-use crate::checks::{Finding, FindingResult, counted};
+use crate::checks::{Finding, FindingResult, format_count};
 use crate::names::Outcome;
 use crate::reports::logs::LogTail;
-use crate::reports::story::{self, seconds, source_label};
 use crate::reports::text::{self, escape_line};
+use crate::reports::wording::{self, format_seconds, source_label};
 use crate::reports::{Diagnostics, control_kinds, long_runs};
-use crate::verdict::{CellReport, Graded};
+use crate::verdict::{CellReport, SourcedCount};
 
 /// Further findings are collapsed, because one failure often causes others.
 const MAX_VISIBLE_FINDINGS: usize = 3;
@@ -20,16 +20,16 @@ const MAX_RECEIPTS: usize = 200;
 
 /// The section of a failed or inconclusive cell starts expanded.
 pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagnostics) -> Markup {
-    let findings = story::broken(cell);
+    let findings = wording::problem_findings(cell);
     html! {
-        details.cell open[story::is_problem(cell)] {
+        details.cell open[wording::is_problem(cell)] {
             summary { (badge(cell.outcome, "")) h3 { (escape_line(&cell.id)) } }
             div id={ "c" (index) } {
                 p.title { (escape_line(&cell.title)) }
                 @if !cell.about.trim().is_empty() { p { (escape_line(cell.about.trim())) } }
                 // The findings of a failed cell repeat its reason, in more detail.
                 @if findings.is_empty() || cell.outcome != Outcome::Fail {
-                    p { (escape_line(story::reason(cell))) }
+                    p { (escape_line(wording::reason(cell))) }
                 }
                 (inconclusive_notes(cell))
                 (finding_cards(index, cell, &findings))
@@ -59,7 +59,7 @@ pub(super) fn short_section(index: usize, cell: &CellReport) -> Markup {
         details.cell {
             summary { (badge(cell.outcome, "")) h3 { (escape_line(&cell.id)) } }
             div id={ "c" (index) } {
-                p { (text::line(story::reason(cell), 200)) }
+                p { (text::escape_line_max(wording::reason(cell), 200)) }
                 p.soft { "Shortened to limit the page size. See report.json." }
             }
         }
@@ -69,12 +69,12 @@ pub(super) fn short_section(index: usize, cell: &CellReport) -> Markup {
 /// The next step for an inconclusive cell, or the capability that an unsupported one lacks.
 fn inconclusive_notes(cell: &CellReport) -> Markup {
     html! {
-        @if let Some(step) = story::next_step_for_cell(cell) { p { b { "Next: " } (step) } }
+        @if let Some(step) = wording::next_step_for_cell(cell) { p { b { "Next: " } (step) } }
         @if let Some(missing) = &cell.unsupported {
             p { b { "Missing capability: " } (escape_line(&missing.capability)) ", "
                 (escape_line(&missing.reason)) " (" (escape_line(&missing.url)) ")" }
         }
-        @if story::cut_off(cell) {
+        @if wording::was_interrupted(cell) {
             p { "The scenario was interrupted; ignore its findings." }
         }
     }
@@ -96,7 +96,7 @@ fn finding_cards(index: usize, cell: &CellReport, findings: &[&Finding]) -> Mark
 fn finding_card(index: usize, cell: &CellReport, finding: &Finding) -> Markup {
     html! {
         div.card.open[finding.result != FindingResult::Violated] {
-            h4 { (escape_line(&finding.check)) " " (story::result_label(finding.result)) }
+            h4 { (escape_line(&finding.check)) " " (wording::result_label(finding.result)) }
             dl {
                 dt { "expected" } dd { (escape_line(&finding.expected)) }
                 dt { "observed" } dd { (escape_line(&finding.observed)) }
@@ -113,10 +113,10 @@ fn finding_card(index: usize, cell: &CellReport, finding: &Finding) -> Markup {
 
 /// Event ids, each with a link to its first row in the timeline.
 fn event_links(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Markup {
-    let more = events.len().saturating_sub(story::NAMED_EVENTS);
+    let more = events.len().saturating_sub(wording::MAX_NAMED_EVENTS);
     html! {
         @if events.is_empty() { "none" }
-        @for event in events.iter().take(story::NAMED_EVENTS) {
+        @for event in events.iter().take(wording::MAX_NAMED_EVENTS) {
             @match diagram::first_row_of(&cell.course, event) {
                 Some(row) => a href={ "#c" (index) "m" (row) } { (escape_line(event)) },
                 None => (escape_line(event)),
@@ -140,12 +140,12 @@ fn receipts(cell: &CellReport) -> Markup {
                     summary { "Receipts: " (faults.len()) " of " (cell.faults.len()) }
                     ul {
                         @for fault in &faults {
-                            li { b { (escape_line(&fault.id)) } " " (story::receipt(fault)) }
+                            li { b { (escape_line(&fault.id)) } " " (wording::receipt(fault)) }
                         }
                     }
                 }
             } @else {
-                ul { @for fault in &faults { li { (story::receipt(fault)) } } }
+                ul { @for fault in &faults { li { (wording::receipt(fault)) } } }
             }
         }
     }
@@ -153,7 +153,7 @@ fn receipts(cell: &CellReport) -> Markup {
 
 /// `20 published = 19 effect + 1 lost`, for each consumer group or subscription.
 fn final_states(cell: &CellReport) -> Markup {
-    let term = |state: &str, count: Graded| {
+    let term = |state: &str, count: SourcedCount| {
         html! {
             span class=(if state == "lost" { "part lost" } else { "part" }) {
                 b { (count.value) } " " (escape_line(state)) " "
@@ -206,7 +206,7 @@ fn passed_checks(cell: &CellReport) -> Markup {
     let passed: Vec<_> =
         cell.findings.iter().filter(|finding| finding.result == FindingResult::Holds).collect();
     html! {
-        @if !passed.is_empty() && !story::cut_off(cell) {
+        @if !passed.is_empty() && !wording::was_interrupted(cell) {
             details {
                 summary { "Passed checks: " (passed.len()) }
                 div.scroll tabindex="0" role="group" aria-label="Passed checks" {
@@ -220,7 +220,7 @@ fn passed_checks(cell: &CellReport) -> Markup {
                             tr {
                                 th scope="row" { (escape_line(&finding.check)) }
                                 td { (escape_line(&finding.expected)) }
-                                td { (text::line(&finding.observed, 300)) }
+                                td { (text::escape_line_max(&finding.observed, 300)) }
                                 td { (finding.examined) }
                                 td { code { (source_label(finding.grade)) } }
                             }
@@ -235,7 +235,7 @@ fn passed_checks(cell: &CellReport) -> Markup {
 fn controls(cell: &CellReport) -> Markup {
     html! {
         @if !cell.controls.is_empty() {
-            h4 { "Negative controls: " (story::controls(cell)) " caught" }
+            h4 { "Negative controls: " (wording::controls_caught(cell)) " caught" }
             @if control_kinds::expectation_only(cell) {
                 p.note { "In this cell the " (control_kinds::CAVEAT) "." }
             }
@@ -245,7 +245,7 @@ fn controls(cell: &CellReport) -> Markup {
                         b { (escape_line(&control.id)) } " (" (control_kinds::label(control)) ")"
                         @if control.caught { " was caught by " } @else { " was NOT caught by " }
                         (escape_line(&control.caught_by)) ": "
-                        (text::line(&control.reason, 300))
+                        (text::escape_line_max(&control.reason, 300))
                     }
                 }
             }
@@ -254,7 +254,7 @@ fn controls(cell: &CellReport) -> Markup {
 }
 
 fn metrics(cell: &CellReport) -> Markup {
-    let counts = story::counts(&cell.counts);
+    let counts = wording::named_counts(&cell.counts);
     let label = |json_name: &str| json_name.replace("_ms", "").replace('_', " ");
     html! {
         @if counts.iter().any(|(_, count)| count.is_some()) {
@@ -267,10 +267,10 @@ fn metrics(cell: &CellReport) -> Markup {
                             dd { (count.value) " " code { (source_label(count.grade)) } }
                         }
                     }
-                    @for (name, ms) in story::ages(&cell.ages) {
+                    @for (name, ms) in wording::named_durations(&cell.ages) {
                         @if let Some(ms) = ms { dt { (label(name)) " (max)" } dd { (ms) " ms" } }
                     }
-                    dt { "duration" } dd { (seconds(cell.duration_ms)) }
+                    dt { "duration" } dd { (format_seconds(cell.duration_ms)) }
                 }
             }
         }
@@ -279,12 +279,12 @@ fn metrics(cell: &CellReport) -> Markup {
 
 fn values_and_deviations(cell: &CellReport) -> Markup {
     html! {
-        @if let Some(values) = story::variable_values(cell) { p { b { "Values: " } (values) } }
+        @if let Some(values) = wording::variable_values(cell) { p { b { "Values: " } (values) } }
         @for issue in &cell.known {
-            p { b { "Known deviation: " } (story::known(issue)) }
+            p { b { "Known deviation: " } (wording::known_deviation(issue)) }
         }
         @for expected in &cell.expectations {
-            p { b { "Expected: " } (story::expectation(expected)) }
+            p { b { "Expected: " } (wording::expectation(expected)) }
         }
     }
 }
@@ -292,8 +292,8 @@ fn values_and_deviations(cell: &CellReport) -> Markup {
 fn versions(cell: &CellReport) -> Markup {
     html! {
         p.soft {
-            (story::broker(cell)) " · " (story::client(cell)) " · "
-            (story::database(cell)) " · worker " (escape_line(&cell.worker))
+            (wording::broker_version(cell)) " · " (wording::client_version(cell)) " · "
+            (wording::database_version(cell)) " · worker " (escape_line(&cell.worker))
             @if !cell.pattern.is_empty() { " (" (escape_line(&cell.pattern)) ")" }
             @if !cell.clauses.is_empty() { " · clauses " (escape_line(&cell.clauses.join(" "))) }
         }
@@ -305,7 +305,7 @@ fn log_tails(tails: Option<&Vec<LogTail>>) -> Markup {
         @for tail in tails.into_iter().flatten() {
             details {
                 summary { "Log tail: " (escape_line(&tail.path)) }
-                pre tabindex="0" { (text::block(&tail.text, text::BLOCK)) }
+                pre tabindex="0" { (text::escape_block(&tail.text, text::MAX_BLOCK_CHARS)) }
             }
         }
     }
@@ -317,7 +317,7 @@ fn evidence(cell: &CellReport) -> Markup {
         pre.command tabindex="0" { (escape_line(&cell.reproduce)) }
         @if !cell.histories.is_empty() {
             details {
-                summary { "Evidence: " (counted(cell.histories.len() as u64, "history")) }
+                summary { "Evidence: " (format_count(cell.histories.len() as u64, "history")) }
                 ul.evidence {
                     @for history in &cell.histories {
                         li {

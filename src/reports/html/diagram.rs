@@ -3,9 +3,9 @@
 
 use maud::{Markup, html};
 
-use crate::checks::counted;
+use crate::checks::format_count;
 use crate::reports::text::{self, escape_line};
-use crate::verdict::course::{Course, Moment, MomentKind};
+use crate::verdict::timeline::{Timeline, TimelineEntry, TimelineEntryKind};
 
 // Sizes are in pixels. `style.css` depends on them to hide the columns on narrow screens.
 const COLUMN_WIDTH: usize = 92;
@@ -20,11 +20,11 @@ const MAX_CAPTION_CHARS: usize = 120;
 /// The most events, or ranges of events, that a caption names.
 const MAX_NAMED: usize = 3;
 
-pub(super) fn first_row_of(course: &Course, event: &str) -> Option<usize> {
+pub(super) fn first_row_of(course: &Timeline, event: &str) -> Option<usize> {
     course.moments.iter().position(|entry| entry.events.iter().any(|id| id == event))
 }
 
-pub(super) fn timeline(cell_index: usize, course: &Course) -> Markup {
+pub(super) fn timeline(cell_index: usize, course: &Timeline) -> Markup {
     let subject = match course.told.as_slice() {
         [] => String::from("the run"),
         [event] => escape_line(event),
@@ -38,13 +38,13 @@ pub(super) fn timeline(cell_index: usize, course: &Course) -> Markup {
             p.soft {
                 "Hollow markers are self-reported by a worker; filled ones were observed by the "
                 "runner. Times are seconds since the first entry, on the runner's clock."
-                @if course.untold > 0 { " Not shown: " (counted(course.untold, "more event")) "." }
+                @if course.untold > 0 { " Not shown: " (format_count(course.untold, "more event")) "." }
             }
         }
     }
 }
 
-pub(super) fn broker_traffic(course: &Course) -> Markup {
+pub(super) fn broker_traffic(course: &Timeline) -> Markup {
     html! {
         @if !course.frames.is_empty() {
             details {
@@ -58,15 +58,16 @@ pub(super) fn broker_traffic(course: &Course) -> Markup {
 /// `row_id` gives the HTML id of a row, for links to it.
 fn draw(
     name: &str,
-    course: &Course,
-    entries: &[Moment],
+    course: &Timeline,
+    entries: &[TimelineEntry],
     row_id: impl Fn(usize) -> Option<String>,
 ) -> Markup {
     // Both diagrams of a cell have the same time origin.
     let start_us = course.moments.first().map_or(0, |entry| entry.at_us);
     let captions: Vec<String> = entries.iter().map(|entry| caption(entry, &course.told)).collect();
-    let caption_width = |(entry, caption): (&Moment, &String)| {
-        let char_width = if entry.kind == MomentKind::End { BOLD_CHAR_WIDTH } else { CHAR_WIDTH };
+    let caption_width = |(entry, caption): (&TimelineEntry, &String)| {
+        let char_width =
+            if entry.kind == TimelineEntryKind::End { BOLD_CHAR_WIDTH } else { CHAR_WIDTH };
         caption.chars().count() * char_width
     };
     let caption_x = column_x(course.lanes.len()) - COLUMN_WIDTH / 3;
@@ -79,7 +80,7 @@ fn draw(
                 g aria-hidden="true" {
                     @for (column, participant) in course.lanes.iter().enumerate() {
                         @let x = column_x(column);
-                        text.lane x=(x) y="16" { (text::line(participant, 8)) }
+                        text.lane x=(x) y="16" { (text::escape_line_max(participant, 8)) }
                         path.life d={ "M" (x) " 24V" (height) } {}
                     }
                 }
@@ -104,23 +105,23 @@ fn column_x(column: usize) -> usize {
 }
 
 /// The most frequent kind has no class, because a page has thousands of such rows.
-fn css_class(kind: MomentKind) -> Option<&'static str> {
+fn css_class(kind: TimelineEntryKind) -> Option<&'static str> {
     match kind {
-        MomentKind::Claim => None,
-        MomentKind::Phase => Some("phase"),
-        MomentKind::Seen | MomentKind::Frame => Some("seen"),
-        MomentKind::Fault => Some("fault"),
-        MomentKind::Heal => Some("heal"),
-        MomentKind::End => Some("end"),
+        TimelineEntryKind::Claim => None,
+        TimelineEntryKind::Phase => Some("phase"),
+        TimelineEntryKind::Seen | TimelineEntryKind::Frame => Some("seen"),
+        TimelineEntryKind::Fault => Some("fault"),
+        TimelineEntryKind::Heal => Some("heal"),
+        TimelineEntryKind::End => Some("end"),
     }
 }
 
-fn caption(entry: &Moment, featured_events: &[String]) -> String {
+fn caption(entry: &TimelineEntry, featured_events: &[String]) -> String {
     let caption = match entry.events.as_slice() {
         [] => entry.words.clone(),
         events => format!("{}: {}", event_list(events, featured_events), entry.words),
     };
-    text::line(&caption, MAX_CAPTION_CHARS)
+    text::escape_line_max(&caption, MAX_CAPTION_CHARS)
 }
 
 /// Shortens a list of events. Many consecutive ids become a range. If the list is still too long,
@@ -137,7 +138,7 @@ fn event_list(events: &[String], featured: &[String]) -> String {
     }
     let names = parts.iter().map(|part| match *part {
         [from, .., to] => format!("{from} to {to}"),
-        single => text::line(&single.concat(), 24),
+        single => text::escape_line_max(&single.concat(), 24),
     });
     let list = names.collect::<Vec<_>>().join(", ");
     match events.len() - parts.iter().map(|part| part.len()).sum::<usize>() {
@@ -147,12 +148,12 @@ fn event_list(events: &[String], featured: &[String]) -> String {
 }
 
 /// An arrow between two participants, a dot for one, or a line across all of them.
-fn marker(entry: &Moment, columns: usize) -> Markup {
+fn marker(entry: &TimelineEntry, columns: usize) -> Markup {
     let last_column_x = column_x(columns) - COLUMN_WIDTH;
     html! {
         @match (entry.lane.map(column_x), entry.to.map(column_x)) {
             // The runner read both, but nothing was sent from one to the other.
-            (Some(from), Some(to)) if entry.kind == MomentKind::Seen => {
+            (Some(from), Some(to)) if entry.kind == TimelineEntryKind::Seen => {
                 circle cx=(from) r="4" {}
                 circle cx=(to) r="4" {}
             }

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 use super::{IndexedCell, badge};
 use crate::reports::text::escape_line;
-use crate::reports::{long_runs, story};
+use crate::reports::{long_runs, wording};
 use crate::verdict::{CellReport, RunReport};
 
 /// The broker and the client, such as `kafka 4.3.1` and `rdkafka 0.39.0`.
@@ -96,15 +96,16 @@ fn scenario_row(
 }
 
 fn grid_entry(index: usize, cell: &CellReport) -> Markup {
-    let variant = story::variant(&cell.id);
-    let effects = story::bare(cell.counts.effects);
-    let deliveries = story::bare(cell.counts.deliveries);
+    let variant = wording::variant_suffix(&cell.id);
+    let effects = wording::count_or_dash(cell.counts.effects);
+    let deliveries = wording::count_or_dash(cell.counts.deliveries);
     let marks = [
         ("L", "lost", cell.marks.lost.len()),
         ("D", "duplicated", cell.marks.doubled.len()),
         ("R", "reordered", cell.marks.reordered.len()),
     ];
-    let marks = marks.into_iter().filter(|(_, _, count)| *count > 0 && !story::cut_off(cell));
+    let marks =
+        marks.into_iter().filter(|(_, _, count)| *count > 0 && !wording::was_interrupted(cell));
     html! {
         div class={ "place in-" (cell.outcome) } {
             a href={ "#c" (index) } { (badge(cell.outcome, "")) }

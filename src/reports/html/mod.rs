@@ -11,9 +11,9 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 
 use super::logs::LogTail;
-use super::story::{self, seconds};
 use super::text::{self, escape_line, escape_short};
-use super::{Diagnostics, JSON, control_kinds, crash_map};
+use super::wording::{self, format_seconds};
+use super::{Diagnostics, JSON_FILE, control_kinds, crash_map};
 use crate::checks::FindingResult;
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
@@ -46,7 +46,7 @@ pub fn render(report: &RunReport, logs: &Logs) -> String {
 pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> String {
     let mut cells: Vec<IndexedCell<'_>> = report.cells.iter().enumerate().collect();
     cells.sort_by_key(|(_, cell)| cell.outcome);
-    let headline = story::headline(report);
+    let headline = wording::headline(report);
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -99,7 +99,7 @@ fn broker_errors(diagnostics: &Diagnostics) -> Markup {
                 @for group in diagnostics.broker_errors.top_groups() {
                     dt { (group.count) " ×" }
                     dd {
-                        code { (text::line(&group.example, 300)) } " "
+                        code { (text::escape_line_max(&group.example, 300)) } " "
                         small { "first at " (escape_line(&group.location)) }
                     }
                 }
@@ -135,14 +135,14 @@ fn page_header(report: &RunReport, headline: &str) -> Markup {
                     li { (badge(outcome, &count.to_string())) }
                 }
                 li {
-                    "negative controls caught: " b { (story::controls_of_run(report)) }
+                    "negative controls caught: " b { (wording::controls_caught_in_run(report)) }
                     (control_kinds::breakdown(report))
                 }
             }
-            @if let Some(reason) = story::early_end(report) {
+            @if let Some(reason) = wording::early_end_reason(report) {
                 p.note { "Ended early: " (reason) }
             }
-            @if let Some(skipped) = story::left_out(report) {
+            @if let Some(skipped) = wording::skipped_cells(report) {
                 p.note { "The profile " (profile) " is partial: " (skipped) }
             }
             p.soft {
@@ -156,7 +156,7 @@ fn page_header(report: &RunReport, headline: &str) -> Markup {
 /// `4 min 12 s`, or only seconds below two minutes.
 fn format_duration(ms: u64) -> String {
     match ms / 1000 {
-        0..120 => seconds(ms),
+        0..120 => format_seconds(ms),
         total_s => format!("{} min {} s", total_s / 60, total_s % 60),
     }
 }
@@ -181,7 +181,7 @@ fn badge(outcome: Outcome, count: &str) -> Markup {
 
 /// The failed and inconclusive cells, with one sentence each.
 fn problem_list(cells: &[IndexedCell<'_>]) -> Markup {
-    let problems: Vec<_> = cells.iter().filter(|(_, cell)| story::is_problem(cell)).collect();
+    let problems: Vec<_> = cells.iter().filter(|(_, cell)| wording::is_problem(cell)).collect();
     html! {
         @if !problems.is_empty() {
             section aria-labelledby="wrong" {
@@ -210,7 +210,7 @@ fn problem_summary(cell: &CellReport) -> String {
         [("lost", &marks.lost), ("duplicated", &marks.doubled), ("reordered", &marks.reordered)]
             .into_iter()
             .filter(|(_, events)| !events.is_empty())
-            .map(|(kind, events)| format!("{kind}: {}", story::events(events)))
+            .map(|(kind, events)| format!("{kind}: {}", wording::event_list(events)))
             .collect();
     let failed: Vec<_> =
         cell.findings.iter().filter(|finding| finding.result == FindingResult::Violated).collect();
@@ -224,7 +224,7 @@ fn problem_summary(cell: &CellReport) -> String {
         }
         _ => cell.reason.clone(),
     };
-    text::line(&summary, 240)
+    text::escape_line_max(&summary, 240)
 }
 
 /// The table of a sweep, in which each crash point links to its cell.
@@ -237,7 +237,7 @@ fn crash_points(report: &RunReport) -> Markup {
             @for sentence in crash_map::sentences(map) { p { (sentence) } }
             div.scroll role="group" aria-labelledby="crashes" tabindex="0" {
                 table.grid {
-                    thead { tr { @for name in crash_map::HEADS { th scope="col" { (name) } } } }
+                    thead { tr { @for name in crash_map::HEADINGS { th scope="col" { (name) } } } }
                     tbody {
                         @for (row, values) in map.rows.iter().zip(crash_map::rows(map)) {
                             tr {
@@ -278,18 +278,18 @@ fn run_details(report: &RunReport) -> Markup {
                     dt { (server.kind) " " (escape_line(&server.pin)) }
                     dd {
                         (escape_line(&server.image)) " (" (escape_line(&server.source))
-                        "), ready after " (seconds(server.boot_ms)) " "
+                        "), ready after " (format_seconds(server.boot_ms)) " "
                         code { (escape_line(&server.digest)) }
                     }
                 }
                 @for worker in &run.workers {
                     dt { "worker " (escape_line(&worker.name)) }
-                    dd { "ready after " (seconds(worker.build_ms)) }
+                    dd { "ready after " (format_seconds(worker.build_ms)) }
                 }
             }
             p {
                 "To check these verdicts against the evidence in this directory, run "
-                code { "ackproof verify " (JSON) " --expect " (escape_line(&run.root_hash)) }
+                code { "ackproof verify " (JSON_FILE) " --expect " (escape_line(&run.root_hash)) }
                 "."
             }
         }

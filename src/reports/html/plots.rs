@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use crate::reports::long_runs::{self, format_clock};
 use crate::reports::text::escape_line;
 use crate::verdict::CellReport;
-use crate::verdict::series::{Series, Values};
+use crate::verdict::series::{IntervalValues, TimeSeries};
 
 const LEFT: f64 = 64.0;
 const TOP: f64 = 10.0;
@@ -24,7 +24,7 @@ struct FaultBand {
     merged_faults: u32,
 }
 
-pub(super) fn render(cell: &CellReport, series: &Series) -> Markup {
+pub(super) fn render(cell: &CellReport, series: &TimeSeries) -> Markup {
     let bands = fault_bands(cell, series);
     let span_s = series.interval_s * series.backlog.len() as u64;
     let rates = [("effects", &series.effects_per_s), ("published", &series.published_per_s)];
@@ -47,7 +47,7 @@ pub(super) fn render(cell: &CellReport, series: &Series) -> Markup {
     }
 }
 
-fn fault_bands(cell: &CellReport, series: &Series) -> Vec<FaultBand> {
+fn fault_bands(cell: &CellReport, series: &TimeSeries) -> Vec<FaultBand> {
     let span_us = series.interval_s as f64 * series.backlog.len() as f64 * 1e6;
     let x = |at_us: u64| {
         (LEFT + WIDTH * (at_us.saturating_sub(series.start_us) as f64 / span_us).min(1.0)).round()
@@ -73,7 +73,12 @@ fn fault_bands(cell: &CellReport, series: &Series) -> Vec<FaultBand> {
     bands
 }
 
-fn plot(title: &str, lines: &[(&str, &Values)], bands: &[FaultBand], span_s: u64) -> Markup {
+fn plot(
+    title: &str,
+    lines: &[(&str, &IntervalValues)],
+    bands: &[FaultBand],
+    span_s: u64,
+) -> Markup {
     let Some(peak) = lines.iter().flat_map(|(_, values)| values.iter().flatten()).max() else {
         return html! {};
     };

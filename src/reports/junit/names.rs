@@ -7,14 +7,14 @@ use std::str::FromStr;
 use crate::verdict::CellReport;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Names {
+pub(crate) enum TestNaming {
     /// The cell id.
     Versioned,
     /// The cell id without versions.
     Stable,
 }
 
-impl FromStr for Names {
+impl FromStr for TestNaming {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -26,7 +26,7 @@ impl FromStr for Names {
     }
 }
 
-impl Names {
+impl TestNaming {
     /// One unique name for each cell, in the same order.
     pub(super) fn test_names(self, cells: &[&CellReport]) -> Vec<String> {
         match self {
@@ -100,7 +100,7 @@ mod tests {
     fn names(pins: &[&str]) -> Vec<String> {
         let report = report(pins);
         let cells: Vec<&CellReport> = report.cells.iter().collect();
-        Names::Stable.test_names(&cells)
+        TestNaming::Stable.test_names(&cells)
     }
 
     #[test]
@@ -127,8 +127,8 @@ mod tests {
 
     #[test]
     fn a_renamed_test_case_keeps_its_cell_id_as_a_property() {
-        let names: Names = "stable".parse().expect("a valid value");
-        let xml = junit::render_named(&report(&["4.3.1"]), names).expect("valid XML");
+        let names: TestNaming = "stable".parse().expect("a valid value");
+        let xml = junit::render_with(&report(&["4.3.1"]), names).expect("valid XML");
         assert!(xml.contains(r#"<testcase name="a/b@kafka+rdkafka" "#), "{xml}");
         assert!(xml.contains(r#"name="id" value="a/b@kafka-4.3.1+rdkafka-0.39.0""#), "{xml}");
     }

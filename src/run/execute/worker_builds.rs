@@ -17,7 +17,7 @@ pub(super) fn workers(
         Some(Err(error)) => Err((Cause::Toolchain, error.clone())),
         None => Err((Cause::Toolchain, EnvError::new(name, "this worker is not in the plan"))),
     };
-    unit.manifests().map(|name| Ok((name.clone(), named(name)?))).collect()
+    unit.manifest_names().map(|name| Ok((name.clone(), named(name)?))).collect()
 }
 
 impl WorkerBuild {

@@ -123,7 +123,7 @@ impl LifeCycle<'_> {
             fault.injector().after_phase(&phase.name, self.target).await?;
         }
         // An administrative action may have changed the topics, and the next phase will again.
-        if self.faults.iter().any(|fault| fault.awaited().is_none()) {
+        if self.faults.iter().any(|fault| fault.triggering_worker().is_none()) {
             self.runtime.read_broker(phase).await?;
         }
         Ok(())

@@ -7,11 +7,11 @@ use tokio::sync::Mutex;
 
 use super::*;
 use crate::evidence::event::table::Table;
-use crate::evidence::event::{At, Process};
+use crate::evidence::event::{FailpointHit, Process};
 use crate::faults::fake::FakeUnit;
 use crate::names::Position;
 use crate::suite::model::WorkerSpec;
-use crate::wait::Seen;
+use crate::wait::PollOutcome;
 
 /// Plays the runtime, a subject and an effect source, and logs their calls with the faults'.
 struct Fake {
@@ -173,28 +173,28 @@ impl Subject for &Fake {
         false
     }
 
-    fn acknowledged_by(&self, _process: &Process) -> Vec<At> {
+    fn acknowledged_by(&self, _process: &Process) -> Vec<FailpointHit> {
         Vec::new()
     }
 
-    async fn position(&self, _handling: &At) -> Option<Position> {
+    async fn position(&self, _handling: &FailpointHit) -> Option<Position> {
         None
     }
 
-    fn is_assigned(&self, _worker: &str) -> Seen<()> {
-        Seen::Done(())
+    fn is_assigned(&self, _worker: &str) -> PollOutcome<()> {
+        PollOutcome::Done(())
     }
 
-    fn has_published(&self) -> Seen<()> {
-        Seen::Done(())
+    fn has_published(&self) -> PollOutcome<()> {
+        PollOutcome::Done(())
     }
 
-    async fn has_consumed(&self, _destination: &str, _group: &str) -> Seen<()> {
-        Seen::Done(())
+    async fn has_consumed(&self, _destination: &str, _group: &str) -> PollOutcome<()> {
+        PollOutcome::Done(())
     }
 
-    async fn has_redriven(&self) -> Seen<()> {
-        Seen::Done(())
+    async fn has_redriven(&self) -> PollOutcome<()> {
+        PollOutcome::Done(())
     }
 }
 

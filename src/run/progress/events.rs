@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::positions::Places;
 use crate::evidence::cursor::Cursor;
-use crate::evidence::event::{At, Process};
+use crate::evidence::event::{FailpointHit, Process};
 use crate::names::event_id::{event_id, ordinal_of};
-use crate::names::{Place, Point, Position};
+use crate::names::{Failpoint, LogCoordinates, Position};
 
 #[derive(Debug, Default)]
 pub(super) struct Events {
@@ -37,7 +37,7 @@ struct Entry {
     confirmations: u32,
     /// The phase, topic and place of the last confirmed publish.
     phase: u32,
-    position: Option<(u32, Place)>,
+    position: Option<(u32, LogCoordinates)>,
     last_delivery: Option<u32>,
 }
 
@@ -53,10 +53,10 @@ struct Delivery {
 struct AckCall {
     process: u32,
     entry: u32,
-    point: Point,
+    point: Failpoint,
     delivery: u32,
     redelivery_count: Option<u32>,
-    position: Option<(u32, Place)>,
+    position: Option<(u32, LogCoordinates)>,
     fingerprint: Option<Box<str>>,
     held: bool,
 }
@@ -116,16 +116,16 @@ impl Events {
         numbered.chain(self.by_name.iter().map(|(id, index)| (*index, id.clone())))
     }
 
-    fn pack(&mut self, position: &Position) -> (u32, Place) {
+    fn pack(&mut self, position: &Position) -> (u32, LogCoordinates) {
         (self.topics.number(&position.topic), position.place)
     }
 
-    fn unpack(&self, (topic, place): (u32, Place)) -> Position {
+    fn unpack(&self, (topic, place): (u32, LogCoordinates)) -> Position {
         Position { topic: self.topics.0[topic as usize].clone(), place }
     }
 
     /// Returns whether the worker is at this failpoint with this event for the first time.
-    pub(super) fn note_at(&mut self, at: &At) -> bool {
+    pub(super) fn note_at(&mut self, at: &FailpointHit) -> bool {
         let (index, bit) = (self.index(&at.event), 1_u16 << (at.point as u16));
         let points = grown(self.reached.entry(at.process.worker.clone()).or_default(), index);
         let is_new = *points & bit == 0;
@@ -156,12 +156,12 @@ impl Events {
         number.is_some_and(|number| self.deliveries.iter().rev().any(|own| own.process == number))
     }
 
-    pub(super) fn delivered_to(&self, process: &Process) -> Vec<At> {
+    pub(super) fn delivered_to(&self, process: &Process) -> Vec<FailpointHit> {
         let delivered = self.all().filter_map(|(_, event)| {
             let delivery = self.receivers(&event).filter(|own| *own == process).count() as u32;
-            (delivery > 0).then(|| At {
+            (delivery > 0).then(|| FailpointHit {
                 process: process.clone(),
-                point: Point::Received,
+                point: Failpoint::Received,
                 position: self.position(&event),
                 event,
                 delivery,
@@ -173,7 +173,7 @@ impl Events {
         delivered.collect()
     }
 
-    pub(super) fn note_ack_call(&mut self, at: &At) {
+    pub(super) fn note_ack_call(&mut self, at: &FailpointHit) {
         let call = AckCall {
             process: self.processes.number(&at.process),
             entry: self.index(&at.event),
@@ -192,12 +192,12 @@ impl Events {
         self.acked.insert(pair);
     }
 
-    pub(super) fn acknowledged_by(&self, process: &Process) -> Vec<At> {
+    pub(super) fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
         let Some(number) = self.processes.find(process) else { return Vec::new() };
         let acked: BTreeMap<u32, String> =
             self.all().filter(|(index, _)| self.acked.contains(&(number, *index))).collect();
         let at = |call: &AckCall| {
-            Some(At {
+            Some(FailpointHit {
                 process: process.clone(),
                 point: call.point,
                 event: acked.get(&call.entry)?.clone(),
@@ -266,7 +266,7 @@ mod tests {
         let counts: Vec<_> = all.iter().map(|at| (at.event.as_str(), at.delivery)).collect();
         assert_eq!(counts, [("e-9999", 1), ("e-10000", 2), ("e-1000-r1-1", 1)]);
         assert!(board.note_failpoint(&all[0]) && board.note_failpoint(&all[1]));
-        assert!(!board.note_failpoint(&At { process: process(2), ..all[0].clone() }));
+        assert!(!board.note_failpoint(&FailpointHit { process: process(2), ..all[0].clone() }));
         all.iter().for_each(|at| board.note_ack_returned(at));
         board.note_ack_succeeded(&process(1), "e-10000");
         assert_eq!(board.acknowledged_by(&process(1)), &all[1..2]);

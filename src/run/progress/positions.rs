@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::evidence::cursor::{Cursor, Done, EntryId};
-use crate::names::Place;
+use crate::evidence::cursor::{Cursor, EntryId, SharePartitionState};
+use crate::names::LogCoordinates;
 
 /// A Kafka partition and offset, or a Pulsar ledger and entry.
 type Coordinate = (u64, i64);
@@ -13,13 +13,13 @@ type Coordinate = (u64, i64);
 pub(super) struct Places(BTreeMap<u64, Vec<i64>>);
 
 impl Places {
-    pub(super) fn insert(&mut self, place: Place) {
+    pub(super) fn insert(&mut self, place: LogCoordinates) {
         let (log, offset) = coordinate(place);
         let offsets = self.0.entry(log).or_default();
         offsets.insert(offsets.partition_point(|own| *own <= offset), offset);
     }
 
-    pub(super) fn remove(&mut self, place: Place) {
+    pub(super) fn remove(&mut self, place: LogCoordinates) {
         let (log, offset) = coordinate(place);
         if let Some(offsets) = self.0.get_mut(&log)
             && let Ok(index) = offsets.binary_search(&offset)
@@ -47,10 +47,10 @@ impl Places {
     }
 }
 
-fn coordinate(place: Place) -> Coordinate {
+fn coordinate(place: LogCoordinates) -> Coordinate {
     match place {
-        Place::Offset { partition, offset } => (partition as u64, offset),
-        Place::Entry { ledger, entry, .. } => (ledger, entry),
+        LogCoordinates::Offset { partition, offset } => (partition as u64, offset),
+        LogCoordinates::Entry { ledger, entry, .. } => (ledger, entry),
     }
 }
 
@@ -65,7 +65,7 @@ fn spans(cursor: &Cursor) -> Vec<(Coordinate, Coordinate)> {
             spans.extend(next.iter().map(|&(partition, next)| within(partition, 0, next)));
         }
         Cursor::Shared(done) => {
-            for Done { partition, below, ranges } in done {
+            for SharePartitionState { partition, below, ranges } in done {
                 spans.push(within(*partition, 0, *below));
                 for (first, last) in ranges {
                     spans.push(within(*partition, *first, last.saturating_add(1)));
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
     use crate::names::Position;
 
-    fn assert_agrees(cursor: &Cursor, all: impl Iterator<Item = Place>) {
+    fn assert_agrees(cursor: &Cursor, all: impl Iterator<Item = LogCoordinates>) {
         let (mut places, mut expected) = (Places::default(), 0);
         for place in all {
             places.insert(place);
@@ -105,9 +105,9 @@ mod tests {
             below in 0..9_i64,
             ranges in vec((0..9_i64, 0..9_i64), 0..4),
         ) {
-            let all = at.iter().map(|&(partition, offset)| Place::Offset { partition, offset });
+            let all = at.iter().map(|&(partition, offset)| LogCoordinates::Offset { partition, offset });
             assert_agrees(&Cursor::Committed(vec![(2, below), (0, 4)]), all.clone());
-            assert_agrees(&Cursor::Shared(vec![Done { partition: 1, below, ranges }]), all);
+            assert_agrees(&Cursor::Shared(vec![SharePartitionState { partition: 1, below, ranges }]), all);
         }
 
         #[test]
@@ -116,7 +116,7 @@ mod tests {
             mark_delete in (0..4_u64, -1..9_i64),
             acked_ranges in vec(((0..4_u64, -1..9_i64), (0..4_u64, -1..9_i64)), 0..4),
         ) {
-            let all = at.iter().map(|&(ledger, entry)| Place::Entry { ledger, entry, batch: None });
+            let all = at.iter().map(|&(ledger, entry)| LogCoordinates::Entry { ledger, entry, batch: None });
             assert_agrees(&Cursor::MarkDelete { mark_delete, acked_ranges }, all);
         }
     }

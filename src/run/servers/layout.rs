@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use crate::brokers::Attestation;
+use crate::containers::engine::ServerContainer;
+use crate::containers::spec::ServerSpec;
 use crate::env::EnvError;
-use crate::env::container::ServerSpec;
-use crate::env::engine::ServerContainer;
 use crate::evidence::secrets;
-use crate::names::{Grade, ServerKind};
+use crate::names::{EvidenceSource, ServerKind};
 use crate::plan::{ServerKey, images};
 use crate::suite::pins::{ServerImage, is_pin};
 
@@ -81,7 +81,7 @@ fn expand(text: &str, variables: &[(String, String)]) -> Result<String, String> 
         expanded.push_str(value);
         from = at + name.len() + 2;
     }
-    secrets::resolve(&(expanded + &text[from..]))
+    secrets::resolve_references(&(expanded + &text[from..]))
 }
 
 /// Runs the `version_probe` of the container's image, if it has one.
@@ -103,7 +103,7 @@ pub(in crate::run) async fn probe_version(
     })?;
     Ok(Some(Attestation {
         version: version.to_owned(),
-        grade: Grade::Artifact,
+        grade: EvidenceSource::Artifact,
         artifact: Some(format!("output of `{command}`")),
         plausibility: None,
     }))

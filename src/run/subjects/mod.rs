@@ -13,13 +13,13 @@ use self::service::Service;
 use self::worker::ProtocolWorker;
 use super::context::UnitContext;
 use crate::env::EnvError;
-use crate::env::process::Program;
-use crate::evidence::event::{At, Event, Process};
+use crate::evidence::event::{Event, FailpointHit, Process};
 use crate::names::{Position, Role};
+use crate::process::spawner::ProcessSpec;
 use crate::suite::model::WorkerSpec;
-use crate::wait::Seen;
+use crate::wait::PollOutcome;
 use crate::wire::Frame;
-use crate::workers::live::{Hearing, LiveWorker};
+use crate::workers::live::{LiveWorker, OutputConfig};
 
 /// One kind of program in a unit. A unit can mix them, such as a protocol producer and a service.
 #[async_trait]
@@ -52,9 +52,9 @@ pub(super) trait Subject: Send + Sync {
     /// Whether its processes use the worker protocol.
     fn reports_progress(&self) -> bool;
     /// The events that a process may have acknowledged, in order.
-    fn acknowledged_by(&self, process: &Process) -> Vec<At>;
+    fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit>;
     /// The broker position of the event that a process is handling.
-    async fn position(&self, handling: &At) -> Option<Position>;
+    async fn position(&self, handling: &FailpointHit) -> Option<Position>;
     /// Whether `observe_frame` needs frames of this kind.
     fn observes(&self, _frame_kind: &str) -> bool {
         false
@@ -65,10 +65,10 @@ pub(super) trait Subject: Send + Sync {
     // These decide the conditions of phases, for the workers of one role.
 
     /// Whether a worker is ready to receive messages.
-    fn is_assigned(&self, worker: &str) -> Seen<()>;
-    fn has_published(&self) -> Seen<()>;
-    async fn has_consumed(&self, destination: &str, group: &str) -> Seen<()>;
-    async fn has_redriven(&self) -> Seen<()>;
+    fn is_assigned(&self, worker: &str) -> PollOutcome<()>;
+    fn has_published(&self) -> PollOutcome<()>;
+    async fn has_consumed(&self, destination: &str, group: &str) -> PollOutcome<()>;
+    async fn has_redriven(&self) -> PollOutcome<()>;
     /// Whether the consumers must have tried to publish to the DLQ, without reporting it.
     fn has_attempted_dlq_publish(&self) -> bool {
         false
@@ -144,12 +144,12 @@ async fn spawn(
     context: &UnitContext,
     spec: &WorkerSpec,
     process: &Process,
-    program: Program,
+    program: ProcessSpec,
     message_limit: Option<u64>,
 ) -> Result<LiveWorker, EnvError> {
     context.progress().programs.note_progress();
     let log = context.log_of(process);
-    let output = Hearing { said: context.said.clone(), claims_max: message_limit, log: &log };
+    let output = OutputConfig { said: context.said.clone(), claims_max: message_limit, log: &log };
     let on_spawn = |pid| {
         context.recorder.record(Event::WorkerStarted {
             process: process.clone(),

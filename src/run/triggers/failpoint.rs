@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use super::{announce, check_injection};
-use crate::evidence::event::At;
+use crate::evidence::event::FailpointHit;
 use crate::faults::target::Processes;
 use crate::run::context::UnitContext;
 use crate::run::progress::BarrierArrival;
 use crate::run::workload;
 use crate::spec::{EventRef, FaultSpec};
 
-pub(in crate::run) fn on_pause(context: &Arc<UnitContext>, paused: At) {
+pub(in crate::run) fn on_pause(context: &Arc<UnitContext>, paused: FailpointHit) {
     match answer(context, &paused) {
         Answer::Stay => {}
         Answer::GoOn => context.resume(&paused),
@@ -31,7 +31,7 @@ enum Answer {
     Strike(FaultSpec),
 }
 
-fn answer(context: &UnitContext, at: &At) -> Answer {
+fn answer(context: &UnitContext, at: &FailpointHit) -> Answer {
     let barriers = context.unit.faults.iter().filter_map(|fault| match fault {
         FaultSpec::Barrier(spec) => Some((fault, spec)),
         _ => None,
@@ -42,7 +42,7 @@ fn answer(context: &UnitContext, at: &At) -> Answer {
             EventRef::Arrival(_) => false,
         };
         let comes = is_event && spec.when.point == at.point;
-        if !comes || !spec.wants(context.worker_name(&at.process)) {
+        if !comes || !spec.includes(context.worker_name(&at.process)) {
             continue;
         }
         match context.progress().arrive_at_barrier(fault.id(), at) {
@@ -61,7 +61,7 @@ fn answer(context: &UnitContext, at: &At) -> Answer {
 }
 
 /// Whether the process is to be killed over a frame about the event that it holds here.
-fn waits_for_its_end(context: &UnitContext, at: &At) -> bool {
+fn waits_for_its_end(context: &UnitContext, at: &FailpointHit) -> bool {
     let worker = context.worker_name(&at.process);
     let open = context
         .unit
@@ -73,7 +73,7 @@ fn waits_for_its_end(context: &UnitContext, at: &At) -> bool {
         context.progress().affected_process(fault.id()).is_none_or(|p| p == at.process)
     };
     open.into_iter().filter(is_its).any(|fault| match fault {
-        FaultSpec::Frame(spec) => spec.hold().is_some_and(|when| {
+        FaultSpec::Frame(spec) => spec.pause_before_kill().is_some_and(|when| {
             let is_event = matches!(when.event, EventRef::Ordinal(ordinal)
                 if workload::event_id(ordinal) == at.event);
             is_event && when.worker == worker && when.point == at.point
@@ -84,15 +84,15 @@ fn waits_for_its_end(context: &UnitContext, at: &At) -> bool {
 
 /// The fault that this arrival fires, if any. Each of them counts every arrival, also those that
 /// fire another one.
-fn fault_for(context: &UnitContext, at: &At) -> Option<FaultSpec> {
+fn fault_for(context: &UnitContext, at: &FailpointHit) -> Option<FaultSpec> {
     let mut fired = None;
     for fault in &context.unit.faults {
-        let Some(trigger) = fault.trigger() else { continue };
+        let Some(trigger) = fault.failpoint() else { continue };
         if matches!(fault, FaultSpec::Barrier(_)) {
             continue;
         }
         let here = trigger.worker == context.worker_name(&at.process)
-            && trigger.point.armed_as() == at.point;
+            && trigger.point.worker_failpoint() == at.point;
         if !here || context.progress().is_triggered(fault.id()) {
             continue;
         }

@@ -4,33 +4,35 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{announce, check_injection};
-use crate::env::link::{Does, Strike};
 use crate::evidence::event::{FaultStage, Process};
 use crate::faults::injection::Injection;
 use crate::faults::target::Probes;
-use crate::names::{ACK, ServerKind, goes_by};
+use crate::names::{ACK, ServerKind, kind_matches};
+use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
 use crate::run::{subjects, workload};
 use crate::spec::FaultSpec;
-use crate::spec::frame::{FrameAction, Since, Which};
+use crate::spec::frame::{FrameAction, FramePosition, FrameSelector};
 use crate::wire::{self, Frame};
 
 /// The kinds of frame that the unit's faults must see before they are forwarded.
 pub(in crate::run) fn wanted_kinds(context: &UnitContext, server: ServerKind) -> BTreeSet<String> {
     let faults = &context.unit.faults;
     let is_awaited = |kind: &String| {
-        let mut names = faults.iter().filter_map(|fault| fault.awaited_frame()?.0.get(&server));
-        names.any(|name| goes_by(kind, name))
+        let mut names = faults.iter().filter_map(|fault| fault.triggering_frame()?.0.get(&server));
+        names.any(|name| kind_matches(kind, name))
     };
     let sees_all = faults.iter().any(needs_every_frame);
-    wire::kinds(server).into_iter().filter(|kind| sees_all || is_awaited(kind)).collect()
+    wire::frame_kinds(server).into_iter().filter(|kind| sees_all || is_awaited(kind)).collect()
 }
 
 /// Counting must see where an event's traffic starts, and no frame may pass a disconnection.
 fn needs_every_frame(fault: &FaultSpec) -> bool {
-    matches!(fault.awaited_frame(), Some((_, Which::Since(_) | Which::During(_))))
-        || matches!(fault, FaultSpec::Frame(spec)
-            if spec.action.parts() || spec.action == FrameAction::HandOver)
+    matches!(
+        fault.triggering_frame(),
+        Some((_, FrameSelector::Since(_) | FrameSelector::During(_)))
+    ) || matches!(fault, FaultSpec::Frame(spec)
+            if spec.action.disconnects() || spec.action == FrameAction::HandOver)
 }
 
 /// Returns the proxy's action if this frame triggers a fault.
@@ -39,9 +41,10 @@ pub(in crate::run) fn on_frame(
     server: ServerKind,
     process: &Process,
     frame: &Frame,
-) -> Option<Strike> {
+) -> Option<FrameInjection> {
     let worker = context.worker_name(process);
-    let faults = context.unit.faults.iter().filter(|fault| fault.awaited() == Some(worker));
+    let faults =
+        context.unit.faults.iter().filter(|fault| fault.triggering_worker() == Some(worker));
     // Every fault counts the frame, even if another one is triggered by it.
     let due: Vec<_> = faults.filter(|fault| is_due(context, fault, server, frame)).collect();
     let fault = due.into_iter().find(|fault| fires(context, fault))?;
@@ -51,11 +54,13 @@ pub(in crate::run) fn on_frame(
     }
     context.progress().note_affected_process(fault.id(), process);
     let does = match fault {
-        FaultSpec::Frame(spec) => Does::of(spec.action, context.unit.scope.ack_timeout_ms),
+        FaultSpec::Frame(spec) => {
+            ProxyAction::from_frame_action(spec.action, context.unit.scope.ack_timeout_ms)
+        }
         // Other faults take the server down over the frame.
-        _ => Does::HoldAndSever,
+        _ => ProxyAction::HoldAndSever,
     };
-    Some(Strike { fault: fault.id().to_owned(), does })
+    Some(FrameInjection { fault: fault.id().to_owned(), does })
 }
 
 /// Runs a fault's injector while the proxy holds its frame.
@@ -78,7 +83,7 @@ pub(in crate::run) fn on_applied(
     frame: &Frame,
     copies: u32,
 ) {
-    let disconnects = matches!(&fault, FaultSpec::Frame(spec) if spec.action.parts());
+    let disconnects = matches!(&fault, FaultSpec::Frame(spec) if spec.action.disconnects());
     if let Some(proxies) = context.proxies().filter(|_| disconnects) {
         proxies.disconnect(&process);
     }
@@ -108,20 +113,20 @@ pub(in crate::run) fn on_applied(
 /// Whether the fault strikes now, and not over an earlier frame.
 fn fires(context: &UnitContext, fault: &FaultSpec) -> bool {
     let is_first = context.progress().mark_triggered(fault.id());
-    is_first || matches!(fault.awaited_frame(), Some((_, Which::Every)))
+    is_first || matches!(fault.triggering_frame(), Some((_, FrameSelector::Every)))
 }
 
 /// Whether this is a frame that the fault waits for.
 fn is_due(context: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &Frame) -> bool {
-    let Some((names, which)) = fault.awaited_frame() else { return false };
+    let Some((names, which)) = fault.triggering_frame() else { return false };
     let id = fault.id();
     let is_about = |ordinal| frame.events.contains(&workload::event_id(ordinal));
-    if let Which::Since(Since { event, .. }) = which
+    if let FrameSelector::Since(FramePosition { event, .. }) = which
         && is_about(event)
     {
         context.progress().start_counting_frames(id);
     }
-    if let Which::During(Since { event, .. }) = which {
+    if let FrameSelector::During(FramePosition { event, .. }) = which {
         let (event, events) = (workload::event_id(event), context.planned_events(frame));
         if !context
             .progress()
@@ -136,22 +141,22 @@ fn is_due(context: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &
         return false;
     }
     let is_early =
-        fault.goes_down().is_some_and(|(phase, _)| !context.progress().has_phase_begun(phase));
-    if !names.get(&server).is_some_and(|name| goes_by(&frame.kind, name)) || is_early {
+        fault.outage_trigger().is_some_and(|(phase, _)| !context.progress().has_phase_begun(phase));
+    if !names.get(&server).is_some_and(|name| kind_matches(&frame.kind, name)) || is_early {
         return false;
     }
     if matches!(fault, FaultSpec::Frame(spec) if !spec.action.applies_to(frame)) {
         return false;
     }
     match which {
-        Which::Event(ordinal) => is_about(ordinal),
-        Which::Since(Since { nth, .. }) => {
+        FrameSelector::Event(ordinal) => is_about(ordinal),
+        FrameSelector::Since(FramePosition { nth, .. }) => {
             context.progress().is_counting_frames(id) && context.progress().count_arrival(id) >= nth
         }
-        Which::Nth(n) | Which::During(Since { nth: n, .. }) => {
+        FrameSelector::Nth(n) | FrameSelector::During(FramePosition { nth: n, .. }) => {
             context.progress().count_arrival(id) >= n
         }
-        Which::Every => true,
+        FrameSelector::Every => true,
     }
 }
 

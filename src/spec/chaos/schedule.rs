@@ -1,37 +1,38 @@
 //! Generates the steps of a schedule from its seed.
 
-use super::{Aim, ChaosSpec, DEFAULT_STEPS, Kind, Setting, Step};
+use super::{ChaosSpec, DEFAULT_STEPS, Environment, Step, StepFrame, StepKind};
 use crate::names::{BrokerKind, ServerKind};
-use crate::spec::cut::{HowCut, Server};
-use crate::spec::restart::HowDown;
-use crate::spec::time::Time;
+use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::spec::duration::DurationSpec;
+use crate::spec::restart::ShutdownMode;
 use crate::wire::BrokerError;
 
 /// Kills take these frames and `skip` values in turn. A handler can commit several times for one
 /// event, and a read-only transaction also ends with a commit.
-const KILLS: [(Option<Aim>, Option<u32>); 12] = [
-    (Some(Aim::AfterCommit), None),
-    (Some(Aim::BeforeCommit), None),
-    (Some(Aim::BeforeAck), None),
-    (Some(Aim::AfterCommit), Some(1)),
-    (Some(Aim::AfterAck), None),
-    (Some(Aim::BeforeCommit), Some(1)),
-    (Some(Aim::AfterCommit), Some(2)),
+const KILLS: [(Option<StepFrame>, Option<u32>); 12] = [
+    (Some(StepFrame::AfterCommit), None),
+    (Some(StepFrame::BeforeCommit), None),
+    (Some(StepFrame::BeforeAck), None),
+    (Some(StepFrame::AfterCommit), Some(1)),
+    (Some(StepFrame::AfterAck), None),
+    (Some(StepFrame::BeforeCommit), Some(1)),
+    (Some(StepFrame::AfterCommit), Some(2)),
     (None, None),
-    (Some(Aim::BeforeCommit), Some(2)),
-    (Some(Aim::AfterCommit), Some(3)),
-    (Some(Aim::BeforeCommit), Some(3)),
+    (Some(StepFrame::BeforeCommit), Some(2)),
+    (Some(StepFrame::AfterCommit), Some(3)),
+    (Some(StepFrame::BeforeCommit), Some(3)),
     (None, None),
 ];
 /// Stalls take these in turn. One races an open transaction, the other a committed claim.
-const STALLS: [Aim; 2] = [Aim::BeforeCommit, Aim::AfterCommit];
-const HELD: [Aim; 3] = [Aim::BeforeCommit, Aim::AfterCommit, Aim::BeforeAck];
-const CUTS: [HowCut; 5] = [
-    HowCut::Refused,
-    HowCut::Silent,
-    HowCut::SilentToServer,
-    HowCut::SilentToWorker,
-    HowCut::HalfOpen,
+const STALLS: [StepFrame; 2] = [StepFrame::BeforeCommit, StepFrame::AfterCommit];
+const HELD: [StepFrame; 3] =
+    [StepFrame::BeforeCommit, StepFrame::AfterCommit, StepFrame::BeforeAck];
+const CUTS: [NetworkFault; 5] = [
+    NetworkFault::Refused,
+    NetworkFault::Silent,
+    NetworkFault::SilentToServer,
+    NetworkFault::SilentToWorker,
+    NetworkFault::HalfOpen,
 ];
 
 /// SplitMix64. A library generator could change the schedule of a seed with an upgrade.
@@ -49,20 +50,23 @@ impl Random {
         all.get(self.below(all.len() as u64) as usize).copied()
     }
 
-    fn time(&mut self, least_ms: u64, most_ms: u64) -> Option<Time> {
-        Some(Time::Ms(least_ms + self.below((most_ms - least_ms) / 100 + 1) * 100))
+    fn time(&mut self, least_ms: u64, most_ms: u64) -> Option<DurationSpec> {
+        Some(DurationSpec::Ms(least_ms + self.below((most_ms - least_ms) / 100 + 1) * 100))
     }
 }
 
 impl ChaosSpec {
     /// The explicit steps, or those of the seed. Two in five generated steps are kills. The others
     /// are dealt from a deck that has each kind once, and each of the `STALLS`.
-    pub(crate) fn schedule(&self, setting: Setting, events: u32) -> Vec<Step> {
+    pub(crate) fn schedule(&self, setting: Environment, events: u32) -> Vec<Step> {
         let Some(mut random) = self.seed.map(Random) else { return self.steps.clone() };
-        let is_chosen = |kind: &Kind| self.faults.is_empty() || self.faults.contains(kind);
-        let mut others = [&Kind::ALL[..], &[Kind::Stall]].concat();
-        others
-            .retain(|kind| is_chosen(kind) && *kind != Kind::Kill && kind.lacks(setting).is_none());
+        let is_chosen = |kind: &StepKind| self.faults.is_empty() || self.faults.contains(kind);
+        let mut others = [&StepKind::ALL[..], &[StepKind::Stall]].concat();
+        others.retain(|kind| {
+            is_chosen(kind)
+                && *kind != StepKind::Kill
+                && kind.missing_requirement(setting).is_none()
+        });
         let count = u64::from(self.count.unwrap_or(DEFAULT_STEPS));
         // The last fifth of the workload is left for late steps and for recovery.
         let span = u64::from(events) * 4 / 5;
@@ -70,8 +74,8 @@ impl ChaosSpec {
         let (mut kills, mut stalls) = (KILLS.into_iter().cycle(), STALLS.into_iter().cycle());
         for index in 0..count {
             let event = 1 + (span * index + random.below(span)) / count;
-            let mut step = Step::new(Kind::Kill, u32::try_from(event).unwrap_or(events));
-            if is_chosen(&Kind::Kill) && (matches!(index % 5, 0 | 2) || others.is_empty()) {
+            let mut step = Step::new(StepKind::Kill, u32::try_from(event).unwrap_or(events));
+            if is_chosen(&StepKind::Kill) && (matches!(index % 5, 0 | 2) || others.is_empty()) {
                 (step.at, step.skip) = kills.next().unwrap_or_default();
             } else if others.is_empty() {
                 break;
@@ -81,7 +85,7 @@ impl ChaosSpec {
                 }
                 step.fault = deck.remove(random.below(deck.len() as u64) as usize);
                 vary(&mut step, setting, &mut random);
-                if step.fault == Kind::Stall {
+                if step.fault == StepKind::Stall {
                     step.at = stalls.next();
                 }
             }
@@ -95,35 +99,35 @@ impl ChaosSpec {
     }
 }
 
-fn vary(step: &mut Step, setting: Setting, random: &mut Random) {
+fn vary(step: &mut Step, setting: Environment, random: &mut Random) {
     if step.fault.needs_frame() || random.below(2) == 0 {
         step.at = random.pick(&HELD);
     }
     step.lasts = random.time(500, 3000);
     match step.fault {
-        Kind::Kill | Kind::Terminate | Kind::Unload => step.lasts = None,
-        Kind::Freeze => step.lasts = random.time(1000, 8000),
-        Kind::Stall => step.lasts = random.time(3000, 5000),
-        Kind::Cut => {
-            step.link = random.pick(&[Server::Broker, Server::Database]);
+        StepKind::Kill | StepKind::Terminate | StepKind::Unload => step.lasts = None,
+        StepKind::Freeze => step.lasts = random.time(1000, 8000),
+        StepKind::Stall => step.lasts = random.time(3000, 5000),
+        StepKind::Cut => {
+            step.link = random.pick(&[ServerRole::Broker, ServerRole::Database]);
             step.cut = random.pick(&CUTS);
         }
-        Kind::ErrorResponse => {
+        StepKind::ErrorResponse => {
             let mut errors = BrokerError::ALL.to_vec();
             errors.retain(|error| error.server() == ServerKind::from(setting.broker));
             (step.error, step.lasts) = (random.pick(&errors), None);
         }
-        Kind::BrokerRestart | Kind::DatabaseRestart | Kind::LeaderLoss => {
+        StepKind::BrokerRestart | StepKind::DatabaseRestart | StepKind::LeaderLoss => {
             // A lone Kafka broker that shuts down reports an empty cluster, after which librdkafka
             // may never reconnect (docs/findings.md).
-            let is_last = step.fault == Kind::BrokerRestart
+            let is_last = step.fault == StepKind::BrokerRestart
                 && (setting.broker, setting.nodes) == (BrokerKind::Kafka, 1);
-            let orderly = if is_last { HowDown::Killed } else { HowDown::Stopped };
-            step.down = random.pick(&[HowDown::Killed, orderly]);
+            let orderly = if is_last { ShutdownMode::Killed } else { ShutdownMode::Stopped };
+            step.down = random.pick(&[ShutdownMode::Killed, orderly]);
         }
         // Long enough for an election.
-        Kind::Partition => step.lasts = random.time(6000, 9000),
-        Kind::ScaleUp | Kind::ScaleDown | Kind::DropFrame | Kind::DelayFrame => {}
+        StepKind::Partition => step.lasts = random.time(6000, 9000),
+        StepKind::ScaleUp | StepKind::ScaleDown | StepKind::DropFrame | StepKind::DelayFrame => {}
     }
 }
 
@@ -134,15 +138,15 @@ mod tests {
     use super::*;
     use crate::spec::chaos::COVERING_STEPS;
 
-    const CLUSTER: Setting =
-        Setting { broker: BrokerKind::Kafka, nodes: 3, processes: 2, can_scale: true };
+    const CLUSTER: Environment =
+        Environment { broker: BrokerKind::Kafka, nodes: 3, processes: 2, can_scale: true };
 
-    fn seeded(seed: u64, faults: &[Kind]) -> ChaosSpec {
+    fn seeded(seed: u64, faults: &[StepKind]) -> ChaosSpec {
         let (seed, count, faults) = (Some(seed), Some(30), faults.to_vec());
         ChaosSpec { seed, count, faults, ..ChaosSpec::default() }
     }
 
-    fn kinds(spec: &ChaosSpec, setting: Setting) -> Vec<Kind> {
+    fn kinds(spec: &ChaosSpec, setting: Environment) -> Vec<StepKind> {
         let all: BTreeSet<_> = spec.schedule(setting, 100).iter().map(|own| own.fault).collect();
         all.into_iter().collect()
     }
@@ -171,12 +175,16 @@ mod tests {
     fn every_seed_covers_each_kind_and_three_commits_of_an_event() {
         for seed in 0..40 {
             let spec = ChaosSpec { count: Some(COVERING_STEPS), ..seeded(seed, &[]) };
-            assert_eq!(kinds(&spec, CLUSTER).len(), Kind::ALL.len() - 1);
+            assert_eq!(kinds(&spec, CLUSTER).len(), StepKind::ALL.len() - 1);
             let steps = spec.schedule(CLUSTER, 600);
             let has = |aim| steps.iter().any(|own| (own.fault, own.at, own.skip) == aim);
-            for at in [Some(Aim::BeforeCommit), Some(Aim::AfterCommit)] {
-                assert!([None, Some(1), Some(2)].iter().all(|skip| has((Kind::Kill, at, *skip))));
-                assert!(has((Kind::Stall, at, None)));
+            for at in [Some(StepFrame::BeforeCommit), Some(StepFrame::AfterCommit)] {
+                assert!([None, Some(1), Some(2)].iter().all(|skip| has((
+                    StepKind::Kill,
+                    at,
+                    *skip
+                ))));
+                assert!(has((StepKind::Stall, at, None)));
             }
         }
     }
@@ -185,21 +193,27 @@ mod tests {
     fn only_a_lone_kafka_broker_is_never_stopped_in_order() {
         let is_stopped = |kind, setting| {
             let steps = seeded(1, &[kind]).schedule(setting, 600);
-            steps.iter().any(|step| step.down == Some(HowDown::Stopped))
+            steps.iter().any(|step| step.down == Some(ShutdownMode::Stopped))
         };
-        let lone = Setting { nodes: 1, ..CLUSTER };
-        assert!(!is_stopped(Kind::BrokerRestart, lone) && is_stopped(Kind::DatabaseRestart, lone));
-        assert!(is_stopped(Kind::BrokerRestart, CLUSTER));
-        assert!(is_stopped(Kind::BrokerRestart, Setting { broker: BrokerKind::Pulsar, ..lone }));
+        let lone = Environment { nodes: 1, ..CLUSTER };
+        assert!(
+            !is_stopped(StepKind::BrokerRestart, lone)
+                && is_stopped(StepKind::DatabaseRestart, lone)
+        );
+        assert!(is_stopped(StepKind::BrokerRestart, CLUSTER));
+        assert!(is_stopped(
+            StepKind::BrokerRestart,
+            Environment { broker: BrokerKind::Pulsar, ..lone }
+        ));
     }
 
     #[test]
     fn exactly_the_chosen_and_possible_kinds_occur() {
-        let mut possible = Kind::ALL.to_vec();
-        possible.retain(|kind| *kind != Kind::Unload);
+        let mut possible = StepKind::ALL.to_vec();
+        possible.retain(|kind| *kind != StepKind::Unload);
         assert_eq!(kinds(&seeded(1, &[]), CLUSTER), possible);
-        assert_eq!(kinds(&seeded(1, &[Kind::Kill]), CLUSTER), [Kind::Kill]);
-        let chosen = seeded(1, &[Kind::Cut, Kind::Partition]);
-        assert_eq!(kinds(&chosen, Setting { nodes: 1, ..CLUSTER }), [Kind::Cut]);
+        assert_eq!(kinds(&seeded(1, &[StepKind::Kill]), CLUSTER), [StepKind::Kill]);
+        let chosen = seeded(1, &[StepKind::Cut, StepKind::Partition]);
+        assert_eq!(kinds(&chosen, Environment { nodes: 1, ..CLUSTER }), [StepKind::Cut]);
     }
 }

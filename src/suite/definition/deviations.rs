@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::checks::{CheckSpec, PinSubject};
-use crate::names::{ServerKind, wire_name};
+use crate::names::{ServerKind, serialized_name};
 use crate::suite::pins::Globs;
 use crate::suite::schema::{RuleName, Scalar, URL_PATTERN};
 
@@ -40,7 +40,7 @@ pub struct DeviationSpec {
     pub check: String,
     /// The affected client or server, and its versions.
     #[serde(rename = "for")]
-    pub versions_of: VersionsOf,
+    pub versions_of: AffectedVersions,
     /// A one-sentence description of the defect.
     pub reason: String,
     /// URL of the upstream bug report or documentation.
@@ -50,19 +50,20 @@ pub struct DeviationSpec {
     #[schemars(regex(pattern = "^[0-9]{4}-[0-9]{2}-[0-9]{2}$"))]
     pub expires: String,
     /// Whether the deviation must occur in every run.
-    pub occurs: Occurs,
+    pub occurs: DeviationFrequency,
 }
 
 /// A known deviation of the enclosing scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct KnownSpec {
+#[schemars(rename = "KnownSpec")]
+pub struct ScenarioDeviationSpec {
     /// Name of the check that is expected to fail.
     #[schemars(with = "RuleName")]
     pub check: String,
     /// The affected client or server, and its versions.
     #[serde(rename = "for")]
-    pub versions_of: VersionsOf,
+    pub versions_of: AffectedVersions,
     /// A one-sentence description of the defect.
     pub reason: String,
     /// URL of the upstream bug report or documentation.
@@ -72,13 +73,14 @@ pub struct KnownSpec {
     #[schemars(regex(pattern = "^[0-9]{4}-[0-9]{2}-[0-9]{2}$"))]
     pub expires: String,
     /// Whether the deviation must occur in every run.
-    pub occurs: Occurs,
+    pub occurs: DeviationFrequency,
 }
 
 /// A version range of one client library or one server.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct VersionsOf {
+#[schemars(rename = "VersionsOf")]
+pub struct AffectedVersions {
     /// Name of a client library, as listed in worker manifests.
     #[serde(default)]
     pub client: Option<String>,
@@ -93,7 +95,8 @@ pub struct VersionsOf {
 /// Version-specific checks that replace the scenario's checks of the same kind.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ExpectFor {
+#[schemars(rename = "ExpectFor")]
+pub struct VersionSpecificChecks {
     /// Name of a client library, as listed in worker manifests.
     #[serde(default)]
     pub client: Option<String>,
@@ -110,20 +113,21 @@ pub struct ExpectFor {
 /// Whether a deviation occurs in every run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Occurs {
+#[schemars(rename = "Occurs")]
+pub enum DeviationFrequency {
     /// Must occur in every run. If it does not, the entry is stale and must be removed.
     Always,
     /// Occurs intermittently, for example because of a race.
     Sometimes,
 }
 
-impl fmt::Display for Occurs {
+impl fmt::Display for DeviationFrequency {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&wire_name(self))
+        f.pad(&serialized_name(self))
     }
 }
 
-impl From<&DeviationSpec> for KnownSpec {
+impl From<&DeviationSpec> for ScenarioDeviationSpec {
     fn from(spec: &DeviationSpec) -> Self {
         Self {
             check: spec.check.clone(),
@@ -139,18 +143,18 @@ impl From<&DeviationSpec> for KnownSpec {
 impl DeviationSpec {
     /// The compiled patterns of `scenarios`.
     pub fn globs(&self) -> Globs {
-        Globs::of(self.scenarios.iter().map(String::as_str))
+        Globs::new(self.scenarios.iter().map(String::as_str))
     }
 }
 
-impl VersionsOf {
+impl AffectedVersions {
     /// The versioned component. `None` unless exactly one of `client` and `server` is set.
     pub fn subject(&self) -> Option<PinSubject> {
         subject(self.client.as_deref(), self.server)
     }
 }
 
-impl ExpectFor {
+impl VersionSpecificChecks {
     /// The versioned component. `None` unless exactly one of `client` and `server` is set.
     pub fn subject(&self) -> Option<PinSubject> {
         subject(self.client.as_deref(), self.server)
@@ -164,3 +168,6 @@ fn subject(client: Option<&str>, server: Option<ServerKind>) -> Option<PinSubjec
         _ => None,
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::definition::deviations::*;

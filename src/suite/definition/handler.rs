@@ -5,16 +5,16 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::names::{BrokerKind, EventSet};
-use crate::spec::time::Time;
+use crate::spec::duration::DurationSpec;
 use crate::suite::model::Workload;
 
 /// The most events in a workload. Validation reports a larger one, so other code ignores the rest.
-pub const MOST_EVENTS: u32 = 9_999_999;
+pub const MAX_WORKLOAD_EVENTS: u32 = 9_999_999;
 
 /// A worker's exit code after the `crash` action (`docs/worker-protocol.md`, section 6.3).
-pub const CRASH_CODE: i32 = 70;
+pub const CRASH_EXIT_CODE: i32 = 70;
 /// A worker's exit code after it reports a fatal error in `bye` (the same document, section 1).
-pub const FATAL_CODE: i32 = 1;
+pub const FATAL_EXIT_CODE: i32 = 1;
 
 /// A handler rule. The first matching rule that has not exhausted its `times` applies. If none
 /// matches, the worker's pattern processes the event.
@@ -22,9 +22,9 @@ pub const FATAL_CODE: i32 = 1;
 #[serde(deny_unknown_fields)]
 pub struct HandlerRule {
     /// The events that the rule matches.
-    pub of: Selection,
+    pub of: EventSelector,
     /// The action to take on matching events.
-    pub does: Behaviour,
+    pub does: HandlerAction,
     /// Applies only to the first N deliveries of each event to one process. Defaults to all.
     #[serde(default)]
     #[schemars(range(min = 1))]
@@ -34,7 +34,8 @@ pub struct HandlerRule {
 /// The workload events that a rule matches.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Selection {
+#[schemars(rename = "Selection")]
+pub enum EventSelector {
     /// All events.
     All,
     /// Events listed in `workload.poison`.
@@ -54,7 +55,8 @@ pub enum Selection {
 /// The action that a handler takes on a delivered event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Behaviour {
+#[schemars(rename = "Behaviour")]
+pub enum HandlerAction {
     /// Processes the event with the worker's pattern, skipping any later rules.
     Ok,
     /// Fails with a transient, retryable error before any effect, and nacks the message.
@@ -68,7 +70,7 @@ pub enum Behaviour {
     /// one is processed with the worker's pattern.
     Decode,
     /// Waits this long before accessing the database, then continues.
-    Slow(Time),
+    Slow(DurationSpec),
     /// Blocks until the process exits.
     Hang,
     /// Writes the effect, but never acknowledges or nacks the message.
@@ -80,14 +82,14 @@ pub enum Behaviour {
     /// Nacks the message, then processes it anyway with the worker's pattern.
     NackFirst,
     /// Sends the message to the client's retry topic, for redelivery after this delay.
-    ReconsumeLater(Time),
+    ReconsumeLater(DurationSpec),
     /// Exits the process immediately with code 70.
     Crash,
 }
 
-impl Selection {
+impl EventSelector {
     /// `None` for the sets that depend on faults, and not only on the workload.
-    pub fn of(set: EventSet) -> Option<Self> {
+    pub fn from_event_set(set: EventSet) -> Option<Self> {
         match set {
             EventSet::All => Some(Self::All),
             EventSet::Poison => Some(Self::Poison),
@@ -98,8 +100,8 @@ impl Selection {
         }
     }
 
-    pub fn takes_any(&self, workload: &Workload) -> bool {
-        self.ordinals(workload, MOST_EVENTS).next().is_some()
+    pub fn matches_any_event(&self, workload: &Workload) -> bool {
+        self.ordinals(workload, MAX_WORKLOAD_EVENTS).next().is_some()
     }
 
     /// The 1-based ordinals of the matching events among the workload's first `max_events`.
@@ -132,7 +134,7 @@ impl Selection {
     }
 
     /// Whether the event with this 1-based ordinal is selected.
-    pub fn takes(&self, ordinal: u32, workload: &Workload) -> bool {
+    pub fn matches(&self, ordinal: u32, workload: &Workload) -> bool {
         match self {
             Self::All => true,
             Self::Poison => workload.poison.contains(&ordinal),
@@ -145,8 +147,8 @@ impl Selection {
     }
 }
 
-impl Behaviour {
-    pub fn time(self) -> Option<Time> {
+impl HandlerAction {
+    pub fn duration(self) -> Option<DurationSpec> {
         match self {
             Self::Slow(duration) | Self::ReconsumeLater(duration) => Some(duration),
             _ => None,
@@ -159,7 +161,7 @@ impl Behaviour {
     }
 
     /// The capability that the client needs for this action.
-    pub fn needs(self, broker: BrokerKind) -> Option<&'static str> {
+    pub fn required_capability(self, broker: BrokerKind) -> Option<&'static str> {
         match (self, broker) {
             (Self::Nack | Self::NackFirst, _) => Some("negative_ack"),
             (Self::AckCumulative, BrokerKind::Pulsar) => Some("cumulative_ack"),
@@ -169,8 +171,10 @@ impl Behaviour {
     }
 
     /// Converts a multiple of the ack timeout to milliseconds, if that timeout is known.
-    pub fn resolved(self, ack_timeout_ms: Option<u64>) -> Self {
-        let absolute = |duration: Time| duration.ms(ack_timeout_ms).map_or(duration, Time::Ms);
+    pub fn with_absolute_duration(self, ack_timeout_ms: Option<u64>) -> Self {
+        let absolute = |duration: DurationSpec| {
+            duration.to_millis(ack_timeout_ms).map_or(duration, DurationSpec::Ms)
+        };
         match self {
             Self::Slow(duration) => Self::Slow(absolute(duration)),
             Self::ReconsumeLater(duration) => Self::ReconsumeLater(absolute(duration)),
@@ -181,13 +185,13 @@ impl Behaviour {
 
 /// The first matching rule of each event, in workload order. It loops over the rules only once,
 /// because a search per event would take seconds with many rules and events.
-pub fn deciding<'a>(
+pub fn first_rule_per_event<'a>(
     rules: impl IntoIterator<Item = &'a HandlerRule>,
     workload: &Workload,
 ) -> Vec<Option<&'a HandlerRule>> {
-    let mut first_rules = vec![None; workload.events.min(MOST_EVENTS) as usize];
+    let mut first_rules = vec![None; workload.events.min(MAX_WORKLOAD_EVENTS) as usize];
     for rule in rules {
-        for ordinal in rule.of.ordinals(workload, MOST_EVENTS) {
+        for ordinal in rule.of.ordinals(workload, MAX_WORKLOAD_EVENTS) {
             first_rules[ordinal as usize - 1].get_or_insert(rule);
         }
     }
@@ -195,13 +199,16 @@ pub fn deciding<'a>(
 }
 
 /// The rules that match the event with this 1-based ordinal, in order.
-pub fn rules_of<'a>(
+pub fn rules_matching_event<'a>(
     rules: &'a [HandlerRule],
     ordinal: u32,
     workload: &'a Workload,
 ) -> impl Iterator<Item = &'a HandlerRule> {
-    rules.iter().filter(move |rule| rule.of.takes(ordinal, workload))
+    rules.iter().filter(move |rule| rule.of.matches(ordinal, workload))
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::definition::handler::*;
 
 #[cfg(test)]
 mod tests {
@@ -221,39 +228,50 @@ mod tests {
         }
     }
 
-    fn selected(selector: &Selection) -> Vec<u32> {
-        (1..=6).filter(|ordinal| selector.takes(*ordinal, &workload())).collect()
+    fn selected(selector: &EventSelector) -> Vec<u32> {
+        (1..=6).filter(|ordinal| selector.matches(*ordinal, &workload())).collect()
     }
 
     #[test]
     fn selectors_match_their_events() {
-        assert_eq!(selected(&Selection::All), [1, 2, 3, 4, 5, 6]);
-        assert_eq!(selected(&Selection::Poison), [2, 5]);
-        assert_eq!(selected(&Selection::Healthy), [1, 3, 4, 6]);
-        assert_eq!(selected(&Selection::Marked), [1]);
-        assert_eq!(selected(&Selection::Unmarked), [2, 3, 4, 5, 6]);
-        assert_eq!(selected(&Selection::Events(vec![4, 1])), [1, 4]);
-        assert_eq!(selected(&Selection::Every(3)), [3, 6]);
-        assert!(selected(&Selection::Every(0)).is_empty());
+        assert_eq!(selected(&EventSelector::All), [1, 2, 3, 4, 5, 6]);
+        assert_eq!(selected(&EventSelector::Poison), [2, 5]);
+        assert_eq!(selected(&EventSelector::Healthy), [1, 3, 4, 6]);
+        assert_eq!(selected(&EventSelector::Marked), [1]);
+        assert_eq!(selected(&EventSelector::Unmarked), [2, 3, 4, 5, 6]);
+        assert_eq!(selected(&EventSelector::Events(vec![4, 1])), [1, 4]);
+        assert_eq!(selected(&EventSelector::Every(3)), [3, 6]);
+        assert!(selected(&EventSelector::Every(0)).is_empty());
     }
 
     #[test]
     fn each_event_gets_its_first_matching_rule() {
         let workload = workload();
-        let selectors = [Selection::Events(vec![2, 9]), Selection::Every(3), Selection::Healthy];
+        let selectors =
+            [EventSelector::Events(vec![2, 9]), EventSelector::Every(3), EventSelector::Healthy];
         let rules: Vec<HandlerRule> =
-            selectors.map(|of| HandlerRule { of, does: Behaviour::Hang, times: None }).into();
-        let first_rules = deciding(&rules, &workload);
-        let expected = (1..=6).map(|ordinal| rules_of(&rules, ordinal, &workload).next());
+            selectors.map(|of| HandlerRule { of, does: HandlerAction::Hang, times: None }).into();
+        let first_rules = first_rule_per_event(&rules, &workload);
+        let expected =
+            (1..=6).map(|ordinal| rules_matching_event(&rules, ordinal, &workload).next());
         assert_eq!(first_rules, expected.collect::<Vec<_>>());
         assert_eq!(first_rules[4], None);
     }
 
     #[test]
     fn relative_durations_become_absolute_if_the_ack_timeout_is_known() {
-        let half = Time::Of { thousandths: 500, value: crate::spec::time::Configured::AckTimeout };
-        assert_eq!(Behaviour::Slow(half).resolved(Some(3000)), Behaviour::Slow(Time::Ms(1500)));
-        assert_eq!(Behaviour::Slow(half).resolved(None), Behaviour::Slow(half));
-        assert_eq!(Behaviour::Hang.resolved(Some(1)), Behaviour::Hang);
+        let half = DurationSpec::Of {
+            thousandths: 500,
+            value: crate::spec::duration::ConfiguredTimeout::AckTimeout,
+        };
+        assert_eq!(
+            HandlerAction::Slow(half).with_absolute_duration(Some(3000)),
+            HandlerAction::Slow(DurationSpec::Ms(1500))
+        );
+        assert_eq!(
+            HandlerAction::Slow(half).with_absolute_duration(None),
+            HandlerAction::Slow(half)
+        );
+        assert_eq!(HandlerAction::Hang.with_absolute_duration(Some(1)), HandlerAction::Hang);
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::names::{BrokerKind, Role};
 use crate::suite::manifest::ClientManifest;
-use crate::suite::options::Values;
+use crate::suite::options::AllowedValues;
 
 #[derive(Clone, Copy)]
 enum Side {
@@ -41,7 +41,12 @@ fn ignored_by(library: &str) -> &'static [IgnoredOption] {
 }
 
 /// The values of an option that the worker of this library would ignore.
-pub(crate) fn values(library: &str, broker: BrokerKind, role: Role, name: &str) -> Option<Values> {
+pub(crate) fn values(
+    library: &str,
+    broker: BrokerKind,
+    role: Role,
+    name: &str,
+) -> Option<AllowedValues> {
     if broker != BrokerKind::Kafka {
         return None;
     }
@@ -55,7 +60,7 @@ pub(crate) fn values(library: &str, broker: BrokerKind, role: Role, name: &str) 
         Side::Producer => !is_for_consumer,
         Side::Either => true,
     };
-    applies.then(|| Values::new(allowed))
+    applies.then(|| AllowedValues::new(allowed))
 }
 
 /// A worker still gets the option if its manifest lists it, or lists no options at all.
@@ -67,7 +72,8 @@ pub(crate) fn is_ignored(
     value: &str,
 ) -> bool {
     let Some(listed) = &client.options else { return false };
-    let is_listed = listed.of(broker, role, name).is_some_and(|allowed| allowed.admit(value));
+    let is_listed =
+        listed.allowed_values(broker, role, name).is_some_and(|allowed| allowed.allows(value));
     let ignored = values(&client.library, broker, role, name);
-    !is_listed && ignored.is_some_and(|allowed| allowed.admit(value))
+    !is_listed && ignored.is_some_and(|allowed| allowed.allows(value))
 }

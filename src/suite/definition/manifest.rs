@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::releases;
-pub use super::releases::Releases;
+pub use super::releases::ClientReleases;
 use super::variant::version_placeholder;
 use crate::names::{BrokerKind, Role};
 use crate::spec::version::Version;
@@ -17,18 +17,20 @@ use crate::suite::pins::version_problem;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{CapabilityName, Keyed, PatternName, Scalar, URL_PATTERN, Word};
-use crate::suite::source::{Route, Source};
+use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::vocabulary::{
-    CAPABILITIES, SPECIAL_PATTERNS, concerns, is_image, is_url, is_word,
+    CAPABILITIES, OPTIONAL_PATTERNS, capability_applies_to, is_image_reference, is_safe_name,
+    is_url,
 };
-use crate::suite::{Read, open, parse};
+use crate::suite::{ParsedFile, load_source, parse};
 
 const MAX_OTHER_VERSIONS: usize = 50;
 
 /// A missing capability that makes a cell unsupported, with a reason and a reference.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Lack {
+#[schemars(rename = "Lack")]
+pub struct MissingCapability {
     /// The missing capability.
     #[schemars(with = "CapabilityName")]
     pub capability: String,
@@ -42,7 +44,8 @@ pub struct Lack {
 /// A worker manifest: how to build and run a worker, such as those in `fixtures/workers`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Manifest {
+#[schemars(rename = "Manifest")]
+pub struct WorkerManifest {
     /// Identifies a worker manifest.
     pub kind: WorkerKind,
     /// The worker's name in cells and reports.
@@ -60,7 +63,7 @@ pub struct Manifest {
     #[serde(default)]
     pub lock_files: Vec<String>,
     /// How to build the worker. The build runs in the manifest's directory.
-    pub build: Option<Build>,
+    pub build: Option<BuildSpec>,
     /// A container image with the worker, used instead of `toolchain` and `build`. It runs on the
     /// host network.
     pub image: Option<String>,
@@ -81,26 +84,31 @@ pub struct Manifest {
     pub is_usual: bool,
 }
 
-impl Manifest {
+impl WorkerManifest {
     /// The names of the worker's client libraries.
     pub fn libraries(&self) -> impl Iterator<Item = &str> {
         self.clients.values().map(|client| client.library.as_str())
     }
 
     /// Only the application and relay roles are optional. They need a pattern in `patterns`.
-    pub fn plays(&self, role: Role) -> bool {
-        let is_for_role = |name: &String| SPECIAL_PATTERNS.contains(&(name.as_str(), role));
+    pub fn supports_role(&self, role: Role) -> bool {
+        let is_for_role = |name: &String| OPTIONAL_PATTERNS.contains(&(name.as_str(), role));
         !matches!(role, Role::Application | Role::Relay) || self.patterns.iter().any(is_for_role)
     }
 
     /// The first of these patterns that the worker does not implement, though it supports the role.
-    pub fn lacks<'a>(&self, mut patterns: impl Iterator<Item = &'a String>) -> Option<Lack> {
+    pub fn missing_pattern<'a>(
+        &self,
+        mut patterns: impl Iterator<Item = &'a String>,
+    ) -> Option<MissingCapability> {
         let must_be_listed = |name: &str| {
-            SPECIAL_PATTERNS.iter().any(|(pattern, role)| *pattern == name && self.plays(*role))
+            OPTIONAL_PATTERNS
+                .iter()
+                .any(|(pattern, role)| *pattern == name && self.supports_role(*role))
         };
         let missing =
             patterns.find(|name| must_be_listed(name) && !self.patterns.contains(name))?;
-        Some(Lack {
+        Some(MissingCapability {
             capability: format!("pattern {missing}"),
             reason: format!("worker `{}` does not implement this pattern", self.name),
             url: "docs/workers.md".to_owned(),
@@ -134,7 +142,8 @@ pub struct Toolchain {
 /// How to build the worker.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Build {
+#[schemars(rename = "Build")]
+pub struct BuildSpec {
     /// The build command.
     #[schemars(length(min = 1))]
     pub command: Vec<String>,
@@ -165,7 +174,7 @@ pub struct ClientManifest {
     pub capabilities: Vec<String>,
     /// Capabilities that the client lacks, each with a reason and a URL.
     #[serde(default)]
-    pub lacks: Vec<Lack>,
+    pub lacks: Vec<MissingCapability>,
     /// The client options that suites can set under `options`. If omitted, options are passed
     /// through without validation.
     #[serde(default)]
@@ -177,7 +186,7 @@ pub struct ClientManifest {
     pub others: Vec<OtherVersion>,
     /// Lets `--pin` select any published version in a range, or a local build.
     #[serde(default)]
-    pub releases: Option<Releases>,
+    pub releases: Option<ClientReleases>,
 }
 
 /// An alternative version of a client library.
@@ -191,31 +200,31 @@ pub struct OtherVersion {
     #[schemars(with = "Option<Vec<CapabilityName>>")]
     pub capabilities: Option<Vec<String>>,
     /// Capabilities that this version lacks, if they differ from the default version's.
-    pub lacks: Option<Vec<Lack>>,
+    pub lacks: Option<Vec<MissingCapability>>,
 }
 
 /// Reads and validates a manifest. The error lists every problem in the file.
-pub fn load(path: &Path) -> Result<Manifest, Vec<Problem>> {
+pub fn load(path: &Path) -> Result<WorkerManifest, Vec<Problem>> {
     let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
-    let source = open(path, &name.unwrap_or_default())?;
-    let file: Manifest = parse::typed(&source)?;
-    let read = Read { source, file };
+    let source = load_source(path, &name.unwrap_or_default())?;
+    let file: WorkerManifest = parse::deserialize_source(&source)?;
+    let read = ParsedFile { source, file };
     let mut problems = Vec::new();
     validate(&read, &mut problems);
-    problems.extend(read.source.unprintable());
+    problems.extend(read.source.unprintable_problems());
     if problems.is_empty() { Ok(read.file) } else { Err(problems) }
 }
 
-pub(crate) fn validate(read: &Read<Manifest>, problems: &mut Vec<Problem>) {
-    let Read { source, file } = read;
-    let root = Route::default();
-    if !is_word(&file.name) {
+pub(crate) fn validate(read: &ParsedFile<WorkerManifest>, problems: &mut Vec<Problem>) {
+    let ParsedFile { source, file } = read;
+    let root = YamlPath::default();
+    if !is_safe_name(&file.name) {
         let message = format!("invalid name `{}`", file.name);
         problems.push(source.problem(Rule::BadName, &root.key("name"), message));
     }
     validate_build_or_image(source, file, problems);
-    for (index, pattern) in file.patterns.iter().enumerate().take(SPECIAL_PATTERNS.len() + 1) {
-        let known = SPECIAL_PATTERNS.iter().map(|(name, _)| *name);
+    for (index, pattern) in file.patterns.iter().enumerate().take(OPTIONAL_PATTERNS.len() + 1) {
+        let known = OPTIONAL_PATTERNS.iter().map(|(name, _)| *name);
         if !known.clone().any(|name| name == pattern) {
             let message = format!("`{pattern}` is not an optional pattern");
             let help = suggest(pattern, known);
@@ -243,8 +252,12 @@ pub(crate) fn validate(read: &Read<Manifest>, problems: &mut Vec<Problem>) {
 }
 
 /// A worker is either built with its toolchain or run from a container image.
-fn validate_build_or_image(source: &Source, file: &Manifest, problems: &mut Vec<Problem>) {
-    let root = Route::default();
+fn validate_build_or_image(
+    source: &SourceFile,
+    file: &WorkerManifest,
+    problems: &mut Vec<Problem>,
+) {
+    let root = YamlPath::default();
     let mut commands = Vec::new();
     let mut required_strings = vec![(root.key("language"), &file.language)];
     match (&file.toolchain, &file.build, &file.image) {
@@ -260,7 +273,7 @@ fn validate_build_or_image(source: &Source, file: &Manifest, problems: &mut Vec<
         }
         (None, None, Some(image)) if file.inputs.is_empty() => {
             // The image reference may contain a version placeholder.
-            if !file.with_versions_filled().image.is_some_and(|image| is_image(&image)) {
+            if !file.with_versions_filled().image.is_some_and(|image| is_image_reference(&image)) {
                 let message = format!("invalid image reference `{image}`");
                 problems.push(source.problem(Rule::BadImage, &root.key("image"), message));
             }
@@ -294,13 +307,13 @@ fn validate_build_or_image(source: &Source, file: &Manifest, problems: &mut Vec<
 }
 
 fn validate_client(
-    source: &Source,
+    source: &SourceFile,
     broker: BrokerKind,
     client: &ClientManifest,
     problems: &mut Vec<Problem>,
 ) {
-    let route = Route::default().key("clients").key(&broker.to_string());
-    if !is_word(&client.library) {
+    let route = YamlPath::default().key("clients").key(&broker.to_string());
+    if !is_safe_name(&client.library) {
         let message = format!("invalid name `{}`", client.library);
         problems.push(source.problem(Rule::BadName, &route.key("library"), message));
     }
@@ -330,11 +343,11 @@ fn validate_client(
 }
 
 fn validate_capabilities(
-    source: &Source,
+    source: &SourceFile,
     broker: BrokerKind,
-    route: &Route,
+    route: &YamlPath,
     capabilities: &[String],
-    lacks: &[Lack],
+    lacks: &[MissingCapability],
     problems: &mut Vec<Problem>,
 ) {
     let max_entries = CAPABILITIES.len();
@@ -345,8 +358,8 @@ fn validate_capabilities(
         }
     }
     let names = CAPABILITIES.iter().map(|(name, _)| *name);
-    let known: Vec<&str> = names.filter(|name| concerns(name, broker)).collect();
-    let mut report_if_unknown = |name: &String, route: &Route| {
+    let known: Vec<&str> = names.filter(|name| capability_applies_to(name, broker)).collect();
+    let mut report_if_unknown = |name: &String, route: &YamlPath| {
         if !known.contains(&name.as_str()) {
             let message = format!("unknown {broker} client capability `{name}`");
             let help = suggest(name, known.iter().copied());
@@ -377,3 +390,6 @@ fn validate_capabilities(
         }
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::definition::manifest::*;

@@ -1,11 +1,11 @@
 //! The typed contents of suite, pins, deviations and worker files.
 
-pub mod change;
-pub mod control;
+pub mod client_libraries;
+pub mod control_spec;
 pub mod deviations;
+pub mod effective_scenario;
 pub mod handler;
 pub(crate) mod ignored_options;
-pub mod library;
 pub mod manifest;
 pub mod model;
 pub mod options;
@@ -16,9 +16,9 @@ mod releases;
 pub mod repeat;
 mod server_image;
 pub(crate) mod server_pin;
-pub mod share;
 mod variant;
-pub mod versions;
+pub mod version_range;
 pub mod vocabulary;
 pub mod waits;
 pub mod workload;
+pub mod workload_subset;

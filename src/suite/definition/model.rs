@@ -10,19 +10,19 @@ use serde_saphyr::Spanned;
 use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, Level, Role, TopicRole};
 use crate::spec::FaultSpec;
-use crate::spec::swap::End;
-use crate::suite::change::ControlSpec;
-use crate::suite::compose::{Combination, FragmentsFile};
-use crate::suite::deviations::{ExpectFor, KnownSpec};
-use crate::suite::handler::{Behaviour, HandlerRule, Selection};
+use crate::spec::swap::UpgradeSide;
+use crate::suite::control_spec::ControlSpec;
+use crate::suite::deviations::{ScenarioDeviationSpec, VersionSpecificChecks};
+use crate::suite::expand::{Combination, FragmentsFile};
+use crate::suite::handler::{EventSelector, HandlerAction, HandlerRule};
 use crate::suite::program::ProgramSpec;
 use crate::suite::repeat::RepeatSpec;
 use crate::suite::schema::{
     CapabilityName, ClauseId, Id, Instead, Keyed, PatternName, Scalar, Word,
 };
-pub use crate::suite::share::Share;
-use crate::suite::vocabulary::RECORD_LOCK;
-pub use crate::suite::workload::{Again, AgainPayload, RawPayload, Workload};
+use crate::suite::vocabulary::RECORD_LOCK_SETTING;
+pub use crate::suite::workload::{RawPayload, RepeatPayload, RepeatPublish, Workload};
+pub use crate::suite::workload_subset::WorkloadSubset;
 
 /// A suite file: scenarios that test one property.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -108,10 +108,10 @@ pub struct Scenario {
     pub controls: Vec<Spanned<ControlSpec>>,
     /// Known deviations, reported as `known`. Any other violation still fails.
     #[serde(default)]
-    pub known: Vec<KnownSpec>,
+    pub known: Vec<ScenarioDeviationSpec>,
     /// Alternative checks for specific client or server versions.
     #[serde(default)]
-    pub expect_for: Vec<ExpectFor>,
+    pub expect_for: Vec<VersionSpecificChecks>,
     /// Variables substituted for `${name}` in this scenario. They override file-level variables.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, Scalar>")]
@@ -144,7 +144,7 @@ pub struct Topology {
     pub dead_letter: Option<DeadLetterTopology>,
     /// An external payment service that charges for events. If omitted, none is started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub provider: Option<ProviderSpec>,
+    pub provider: Option<PaymentProviderSpec>,
     /// Broker settings applied on top of the fast test defaults, by broker and native setting name.
     /// Units with identical settings share a server.
     #[serde(default)]
@@ -164,8 +164,8 @@ pub struct Topology {
 
 impl Topology {
     /// Whether the runner creates the DLQ topic during provisioning.
-    pub fn creates_dead_letters(&self) -> bool {
-        self.dead_letter.as_ref().is_some_and(|dlq| dlq.topic == Presence::Created)
+    pub fn creates_dlq_topic(&self) -> bool {
+        self.dead_letter.as_ref().is_some_and(|dlq| dlq.topic == ResourcePresence::Created)
     }
 
     pub fn dead_letter_partitions(&self) -> u32 {
@@ -173,7 +173,7 @@ impl Topology {
     }
 
     /// Whether the worker consumes from a Kafka share group.
-    pub fn is_shared_out(&self, worker: &WorkerSpec) -> bool {
+    pub fn uses_share_group(&self, worker: &WorkerSpec) -> bool {
         let subscription = self.destination_of(worker).map(|destination| destination.subscription);
         worker.role == Role::Consumer && subscription == Some(SubscriptionType::ShareGroup)
     }
@@ -181,10 +181,10 @@ impl Topology {
     /// The record lock duration of the worker's share group. `None` if the worker is not in a share
     /// group, or the setting is not a number.
     pub fn record_lock_ms(&self, worker: &WorkerSpec) -> Option<u64> {
-        if !self.is_shared_out(worker) {
+        if !self.uses_share_group(worker) {
             return None;
         }
-        let (name, default_ms) = RECORD_LOCK;
+        let (name, default_ms) = RECORD_LOCK_SETTING;
         let configured = self.destination_of(worker)?.group.get(name);
         configured.map_or(Some(default_ms), |ms| ms.trim().parse().ok())
     }
@@ -194,8 +194,8 @@ impl Topology {
     }
 
     /// Whether Pulsar's transaction coordinator is enabled.
-    pub fn coordinates_transactions(&self) -> bool {
-        self.server.get(&BrokerKind::Pulsar).is_some_and(has_coordinator)
+    pub fn has_transaction_coordinator(&self) -> bool {
+        self.server.get(&BrokerKind::Pulsar).is_some_and(enables_transaction_coordinator)
     }
 
     /// The unit's Kafka topic configs or Pulsar namespace policies.
@@ -213,7 +213,7 @@ impl Topology {
 }
 
 /// Whether these Pulsar settings enable the transaction coordinator, which is off by default.
-pub fn has_coordinator(settings: &BTreeMap<String, String>) -> bool {
+pub fn enables_transaction_coordinator(settings: &BTreeMap<String, String>) -> bool {
     settings.get("transactionCoordinatorEnabled").is_some_and(|value| value == "true")
 }
 
@@ -221,14 +221,15 @@ pub fn has_coordinator(settings: &BTreeMap<String, String>) -> bool {
 /// lookups.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ProviderSpec {
+#[schemars(rename = "ProviderSpec")]
+pub struct PaymentProviderSpec {
     /// Events whose first charge succeeds without a response. All other requests get a response.
     #[serde(default)]
-    pub silent: Option<Selection>,
+    pub silent: Option<EventSelector>,
     /// Events whose first charge is applied late: after the caller has timed out and one status
     /// lookup has found no charge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub late: Option<Selection>,
+    pub late: Option<EventSelector>,
 }
 
 /// A subscription or consumer group.
@@ -265,9 +266,9 @@ pub enum SubscriptionType {
 #[serde(deny_unknown_fields)]
 pub struct DeadLetterTopology {
     /// Whether the runner creates the DLQ topic.
-    pub topic: Presence,
+    pub topic: ResourcePresence,
     /// Whether the runner creates the redriver's subscription or consumer group on the DLQ.
-    pub subscription: Presence,
+    pub subscription: ResourcePresence,
     /// Number of DLQ partitions. Defaults to that of the source topic.
     #[serde(default)]
     #[schemars(range(min = 1, max = 64))]
@@ -277,7 +278,8 @@ pub struct DeadLetterTopology {
 /// Whether the runner creates a resource when it provisions the cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Presence {
+#[schemars(rename = "Presence")]
+pub enum ResourcePresence {
     /// Created before the first message is published.
     Created,
     /// Not created during provisioning.
@@ -299,8 +301,8 @@ pub struct WorkerSpec {
     pub program: Option<ProgramSpec>,
     /// The client version to use on an upgrade path from `client_paths` in a pins file: `new` (the
     /// default) or `old`.
-    #[serde(default, skip_serializing_if = "End::is_new")]
-    pub client: End,
+    #[serde(default, skip_serializing_if = "UpgradeSide::is_new")]
+    pub client: UpgradeSide,
     /// The consumer group or subscription to join, from `topology.destinations`.
     #[serde(default)]
     #[schemars(with = "Option<Id>")]
@@ -325,7 +327,7 @@ pub struct WorkerSpec {
     /// The subset of the workload that a producer publishes or an application handles. Defaults to
     /// the whole workload.
     #[serde(default)]
-    pub publishes: Option<Share>,
+    pub publishes: Option<WorkloadSubset>,
     /// The application whose outbox this worker writes to or relays. Defaults to the application
     /// itself or, for a relay, the only application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -352,12 +354,12 @@ pub(crate) fn is_one(number: &u32) -> bool {
 impl WorkerSpec {
     /// Whether a handler rule makes the worker exit.
     pub fn may_crash(&self) -> bool {
-        self.handler.iter().any(|rule| rule.does == Behaviour::Crash)
+        self.handler.iter().any(|rule| rule.does == HandlerAction::Crash)
     }
 
     /// Whether a handler rule sends events to the client's retry topic.
-    pub fn puts_off(&self) -> bool {
-        self.handler.iter().any(|rule| matches!(rule.does, Behaviour::ReconsumeLater(_)))
+    pub fn uses_retry_topic(&self) -> bool {
+        self.handler.iter().any(|rule| matches!(rule.does, HandlerAction::ReconsumeLater(_)))
     }
 }
 
@@ -420,7 +422,7 @@ pub struct Phase {
     #[schemars(with = "Vec<Id>")]
     pub start: Vec<String>,
     /// The condition that ends the phase.
-    pub until: Until,
+    pub until: PhaseEndCondition,
     /// Workers to shut down gracefully (SIGTERM) when the phase ends.
     #[serde(default)]
     #[schemars(with = "Vec<Id>")]
@@ -430,7 +432,8 @@ pub struct Phase {
 /// The condition that ends a phase. The unit's deadline applies to every condition.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Until {
+#[schemars(rename = "Until")]
+pub enum PhaseEndCondition {
     /// Every event has a producer acknowledgment and is acknowledged by every consumer group or
     /// subscription. If applications handle the workload, only their committed events count.
     Drained,
@@ -462,7 +465,7 @@ pub enum Until {
     AfterMs(#[schemars(range(min = 1))] u32),
 }
 
-impl Until {
+impl PhaseEndCondition {
     /// Whether the phase also waits until every fault that a worker triggers has finished.
     pub fn awaits_faults(&self) -> bool {
         matches!(self, Self::Drained | Self::Redriven | Self::Acknowledged(_) | Self::FaultsDone)
@@ -480,3 +483,6 @@ pub struct Limits {
     #[schemars(range(min = 1, max = 1_000_000_000))]
     pub deliveries: u64,
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::definition::model::*;

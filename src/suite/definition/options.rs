@@ -18,32 +18,33 @@ const PRODUCER_PREFIX: &str = "producer.";
 pub struct ClientOptions {
     /// Options for both consumers and producers.
     #[serde(default)]
-    pub either: BTreeMap<String, Values>,
+    pub either: BTreeMap<String, AllowedValues>,
     /// Consumer options.
     #[serde(default)]
-    pub consumer: BTreeMap<String, Values>,
+    pub consumer: BTreeMap<String, AllowedValues>,
     /// Producer options. Prefix them with `producer.` to configure a Kafka consumer's own producer.
     #[serde(default)]
-    pub producer: BTreeMap<String, Values>,
+    pub producer: BTreeMap<String, AllowedValues>,
 }
 
 /// Allowed values, separated by `|`: keywords, integer ranges (`1..3600000`, `0..`), or `text` for
 /// any string. A trailing comma, as in `0..,`, allows a comma-separated list.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Values(#[schemars(with = "Scalar")] String);
+#[schemars(rename = "Values")]
+pub struct AllowedValues(#[schemars(with = "Scalar")] String);
 
-impl Values {
+impl AllowedValues {
     pub(super) fn new(values: &str) -> Self {
         Self(values.to_owned())
     }
 
     /// A description for error messages and help.
-    pub fn in_words(&self) -> String {
+    pub fn describe(&self) -> String {
         self.alternatives().map(describe_alternative).collect::<Vec<_>>().join(", ")
     }
 
-    pub fn admit(&self, value: &str) -> bool {
+    pub fn allows(&self, value: &str) -> bool {
         self.alternatives().any(|alternative| match alternative.strip_suffix(',') {
             Some(element) => value.split(',').all(|part| matches_alternative(element, part.trim())),
             None => matches_alternative(alternative, value),
@@ -79,7 +80,12 @@ fn matches_alternative(alternative: &str, value: &str) -> bool {
 
 impl ClientOptions {
     /// `None` if a worker in this role has no such option.
-    pub fn of(&self, broker: BrokerKind, role: Role, name: &str) -> Option<&Values> {
+    pub fn allowed_values(
+        &self,
+        broker: BrokerKind,
+        role: Role,
+        name: &str,
+    ) -> Option<&AllowedValues> {
         let (role, name) = match name.strip_prefix(PRODUCER_PREFIX) {
             Some(unprefixed) if broker == BrokerKind::Kafka => (Role::Producer, unprefixed),
             _ => (role, name),
@@ -103,7 +109,7 @@ impl ClientOptions {
         &self,
         broker: BrokerKind,
         role: Role,
-    ) -> impl Iterator<Item = &BTreeMap<String, Values>> {
+    ) -> impl Iterator<Item = &BTreeMap<String, AllowedValues>> {
         let consumes = matches!(role, Role::Consumer | Role::Redriver);
         // Pulsar's consumer and producer options have distinct names, so they need no prefix.
         let has_producer_options = !consumes || broker == BrokerKind::Pulsar;
@@ -115,7 +121,7 @@ impl ClientOptions {
 
 /// Options of the worker itself, whichever client it uses (`docs/worker-protocol.md`, section 9).
 /// Each has a name, its allowed values and the roles that use it.
-pub const OWN: &[(&str, &str, &[Role])] = &[
+pub const WORKER_OPTIONS: &[(&str, &str, &[Role])] = &[
     ("attempt_backoff_ms", "0..,", &[Role::Consumer, Role::Relay]),
     ("dead_letter_owner", "text", &[Role::Consumer]),
     ("dead_letter_recovery_s", "0..", &[Role::Consumer]),
@@ -136,10 +142,13 @@ pub const OWN: &[(&str, &str, &[Role])] = &[
 ];
 
 /// The allowed values and the roles of an option in `WORKER_OPTIONS`.
-pub fn own(name: &str) -> Option<(Values, &'static [Role])> {
-    let (_, values, roles) = OWN.iter().find(|(option, ..)| *option == name)?;
-    Some((Values::new(values), roles))
+pub fn find_worker_option(name: &str) -> Option<(AllowedValues, &'static [Role])> {
+    let (_, values, roles) = WORKER_OPTIONS.iter().find(|(option, ..)| *option == name)?;
+    Some((AllowedValues::new(values), roles))
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::definition::options::*;
 
 #[cfg(test)]
 mod tests {
@@ -155,25 +164,25 @@ mod tests {
             ("0..,", "50 10,20", "10;20 10,x"),
             ("text", "anything", ""),
         ] {
-            let values = Values(values.to_owned());
+            let values = AllowedValues(values.to_owned());
             for value in accepted.split(' ') {
-                assert!(values.admit(value), "{value} under {}", values.in_words());
+                assert!(values.allows(value), "{value} under {}", values.describe());
             }
             for value in rejected.split_whitespace() {
-                assert!(!values.admit(value), "{value} under {}", values.in_words());
+                assert!(!values.allows(value), "{value} under {}", values.describe());
             }
         }
     }
 
     #[test]
     fn options_depend_on_the_role_and_the_broker() {
-        let section = |name: &str| BTreeMap::from([(name.to_owned(), Values::new("text"))]);
+        let section = |name: &str| BTreeMap::from([(name.to_owned(), AllowedValues::new("text"))]);
         let options = ClientOptions {
             either: section("id"),
             consumer: section("poll"),
             producer: section("acks"),
         };
-        let has = |broker, role, name| options.of(broker, role, name).is_some();
+        let has = |broker, role, name| options.allowed_values(broker, role, name).is_some();
         for (role, name) in [
             (Role::Consumer, "poll"),
             (Role::Consumer, "producer.acks"),

@@ -13,7 +13,7 @@ pub fn applications<'a>(
 
 /// The application whose outbox the worker uses. The default is the worker itself if it is an
 /// application, and the only application if it is a relay.
-pub fn outbox_of<'a>(
+pub fn outbox_owner<'a>(
     name: &'a str,
     spec: &'a WorkerSpec,
     mut applications: impl Iterator<Item = &'a str>,
@@ -25,3 +25,6 @@ pub fn outbox_of<'a>(
         (Role::Consumer | Role::Producer | Role::Redriver | Role::Reconciler, _) => None,
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::definition::outbox::*;

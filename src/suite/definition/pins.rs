@@ -11,13 +11,13 @@ use serde_saphyr::Spanned;
 pub use super::server_image::ServerImage;
 use super::server_pin::{self, ServerPin};
 use crate::names::{Level, ServerKind};
-use crate::spec::swap::PathSpec;
+use crate::spec::swap::ServerUpgradePath;
 use crate::spec::version::Version;
 use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
 use crate::suite::schema::{Id, Keyed, Word};
-use crate::suite::source::{Route, Source};
-use crate::suite::vocabulary::is_word;
+use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::vocabulary::is_safe_name;
 
 /// A pins file: named sets of versions that are tested together.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -37,13 +37,13 @@ pub struct PinsFile {
     /// Server upgrade paths. A scenario with a `swap` fault runs on each path, regardless of the
     /// selected pin set.
     #[serde(default)]
-    #[schemars(with = "Vec<PathSpec>")]
-    pub paths: Vec<Spanned<PathSpec>>,
+    #[schemars(with = "Vec<ServerUpgradePath>")]
+    pub paths: Vec<Spanned<ServerUpgradePath>>,
     /// Client library upgrade paths. A scenario with a `client: old` worker runs on each path,
     /// regardless of the selected pin set.
     #[serde(default)]
-    #[schemars(with = "Vec<ClientPath>")]
-    pub client_paths: Vec<Spanned<ClientPath>>,
+    #[schemars(with = "Vec<ClientUpgradePath>")]
+    pub client_paths: Vec<Spanned<ClientUpgradePath>>,
     /// Server images to use instead of the upstream ones, such as a vendor's distribution.
     #[serde(default)]
     pub images: Vec<ServerImage>,
@@ -52,7 +52,8 @@ pub struct PinsFile {
 /// An upgrade path between two versions of a client library that run in parallel.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ClientPath {
+#[schemars(rename = "ClientPath")]
+pub struct ClientUpgradePath {
     /// Name of the library, as listed in worker manifests.
     #[schemars(with = "Word")]
     pub library: String,
@@ -128,17 +129,17 @@ pub struct Globs(Vec<GlobMatcher>);
 
 impl Globs {
     /// Skips invalid patterns, because validation reports them.
-    pub fn of<'a>(patterns: impl IntoIterator<Item = &'a str>) -> Self {
-        Self(patterns.into_iter().filter_map(|pattern| glob(pattern).ok()).collect())
+    pub fn new<'a>(patterns: impl IntoIterator<Item = &'a str>) -> Self {
+        Self(patterns.into_iter().filter_map(|pattern| compile_glob(pattern).ok()).collect())
     }
 
-    pub fn take(&self, id: &str) -> bool {
+    pub fn is_match(&self, id: &str) -> bool {
         self.0.iter().any(|matcher| matcher.is_match(id))
     }
 }
 
 /// Compiles a glob over scenario or cell ids. `*` also matches `/`, so `*` alone selects all ids.
-pub fn glob(pattern: &str) -> Result<GlobMatcher, String> {
+pub fn compile_glob(pattern: &str) -> Result<GlobMatcher, String> {
     if pattern.len() > MAX_GLOB_BYTES {
         return Err(format!("longer than {MAX_GLOB_BYTES} characters"));
     }
@@ -149,12 +150,12 @@ pub fn glob(pattern: &str) -> Result<GlobMatcher, String> {
 }
 
 pub(in crate::suite) fn validate_pins(
-    source: &Source,
+    source: &SourceFile,
     file: &PinsFile,
     brokers: &BTreeSet<ServerKind>,
     problems: &mut Vec<Problem>,
 ) {
-    let sets = Route::default().key("sets");
+    let sets = YamlPath::default().key("sets");
     let is_empty = file.sets.is_empty()
         && file.paths.is_empty()
         && file.client_paths.is_empty()
@@ -177,58 +178,62 @@ pub(in crate::suite) fn validate_pins(
         }
         for server in missing {
             let message = format!("pin set `{name}` has no version for {server}");
-            problems.push(source.problem(Rule::IncompletePins, &sets.name(name), message));
+            problems.push(source.problem(Rule::IncompletePins, &sets.key_itself(name), message));
         }
     }
     for (index, image) in file.images.iter().enumerate() {
-        image.validate(source, &Route::default().key("images").item(index), problems);
+        image.validate(source, &YamlPath::default().key("images").item(index), problems);
     }
     let server_paths = file.paths.iter().map(|path| {
-        let PathSpec { server, from, to, .. } = &path.value;
+        let ServerUpgradePath { server, from, to, .. } = &path.value;
         (server.to_string(), from, to)
     });
     validate_upgrade_paths(source, "paths", server_paths, problems);
     let client_paths = file.client_paths.iter().map(|path| {
-        let ClientPath { library, from, to } = &path.value;
+        let ClientUpgradePath { library, from, to } = &path.value;
         (library.clone(), from, to)
     });
     validate_upgrade_paths(source, "client_paths", client_paths, problems);
     for (name, versions) in &file.clients {
-        let route = Route::default().key("clients").key(name);
+        let route = YamlPath::default().key("clients").key(name);
         for (library, version) in versions {
-            if !is_word(library) {
+            if !is_safe_name(library) {
                 let message = format!("invalid library name `{library}`");
-                problems.push(source.problem(Rule::BadName, &route.name(library), message));
+                problems.push(source.problem(Rule::BadName, &route.key_itself(library), message));
             }
             problems.extend(version_problem(source, &route.key(library), &version.value));
         }
     }
 }
 
-pub(super) fn version_problem(source: &Source, route: &Route, version: &str) -> Option<Problem> {
+pub(super) fn version_problem(
+    source: &SourceFile,
+    route: &YamlPath,
+    version: &str,
+) -> Option<Problem> {
     (!is_pin(version))
         .then(|| source.problem(Rule::BadVersion, route, format!("invalid version `{version}`")))
 }
 
-fn server_pin_problem(source: &Source, route: &Route, pin: &str) -> Option<Problem> {
+fn server_pin_problem(source: &SourceFile, route: &YamlPath, pin: &str) -> Option<Problem> {
     if is_pin(server_pin::version(pin)) {
         return None;
     }
     let message = format!("invalid version `{pin}`");
-    let help = server_pin::names_image(pin).then(|| server_pin::IMAGE_HELP.to_owned());
+    let help = server_pin::looks_like_image(pin).then(|| server_pin::IMAGE_HELP.to_owned());
     Some(source.problem_with_help(Rule::BadVersion, route, message, help))
 }
 
 /// Each path is the name of a server or library, its old version and its new version.
 fn validate_upgrade_paths<'a>(
-    source: &Source,
+    source: &SourceFile,
     key: &str,
     paths: impl Iterator<Item = (String, &'a String, &'a String)>,
     problems: &mut Vec<Problem>,
 ) {
     let mut seen = BTreeSet::new();
     for (index, (component, from, to)) in paths.enumerate() {
-        let route = Route::default().key(key).item(index);
+        let route = YamlPath::default().key(key).item(index);
         problems.extend(version_problem(source, &route.key("from"), from));
         problems.extend(version_problem(source, &route.key("to"), to));
         if from == to {
@@ -243,11 +248,11 @@ fn validate_upgrade_paths<'a>(
 }
 
 pub(in crate::suite) fn validate_profile(
-    source: &Source,
+    source: &SourceFile,
     file: &ProfileFile,
     problems: &mut Vec<Problem>,
 ) {
-    let route = Route::default().key("scenarios");
+    let route = YamlPath::default().key("scenarios");
     let count = file.scenarios.len();
     if count == 0 {
         problems.push(source.problem(Rule::NoScenario, &route, "the profile has no scenarios"));
@@ -257,13 +262,13 @@ pub(in crate::suite) fn validate_profile(
         problems.push(source.problem(Rule::OutOfBounds, &route, message));
     }
     for (index, pattern) in file.scenarios.iter().take(MAX_PROFILE_PATTERNS).enumerate() {
-        if let Err(reason) = glob(&pattern.value) {
+        if let Err(reason) = compile_glob(&pattern.value) {
             let message = format!("invalid glob: {reason}");
             problems.push(source.problem(Rule::BadGlob, &route.item(index), message));
         }
     }
     let Some(levels) = &file.levels else { return };
-    let route = Route::default().key("levels");
+    let route = YamlPath::default().key("levels");
     if levels.is_empty() {
         let help = "add a level, or omit `levels` to select all levels".to_owned();
         let message = "`levels` is empty, so the profile selects nothing";
@@ -276,6 +281,9 @@ pub(in crate::suite) fn validate_profile(
         }
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::definition::pins::*;
 
 #[cfg(test)]
 mod tests {
@@ -293,8 +301,8 @@ mod tests {
 
     #[test]
     fn a_star_also_matches_a_slash() {
-        let all = glob("*").expect("a glob");
+        let all = compile_glob("*").expect("a glob");
         assert!(all.is_match("at-least-once/sigkill-before-ack"));
-        assert!(glob("[").is_err());
+        assert!(compile_glob("[").is_err());
     }
 }

@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 use crate::suite::schema::Scalar;
 
 /// The message placeholders for the event id: as a string, an integer and a UUID.
-pub const IDS: [&str; 3] = ["event", "integer", "uuid"];
+pub const EVENT_ID_PLACEHOLDERS: [&str; 3] = ["event", "integer", "uuid"];
 
 /// Placeholders of message templates.
 pub(crate) const MESSAGE_PLACEHOLDERS: [&str; 5] = ["event", "integer", "uuid", "key", "amount"];
 /// Placeholders of commands and environment variables.
-pub(crate) const PLACEHOLDERS: [&str; 16] = [
+pub(crate) const COMMAND_PLACEHOLDERS: [&str; 16] = [
     "broker",
     "broker_host",
     "broker_port",
@@ -69,7 +69,7 @@ pub struct ProgramSpec {
     pub message: Option<String>,
     /// Messages with their own key, headers or value, used for the events in rotation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub samples: Vec<Sample>,
+    pub samples: Vec<SampleMessage>,
     /// Payload template for the events in `workload.poison`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub poison: Option<String>,
@@ -119,7 +119,8 @@ pub struct ProgramSpec {
 /// A sample message. Its text fields take the same placeholders as `message`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Sample {
+#[schemars(rename = "Sample")]
+pub struct SampleMessage {
     /// Message key. Defaults to `{key}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) key: Option<String>,
@@ -135,12 +136,12 @@ pub struct Sample {
     pub(crate) base64: Option<String>,
 }
 
-impl Sample {
+impl SampleMessage {
     pub(crate) fn templates(&self) -> impl Iterator<Item = &String> {
         self.key.iter().chain(self.headers.values()).chain(&self.value)
     }
 
-    pub(crate) fn problem(&self) -> Option<String> {
+    pub(crate) fn validation_error(&self) -> Option<String> {
         let encoded = self.base64.as_ref()?;
         if self.value.is_some() {
             return Some(String::from("set `value` or `base64`, not both"));
@@ -160,7 +161,7 @@ impl ProgramSpec {
     }
 
     /// Describes the first invalid value. Unknown placeholders count only if `is_strict`.
-    pub(crate) fn problem(&self, is_strict: bool) -> Option<String> {
+    pub(crate) fn validation_error(&self, is_strict: bool) -> Option<String> {
         if is_strict && let Some((name, known)) = self.first_unknown_placeholder() {
             let known = known.join("}, {");
             return Some(format!("unknown placeholder `{{{name}}}`: expected one of {{{known}}}"));
@@ -178,7 +179,7 @@ impl ProgramSpec {
         if let Some(name) = self.database_name.iter().chain(&self.database_user).find(is_reserved) {
             return Some(format!("the database or user name `{name}` is reserved"));
         }
-        self.samples.iter().find_map(Sample::problem)
+        self.samples.iter().find_map(SampleMessage::validation_error)
     }
 
     /// The name of the first unknown placeholder, and the names that are valid in its place.
@@ -186,9 +187,9 @@ impl ProgramSpec {
         // An argument with spaces can be a script, which has braces of its own.
         let arguments = self.command.iter().chain(&self.migrate);
         let arguments = arguments.filter(|argument| !argument.contains(char::is_whitespace));
-        let samples = self.samples.iter().flat_map(Sample::templates);
+        let samples = self.samples.iter().flat_map(SampleMessage::templates);
         let messages = self.message.iter().chain(&self.poison).chain(samples);
-        first_unknown(arguments.chain(self.env.values()), &PLACEHOLDERS)
+        first_unknown(arguments.chain(self.env.values()), &COMMAND_PLACEHOLDERS)
             .or_else(|| first_unknown(messages, &MESSAGE_PLACEHOLDERS))
             .or_else(|| first_unknown(self.topic_names(), &["topic", "group"]))
     }
@@ -213,7 +214,7 @@ pub(crate) fn placeholders(template: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Replaces each `{name}` with its value. A name without a value stays as it is.
-pub fn filled(template: &str, values: &[(&str, &str)]) -> String {
+pub fn fill_placeholders(template: &str, values: &[(&str, &str)]) -> String {
     let mut output = String::new();
     let mut rest = template;
     while let Some((before_brace, after_brace)) = rest.split_once('{') {
@@ -231,16 +232,19 @@ pub fn filled(template: &str, values: &[(&str, &str)]) -> String {
     output + rest
 }
 
+#[cfg(not(test))]
+pub use crate::compat::suite::definition::program::*;
+
 #[cfg(test)]
 mod tests {
-    use super::filled;
+    use super::fill_placeholders;
 
     #[test]
     fn only_known_placeholders_are_replaced() {
         let values = [("event", "e-0001"), ("amount", "7"), ("key", "{event}")];
         let template = r#"{"id":"{event}","of":{"cents":{amount}},"key":"{key}","{no}":{}"#;
         let expected = r#"{"id":"e-0001","of":{"cents":7},"key":"{event}","{no}":{}"#;
-        assert_eq!(filled(template, &values), expected);
-        assert_eq!(filled("{event", &values), "{event");
+        assert_eq!(fill_placeholders(template, &values), expected);
+        assert_eq!(fill_placeholders("{event", &values), "{event");
     }
 }

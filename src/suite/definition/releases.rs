@@ -6,19 +6,20 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::names::BrokerKind;
-use crate::suite::manifest::{ClientManifest, Lack};
+use crate::suite::manifest::{ClientManifest, MissingCapability};
 use crate::suite::pins::is_pin;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{CapabilityName, URL_PATTERN, Word};
-use crate::suite::source::{Route, Source};
-use crate::suite::versions::VersionRange;
-use crate::suite::vocabulary::{is_url, is_word};
+use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::version_range::VersionRange;
+use crate::suite::vocabulary::{is_safe_name, is_url};
 
 /// The releases of a client library that can be pinned without being listed in `others`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Releases {
+#[schemars(rename = "Releases")]
+pub struct ClientReleases {
     /// The range of client versions that the worker supports, such as `>=3.0`.
     #[schemars(with = "String")]
     pub(crate) versions: VersionRange,
@@ -34,7 +35,7 @@ pub struct Releases {
     pub(crate) resolve: Vec<String>,
     /// Features of the default version that a range of other versions lacks.
     #[serde(default)]
-    lacks: Vec<RangeLack>,
+    lacks: Vec<MissingFeatures>,
     /// The files that `resolve` starts from. Set only in a variant that must be resolved.
     #[serde(skip)]
     pub(crate) sources: Option<Vec<String>>,
@@ -46,7 +47,8 @@ pub struct Releases {
 /// Features that a range of client versions lacks. Cells that need one are unsupported.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct RangeLack {
+#[schemars(rename = "RangeLack")]
+struct MissingFeatures {
     /// The client versions that lack the features, such as `<4.1`.
     #[schemars(with = "String")]
     versions: VersionRange,
@@ -64,9 +66,9 @@ struct RangeLack {
     url: String,
 }
 
-impl RangeLack {
-    fn explain(&self, capability: String) -> Lack {
-        Lack { capability, reason: self.reason.clone(), url: self.url.clone() }
+impl MissingFeatures {
+    fn explain(&self, capability: String) -> MissingCapability {
+        MissingCapability { capability, reason: self.reason.clone(), url: self.url.clone() }
     }
 }
 
@@ -83,11 +85,11 @@ impl ClientManifest {
         let dots = |text: &str| text.split('-').next().unwrap_or_default().matches('.').count();
         is_pin(version)
             && dots(version) >= dots(&self.version).min(2)
-            && releases.versions.admits(version) == Some(true)
+            && releases.versions.contains(version) == Some(true)
     }
 
     /// Why this version does not have an option of the default version.
-    pub(crate) fn lacks_option(&self, option: &str) -> Option<Lack> {
+    pub(crate) fn missing_option(&self, option: &str) -> Option<MissingCapability> {
         let unprefixed = option.strip_prefix("producer.").unwrap_or(option);
         let missing = self
             .missing_features()
@@ -106,21 +108,21 @@ impl ClientManifest {
     }
 
     /// The entries of `releases.lacks` whose range includes this version.
-    fn missing_features(&self) -> impl Iterator<Item = &RangeLack> {
+    fn missing_features(&self) -> impl Iterator<Item = &MissingFeatures> {
         let entries = self.releases.iter().flat_map(|releases| &releases.lacks);
-        entries.filter(|missing| missing.versions.admits(&self.version) == Some(true))
+        entries.filter(|missing| missing.versions.contains(&self.version) == Some(true))
     }
 }
 
 pub(super) fn validate(
-    source: &Source,
+    source: &SourceFile,
     broker: BrokerKind,
     client: &ClientManifest,
     problems: &mut Vec<Problem>,
 ) {
     let Some(releases) = &client.releases else { return };
-    let route = Route::default().key("clients").key(&broker.to_string()).key("releases");
-    if let Some(alias) = releases.alias.as_ref().filter(|alias| !is_word(alias)) {
+    let route = YamlPath::default().key("clients").key(&broker.to_string()).key("releases");
+    if let Some(alias) = releases.alias.as_ref().filter(|alias| !is_safe_name(alias)) {
         let message = format!("invalid name `{alias}`");
         problems.push(source.problem(Rule::BadName, &route.key("alias"), message));
     }
@@ -133,7 +135,7 @@ pub(super) fn validate(
             let route = route.key("lacks").item(index).key(key);
             problems.push(source.problem_with_help(rule, &route, message, help));
         };
-        if missing.versions.admits(&client.version) == Some(true) {
+        if missing.versions.contains(&client.version) == Some(true) {
             let message = format!("the range includes the default version {}", client.version);
             let help = "narrow the range, or use the client's own `lacks`".to_owned();
             report(Rule::Contradiction, "versions", message, Some(help));

@@ -6,12 +6,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::names::ServerKind;
-use crate::names::syntax::is_image;
+use crate::names::syntax::is_image_reference;
 use crate::spec::version::Version;
 use crate::suite::pins::is_pin;
 use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
-use crate::suite::source::{Route, Source};
+use crate::suite::source::{SourceFile, YamlPath};
 
 /// The image for one version of a server. Omitted keys have the values of the upstream image.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -53,7 +53,7 @@ pub(crate) struct ImagePorts {
 
 impl ServerImage {
     /// An image with the upstream layout.
-    pub(crate) fn plain(server: ServerKind, version: &str, image: &str) -> Self {
+    pub(crate) fn with_upstream_layout(server: ServerKind, version: &str, image: &str) -> Self {
         Self {
             server,
             version: version.to_owned(),
@@ -77,7 +77,12 @@ impl ServerImage {
         })
     }
 
-    pub(super) fn validate(&self, source: &Source, route: &Route, problems: &mut Vec<Problem>) {
+    pub(super) fn validate(
+        &self,
+        source: &SourceFile,
+        route: &YamlPath,
+        problems: &mut Vec<Problem>,
+    ) {
         let mut report = |key: &str, message: String, help: &str| {
             let help = Some(help.to_owned());
             problems.push(source.problem_with_help(Rule::BadImage, &route.key(key), message, help));
@@ -86,7 +91,7 @@ impl ServerImage {
         if !is_pin(version) {
             report("version", format!("invalid version `{version}`"), Rule::BadVersion.help());
         }
-        if !is_image(image) {
+        if !is_image_reference(image) {
             report("image", format!("invalid image `{image}`"), Rule::BadImage.help());
         }
         if let Some(path) = self.data_path.as_ref().filter(|path| !path.starts_with('/')) {

@@ -6,9 +6,9 @@ use std::borrow::Cow;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
 use crate::names::ServerKind;
-use crate::names::syntax::is_image;
+use crate::names::syntax::is_image_reference;
 use crate::suite::pins::is_pin;
-use crate::suite::versions::{Coverage, VersionRange};
+use crate::suite::version_range::{RangeCoverage, VersionRange};
 
 pub(crate) const IMAGE_HELP: &str =
     "write `IMAGE:VERSION` with an optional `@sha256:…`, or `VERSION=IMAGE` for any other tag";
@@ -17,23 +17,23 @@ pub(crate) const IMAGE_HELP: &str =
 const PRE_RELEASES: [&str; 5] = ["alpha", "beta", "m", "rc", "snapshot"];
 
 /// The version and the image of `IMAGE:VERSION[@DIGEST]` or `VERSION=IMAGE`.
-pub(crate) fn with_image(text: &str) -> Option<(&str, &str)> {
+pub(crate) fn split_version_and_image(text: &str) -> Option<(&str, &str)> {
     let (version, image) = text.split_once('=').or_else(|| {
         let without_digest = text.split('@').next()?;
         let (_, tag) = without_digest.rsplit_once(':')?;
         Some((tag, text))
     })?;
-    (is_pin(version) && is_image(image)).then_some((version, image))
+    (is_pin(version) && is_image_reference(image)).then_some((version, image))
 }
 
 /// Whether the pin was meant to include an image, even if it is invalid.
-pub(crate) fn names_image(text: &str) -> bool {
+pub(crate) fn looks_like_image(text: &str) -> bool {
     text.contains([':', '/', '@', '='])
 }
 
 /// The pin without its image, as it appears in ids.
 pub(crate) fn version(text: &str) -> &str {
-    with_image(text).map_or(text, |(version, _)| version)
+    split_version_and_image(text).map_or(text, |(version, _)| version)
 }
 
 /// Whether the version that a server reports matches its pin.
@@ -55,18 +55,18 @@ pub(crate) fn matches(reported: &str, pin: &str) -> bool {
 
 /// How many of a pin's versions are in a range. Two numbers are a release line of a broker, but one
 /// release of PostgreSQL.
-pub(crate) fn coverage(range: &VersionRange, server: ServerKind, pin: &str) -> Coverage {
+pub(crate) fn coverage(range: &VersionRange, server: ServerKind, pin: &str) -> RangeCoverage {
     let numbers = version(pin).split('-').next().unwrap_or_default();
     if server == ServerKind::Postgres || numbers.split('.').count() != 2 {
-        return range.covers(numbers);
+        return range.coverage_of(numbers);
     }
-    let has_patch = |patch: u32| range.admits(&format!("{numbers}.{patch}")) == Some(true);
+    let has_patch = |patch: u32| range.contains(&format!("{numbers}.{patch}")) == Some(true);
     if has_patch(0) && has_patch(u32::MAX) {
-        Coverage::All
+        RangeCoverage::All
     } else if numbers.parse::<VersionRange>().is_ok_and(|line| range.overlaps(&line)) {
-        Coverage::Part
+        RangeCoverage::Part
     } else {
-        Coverage::Nothing
+        RangeCoverage::Nothing
     }
 }
 
@@ -100,11 +100,11 @@ mod tests {
     fn the_version_comes_from_the_tag_or_precedes_the_image() {
         let digest = format!("sha256:{}", "0".repeat(64));
         let full = format!("localhost:5000/kafka:4.3.1@{digest}");
-        assert_eq!(with_image(&full), Some(("4.3.1", full.as_str())));
-        assert_eq!(with_image("4.3=acme/stream:9"), Some(("4.3", "acme/stream:9")));
+        assert_eq!(split_version_and_image(&full), Some(("4.3.1", full.as_str())));
+        assert_eq!(split_version_and_image("4.3=acme/stream:9"), Some(("4.3", "acme/stream:9")));
         let untagged = format!("kafka@{digest}");
         for text in ["4.3.1", "kafka:latest", "localhost:5000/kafka", "4.3=", untagged.as_str()] {
-            assert_eq!(with_image(text), None, "{text}");
+            assert_eq!(split_version_and_image(text), None, "{text}");
         }
     }
 
@@ -138,11 +138,11 @@ mod tests {
     #[test]
     fn a_release_line_can_be_partly_in_a_range() {
         for (range, server, pin, expected) in [
-            ("<4.3.1", ServerKind::Kafka, "4.3", Coverage::Part),
-            ("=4.3.1", ServerKind::Kafka, "4.3", Coverage::Part),
-            ("<=4.3", ServerKind::Kafka, "acme/kafka:4.3", Coverage::All),
-            (">4.3", ServerKind::Kafka, "4.3", Coverage::Nothing),
-            (">=17.5", ServerKind::Postgres, "17-alpine3.22", Coverage::Part),
+            ("<4.3.1", ServerKind::Kafka, "4.3", RangeCoverage::Part),
+            ("=4.3.1", ServerKind::Kafka, "4.3", RangeCoverage::Part),
+            ("<=4.3", ServerKind::Kafka, "acme/kafka:4.3", RangeCoverage::All),
+            (">4.3", ServerKind::Kafka, "4.3", RangeCoverage::Nothing),
+            (">=17.5", ServerKind::Postgres, "17-alpine3.22", RangeCoverage::Part),
         ] {
             let range: VersionRange = range.parse().expect("a range");
             assert_eq!(coverage(&range, server, pin), expected, "{pin} in {range}");

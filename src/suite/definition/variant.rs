@@ -7,15 +7,15 @@ use std::path::Path;
 
 use crate::names::BrokerKind;
 #[cfg(feature = "servers")]
-use crate::suite::manifest::Releases;
-use crate::suite::manifest::{ClientManifest, Manifest, OtherVersion};
-use crate::suite::problem::near;
+use crate::suite::manifest::ClientReleases;
+use crate::suite::manifest::{ClientManifest, OtherVersion, WorkerManifest};
+use crate::suite::problem::closest_match;
 
 pub(super) fn version_placeholder(client: &ClientManifest) -> String {
     format!("{{{}.version}}", client.library)
 }
 
-impl Manifest {
+impl WorkerManifest {
     /// One manifest per listed client version. The first has the default versions and the worker's
     /// name. Each of the others has a single client, whose version is appended to the name.
     pub fn variants(&self) -> Vec<Self> {
@@ -35,7 +35,12 @@ impl Manifest {
 
     /// The variant with this client version, if it is listed or in the supported range.
     #[cfg(feature = "servers")]
-    pub(crate) fn pinned(&self, name: &str, version: &str, local: Option<&Path>) -> Option<Self> {
+    pub(crate) fn pinned_variant(
+        &self,
+        name: &str,
+        version: &str,
+        local: Option<&Path>,
+    ) -> Option<Self> {
         let (broker, client) = self.client_named(name)?;
         if local.is_none() && client.version == version {
             return Some(self.with_versions_filled());
@@ -60,7 +65,7 @@ impl Manifest {
 
     /// The client that must be resolved before this variant is built.
     #[cfg(feature = "servers")]
-    pub(crate) fn unresolved(&self) -> Option<(&ClientManifest, &Releases)> {
+    pub(crate) fn unresolved_client(&self) -> Option<(&ClientManifest, &ClientReleases)> {
         self.clients.values().find_map(|client| {
             let releases = client.releases.as_ref()?;
             releases.sources.is_some().then_some((client, releases))
@@ -101,7 +106,8 @@ impl Manifest {
             let Some((name, _)) = after_brace.split_once('}') else { continue };
             let placeholder = format!("{{{name}}}");
             if !known.contains(&placeholder)
-                && let Some(suggestion) = near(&placeholder, known.iter().map(String::as_str))
+                && let Some(suggestion) =
+                    closest_match(&placeholder, known.iter().map(String::as_str))
             {
                 misspelt.push((placeholder, suggestion.to_owned()));
             }
@@ -167,7 +173,7 @@ mod tests {
         worker.build.as_mut().unwrap().command = vec![format!("make-{{{library}.version}}")];
         let variants = worker.variants();
         assert_eq!(variants.len(), 2);
-        let command = |worker: &Manifest| worker.build.clone().unwrap().command;
+        let command = |worker: &WorkerManifest| worker.build.clone().unwrap().command;
         assert_eq!(command(&variants[0]), [format!("make-{default_version}")]);
         assert_eq!(variants[0].clients.len(), worker.clients.len());
         assert!(variants[0].is_usual && !variants[1].is_usual);

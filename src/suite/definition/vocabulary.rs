@@ -2,12 +2,12 @@
 //! capabilities and contract clauses. Workers, checks and the contract define their meaning.
 
 use crate::checks::CheckSpec;
-use crate::names::syntax::MAX_NAME;
-pub use crate::names::syntax::{is_image, is_word};
+use crate::names::syntax::MAX_NAME_LENGTH;
+pub use crate::names::syntax::{is_image_reference, is_safe_name};
 use crate::names::{BrokerKind, EventSet, Role};
 
 /// The consumer pattern that uses no database, and so is not given one.
-pub const WITHOUT_DATABASE: &str = "announce-without-effect";
+pub const PATTERN_WITHOUT_DATABASE: &str = "announce-without-effect";
 
 /// Patterns that every reference worker has, by role (`docs/worker-protocol.md`).
 pub const PATTERNS: &[(&str, Role)] = &[
@@ -19,7 +19,7 @@ pub const PATTERNS: &[(&str, Role)] = &[
     ("no-inbox", Role::Consumer),
     ("unguarded", Role::Consumer),
     ("ack-then-effect", Role::Consumer),
-    (WITHOUT_DATABASE, Role::Consumer),
+    (PATTERN_WITHOUT_DATABASE, Role::Consumer),
     ("sent-is-published", Role::Producer),
     ("keep-id", Role::Redriver),
     ("ack-before-republish", Role::Redriver),
@@ -28,7 +28,7 @@ pub const PATTERNS: &[(&str, Role)] = &[
 ];
 
 /// Patterns that a worker has only if its manifest lists them in `patterns`.
-pub const SPECIAL_PATTERNS: &[(&str, Role)] = &[
+pub const OPTIONAL_PATTERNS: &[(&str, Role)] = &[
     ("limited-issue", Role::Consumer),
     ("read-then-issue", Role::Consumer),
     ("issue-without-inbox", Role::Consumer),
@@ -62,7 +62,7 @@ pub const SPECIAL_PATTERNS: &[(&str, Role)] = &[
 
 /// Every pattern with its role.
 pub fn patterns() -> impl Iterator<Item = (&'static str, Role)> {
-    PATTERNS.iter().chain(SPECIAL_PATTERNS).copied()
+    PATTERNS.iter().chain(OPTIONAL_PATTERNS).copied()
 }
 
 const KAFKA: &[BrokerKind] = &[BrokerKind::Kafka];
@@ -107,7 +107,7 @@ pub const CAPABILITIES: &[(&str, &[BrokerKind])] = &[
 ];
 
 /// Capabilities that a manifest may leave out, in which case its worker lacks them.
-pub(crate) const OPTIONAL: &[&str] = &[
+pub(crate) const OPTIONAL_CAPABILITIES: &[&str] = &[
     "aborted_copy",
     "delayed_delivery",
     "finish_call",
@@ -118,7 +118,7 @@ pub(crate) const OPTIONAL: &[&str] = &[
 ];
 
 /// Whether the capability applies to this broker. Its clients never need any other.
-pub fn concerns(capability: &str, broker: BrokerKind) -> bool {
+pub fn capability_applies_to(capability: &str, broker: BrokerKind) -> bool {
     CAPABILITIES.iter().any(|(name, brokers)| *name == capability && brokers.contains(&broker))
 }
 
@@ -136,7 +136,7 @@ pub const CLAUSES: &[&str] = &[
 ];
 
 /// The events that a check examines, if it has an `of` key.
-pub fn check_events(spec: &CheckSpec) -> Option<EventSet> {
+pub fn event_set_of_check(spec: &CheckSpec) -> Option<EventSet> {
     match spec {
         CheckSpec::Effects(spec) => Some(spec.of),
         CheckSpec::Deliveries(spec) => Some(spec.of),
@@ -189,7 +189,7 @@ pub fn ack_timeout_option(broker: BrokerKind) -> &'static str {
 }
 
 /// The share group config that limits processing time, and its default in Kafka 4.3.1.
-pub const RECORD_LOCK: (&str, u64) = ("share.record.lock.duration.ms", 30_000);
+pub const RECORD_LOCK_SETTING: (&str, u64) = ("share.record.lock.duration.ms", 30_000);
 
 /// Help text for a name that `is_id` rejects.
 pub const ID_HELP: &str = "use up to 60 characters from a-z, 0-9, `-` and `_`, starting with a-z: \
@@ -199,7 +199,7 @@ pub const ID_HELP: &str = "use up to 60 characters from a-z, 0-9, `-` and `_`, s
 pub fn is_id(text: &str) -> bool {
     let is_id_char =
         |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
-    text.len() <= MAX_NAME
+    text.len() <= MAX_NAME_LENGTH
         && text.starts_with(|c: char| c.is_ascii_lowercase())
         && text.chars().all(is_id_char)
 }
@@ -209,3 +209,6 @@ pub fn is_url(text: &str) -> bool {
     let after_scheme = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
     after_scheme.is_some_and(|rest| !rest.is_empty() && !text.contains(char::is_whitespace))
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::definition::vocabulary::*;

@@ -5,15 +5,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::names::{BrokerKind, Role};
 use crate::spec::FaultSpec;
+use crate::spec::duration::DurationSpec;
 use crate::spec::freeze::FreezeSpec;
 use crate::spec::kill::{AfterKill, KillSpec};
 use crate::spec::stall::{StallEnd, StallSpec};
-use crate::spec::time::Time;
-use crate::suite::control::Story;
-use crate::suite::handler::{Behaviour, HandlerRule, deciding};
-use crate::suite::lint::MOST_RULES;
-use crate::suite::model::{Phase, Topology, Until, WorkerSpec, Workload};
-use crate::suite::vocabulary::{RECORD_LOCK, ack_timeout_option};
+use crate::suite::effective_scenario::EffectiveScenario;
+use crate::suite::handler::{HandlerAction, HandlerRule, first_rule_per_event};
+use crate::suite::lint::MAX_HANDLER_RULES;
+use crate::suite::model::{Phase, PhaseEndCondition, Topology, WorkerSpec, Workload};
+use crate::suite::vocabulary::{RECORD_LOCK_SETTING, ack_timeout_option};
 
 /// A wait that a configured timer forces.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,41 +55,47 @@ pub(crate) fn option_ms(worker: &WorkerSpec, broker: BrokerKind, name: &str) -> 
 
 /// The setting, and its value in milliseconds, after which a message that the worker has not
 /// acknowledged is redelivered to another consumer.
-pub(crate) fn limit(
+pub(crate) fn redelivery_timeout_of(
     topology: &Topology,
     worker: &WorkerSpec,
     broker: BrokerKind,
 ) -> Option<(&'static str, u64)> {
-    if topology.is_shared_out(worker) {
-        return Some((RECORD_LOCK.0, topology.record_lock_ms(worker)?));
+    if topology.uses_share_group(worker) {
+        return Some((RECORD_LOCK_SETTING.0, topology.record_lock_ms(worker)?));
     }
     let name = ack_timeout_option(broker);
     Some((name, option_ms(worker, broker, name)?))
 }
 
 /// The waits of a scenario: first those of its faults, then of its phases, then of its workers.
-pub(crate) fn compute(
-    scenario: &Story,
+pub(crate) fn compute_waits(
+    scenario: &EffectiveScenario,
     broker: BrokerKind,
     phases: &[Phase],
     workload: &Workload,
 ) -> Vec<ComputedWait> {
     let mut waits: Vec<ComputedWait> =
         scenario.faults.iter().filter_map(|fault| fault_wait(scenario, broker, fault)).collect();
-    if phases.iter().any(|phase| phase.until == Until::DeadLetterRefused) {
+    if phases.iter().any(|phase| phase.until == PhaseEndCondition::DeadLetterRefused) {
         waits.extend(dlq_rejection_wait(scenario, broker));
     }
     for (name, worker) in &scenario.workers {
         waits.extend(backoff_wait(name, worker, broker, workload));
-        let ack_timeout_ms = limit(&scenario.topology, worker, broker).map(|(_, ms)| ms);
+        let ack_timeout_ms =
+            redelivery_timeout_of(&scenario.topology, worker, broker).map(|(_, ms)| ms);
         waits.extend(slow_handler_wait(name, worker, ack_timeout_ms, workload));
     }
     waits
 }
 
-fn fault_wait(scenario: &Story, broker: BrokerKind, fault: &FaultSpec) -> Option<ComputedWait> {
-    let outage = |duration: Time, what| duration.ms(None).map(|ms| ComputedWait { what, ms });
-    let target = fault.trigger().and_then(|trigger| scenario.workers.get(&trigger.worker));
+fn fault_wait(
+    scenario: &EffectiveScenario,
+    broker: BrokerKind,
+    fault: &FaultSpec,
+) -> Option<ComputedWait> {
+    let outage =
+        |duration: DurationSpec, what| duration.to_millis(None).map(|ms| ComputedWait { what, ms });
+    let target = fault.failpoint().and_then(|trigger| scenario.workers.get(&trigger.worker));
     match fault {
         FaultSpec::Cut(spec) => {
             outage(spec.lasts, format!("network fault {}: time until it is healed", spec.id))
@@ -102,7 +108,7 @@ fn fault_wait(scenario: &Story, broker: BrokerKind, fault: &FaultSpec) -> Option
         }
         FaultSpec::Stall(StallSpec { id, until, .. })
         | FaultSpec::Freeze(FreezeSpec { id, until, .. }) => {
-            stall_wait(id, until, limit(&scenario.topology, target?, broker))
+            stall_wait(id, until, redelivery_timeout_of(&scenario.topology, target?, broker))
         }
         FaultSpec::Kill(spec) => kill_wait(scenario, broker, spec, target?),
         _ => None,
@@ -129,7 +135,7 @@ fn stall_wait(id: &str, until: &StallEnd, timeout: Option<(&str, u64)>) -> Optio
 
 /// How long Kafka takes to give the messages of a killed consumer to another process.
 fn kill_wait(
-    scenario: &Story,
+    scenario: &EffectiveScenario,
     broker: BrokerKind,
     kill: &KillSpec,
     target: &WorkerSpec,
@@ -142,8 +148,8 @@ fn kill_wait(
     if kill.then == AfterKill::StayDead && !has_other_consumers(scenario, &kill.when.worker) {
         return None;
     }
-    if scenario.topology.is_shared_out(target) {
-        let (option, ms) = limit(&scenario.topology, target, broker)?;
+    if scenario.topology.uses_share_group(target) {
+        let (option, ms) = redelivery_timeout_of(&scenario.topology, target, broker)?;
         return Some(ComputedWait { what: format!("kill {}: {option}", kill.id), ms });
     }
     // A restarted static member gets its partitions back at once, without a session timeout.
@@ -157,7 +163,7 @@ fn kill_wait(
 }
 
 /// Whether another process consumes in the same group or subscription as this worker.
-fn has_other_consumers(scenario: &Story, worker_name: &str) -> bool {
+fn has_other_consumers(scenario: &EffectiveScenario, worker_name: &str) -> bool {
     let Some(worker) = scenario.workers.get(worker_name) else { return false };
     worker.count > 1
         || scenario.workers.iter().any(|(name, peer)| {
@@ -168,7 +174,7 @@ fn has_other_consumers(scenario: &Story, worker_name: &str) -> bool {
 }
 
 /// How long a Kafka client retries before it reports that a DLQ publish was rejected.
-fn dlq_rejection_wait(scenario: &Story, broker: BrokerKind) -> Option<ComputedWait> {
+fn dlq_rejection_wait(scenario: &EffectiveScenario, broker: BrokerKind) -> Option<ComputedWait> {
     if broker != BrokerKind::Kafka {
         return None;
     }
@@ -222,13 +228,17 @@ fn applied_rules<'a>(
     worker: &'a WorkerSpec,
     workload: &Workload,
 ) -> impl Iterator<Item = &'a HandlerRule> {
-    deciding(worker.handler.iter().take(MOST_RULES), workload).into_iter().flatten()
+    first_rule_per_event(worker.handler.iter().take(MAX_HANDLER_RULES), workload)
+        .into_iter()
+        .flatten()
 }
 
 /// How often an event that matches the rule fails and is retried.
 fn retry_count(rule: &HandlerRule, max_retries: u64) -> u64 {
     match rule.does {
-        Behaviour::Fail => rule.times.map_or(max_retries, |times| max_retries.min(times.into())),
+        HandlerAction::Fail => {
+            rule.times.map_or(max_retries, |times| max_retries.min(times.into()))
+        }
         _ => 0,
     }
 }
@@ -244,7 +254,7 @@ fn slow_handler_wait(
         return None;
     }
     let delay_ms = |rule: &HandlerRule| match rule.does {
-        Behaviour::Slow(duration) => duration.ms(ack_timeout_ms),
+        HandlerAction::Slow(duration) => duration.to_millis(ack_timeout_ms),
         _ => None,
     };
     let total_ms: u64 = applied_rules(worker, workload).filter_map(delay_ms).sum();

@@ -4,7 +4,7 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::suite::handler::Selection;
+use crate::suite::handler::EventSelector;
 
 /// The events to publish.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
@@ -39,7 +39,7 @@ pub struct Workload {
     pub bytes: Vec<RawPayload>,
     /// Events to publish a second time with the same id, after all other events.
     #[serde(default)]
-    pub again: Vec<Again>,
+    pub again: Vec<RepeatPublish>,
     /// Publishing attributes of selected events. An event gets those of every rule that matches.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub attributes: Vec<AttributeRule>,
@@ -48,8 +48,8 @@ pub struct Workload {
 #[cfg(feature = "servers")]
 impl Workload {
     /// The attributes of the n-th event (1-based), in rule order.
-    pub(crate) fn attributes_of(&self, ordinal: u32) -> impl Iterator<Item = Attribute> {
-        let rules = self.attributes.iter().filter(move |rule| rule.of.takes(ordinal, self));
+    pub(crate) fn attributes_of(&self, ordinal: u32) -> impl Iterator<Item = PublishAttribute> {
+        let rules = self.attributes.iter().filter(move |rule| rule.of.matches(ordinal, self));
         rules.map(|rule| rule.has)
     }
 }
@@ -59,15 +59,16 @@ impl Workload {
 #[serde(deny_unknown_fields)]
 pub struct AttributeRule {
     /// The events that get the attribute.
-    pub(crate) of: Selection,
+    pub(crate) of: EventSelector,
     /// The attribute that these events get.
-    pub(crate) has: Attribute,
+    pub(crate) has: PublishAttribute,
 }
 
 /// A publishing attribute of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Attribute {
+#[schemars(rename = "Attribute")]
+pub(crate) enum PublishAttribute {
     /// The message has a null value (a tombstone).
     NullValue,
     /// The payload is padded to this size instead of the workload's.
@@ -78,9 +79,9 @@ pub(crate) enum Attribute {
     AbortedCopy,
 }
 
-impl Attribute {
+impl PublishAttribute {
     /// The capability that the producer's client needs for this attribute.
-    pub(crate) fn needs(self) -> Option<&'static str> {
+    pub(crate) fn required_capability(self) -> Option<&'static str> {
         match self {
             Self::NullValue => Some("null_value"),
             Self::PayloadBytes(_) => None,
@@ -104,12 +105,13 @@ pub struct RawPayload {
 /// A repeat publish of an event.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Again {
+#[schemars(rename = "Again")]
+pub struct RepeatPublish {
     /// The 1-based ordinal of the event.
     #[schemars(range(min = 1, max = 9_999_999))]
     pub event: u32,
     /// The payload of the repeat publish.
-    pub payload: AgainPayload,
+    pub payload: RepeatPayload,
     /// 1-based ordinal of the key for the repeat publish. Defaults to the original key. A different
     /// key can route it to another partition, where another consumer can process it concurrently.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -120,9 +122,13 @@ pub struct Again {
 /// The payload of a repeat publish.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum AgainPayload {
+#[schemars(rename = "AgainPayload")]
+pub enum RepeatPayload {
     /// The same bytes: a duplicate.
     Same,
     /// The same id with a different amount: a conflict.
     Other,
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::definition::workload::*;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::load::{display_path, unreadable};
-use crate::suite::problem::{Problem, Words};
+use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 
 /// Maximum directory depth below a given path.
@@ -59,8 +59,8 @@ impl Search {
             self.visit_directory(&symlink, depth);
         }
         if (self.files.len(), self.problems.len()) == counts_before {
-            let details = Words::new("no YAML files found in this directory");
-            self.problems.push(Problem::of_file(Rule::NoSuiteFile, &display_path(path), details));
+            let details = ProblemDetails::new("no YAML files found in this directory");
+            self.problems.push(Problem::in_file(Rule::NoSuiteFile, &display_path(path), details));
         }
     }
 
@@ -70,10 +70,11 @@ impl Search {
             return;
         }
         if depth > MAX_DEPTH {
-            let details = Words::new(format!("directories are nested more than {MAX_DEPTH} deep"))
-                .help("move the directory up, or pass it directly".to_owned());
+            let details =
+                ProblemDetails::new(format!("directories are nested more than {MAX_DEPTH} deep"))
+                    .help("move the directory up, or pass it directly".to_owned());
             if contains_yaml(path) {
-                self.problems.push(Problem::of_file(Rule::TooLarge, &display_path(path), details));
+                self.problems.push(Problem::in_file(Rule::TooLarge, &display_path(path), details));
             }
             return;
         }

@@ -1,7 +1,7 @@
 //! Splits a file into YAML documents, and recognises the documents of other tools.
 
 use super::load::KINDS;
-use crate::suite::problem::near;
+use crate::suite::problem::closest_match;
 
 /// Maximum sum of the line numbers at which the documents of a file start.
 pub(super) const MAX_PADDING: usize = 1_000_000;
@@ -76,7 +76,10 @@ pub(super) fn is_foreign(text: &str) -> bool {
         let is_top = indent(line) == top_indent;
         for (key, value) in line.split([',', '{', '#']).filter_map(|part| part.split_once(':')) {
             let key = normalize(key);
-            if is_top && key == "kind" && near(&normalize(value), KINDS.iter().copied()).is_some() {
+            if is_top
+                && key == "kind"
+                && closest_match(&normalize(value), KINDS.iter().copied()).is_some()
+            {
                 return false;
             }
             is_kubernetes |= is_top && key == "apiversion";

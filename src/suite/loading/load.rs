@@ -11,15 +11,14 @@ use super::discover::{self, FoundPath, Search, canonical_path, nearest_pins};
 use super::documents::{self, MAX_PADDING};
 use super::option_values::respell_options;
 use crate::names::encoding::decode;
-use crate::suite::compose::{
+use crate::suite::expand::{
     self, ExpandedSuite, FileLocation, IncludeCache, MappedText, RawDocument,
 };
 use crate::suite::model::SuiteFile;
-use crate::suite::parse;
-use crate::suite::problem::{Problem, Words, suggest};
+use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::source::{Route, Source};
-use crate::suite::{Fragments, Loaded, Read};
+use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::{FragmentsText, LoadedFiles, ParsedFile, parse};
 
 /// Suites are written by hand, so a larger file was probably passed by mistake.
 const MAX_FILE_BYTES: u64 = 1024 * 1024;
@@ -47,7 +46,7 @@ struct PendingSuite {
 
 #[derive(Default)]
 struct Loader {
-    loaded: Loaded,
+    loaded: LoadedFiles,
     includes: IncludeCache,
     pending_suites: Vec<PendingSuite>,
     /// The fragments files that were found in a directory. A suite should include each of them.
@@ -55,14 +54,14 @@ struct Loader {
 }
 
 /// Reads the given files, and every `*.yaml` and `*.yml` file under the given directories.
-pub fn load<P: AsRef<Path>>(paths: &[P]) -> Loaded {
+pub fn load<P: AsRef<Path>>(paths: &[P]) -> LoadedFiles {
     load_with_notes(paths).0
 }
 
 /// Also returns a note for each path that was skipped.
-pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (Loaded, Vec<String>) {
+pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (LoadedFiles, Vec<String>) {
     let Search { files, problems, mut notes, .. } = discover::search(paths);
-    let loaded = Loaded { problems, files: files.len(), ..Loaded::default() };
+    let loaded = LoadedFiles { problems, files: files.len(), ..LoadedFiles::default() };
     let mut loader = Loader { loaded, ..Loader::default() };
     // A suite is parsed three times. Only its expansion shares state, so the rest runs in parallel.
     let contents: Vec<_> = files.par_iter().map(read_documents).collect();
@@ -80,26 +79,29 @@ pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (Loaded, Vec<Strin
 
     let Loader { mut loaded, includes, pending_suites, fragments_files } = loader;
     if let Some(path) = paths.first().filter(|_| loaded.files == 0 && loaded.problems.is_empty()) {
-        let details = Words::new("none of the YAML files in this directory is an ackproof file");
+        let details =
+            ProblemDetails::new("none of the YAML files in this directory is an ackproof file");
         let name = display_path(path.as_ref());
-        loaded.problems.push(Problem::of_file(Rule::NoSuiteFile, &name, details));
+        loaded.problems.push(Problem::in_file(Rule::NoSuiteFile, &name, details));
     }
     add_suites(pending_suites.into_par_iter().map(deserialize_suite).collect(), &mut loaded);
     for (document, path) in &fragments_files {
         loaded.problems.extend(includes.check_used(document, path));
     }
     for (relative, text) in includes.texts() {
-        loaded.fragments.push(Fragments { relative: relative.to_owned(), text: text.to_owned() });
+        loaded
+            .fragments
+            .push(FragmentsText { relative: relative.to_owned(), text: text.to_owned() });
     }
-    loaded.manifests.iter().for_each(|manifest| loaded.libraries.learn(&manifest.file));
+    loaded.manifests.iter().for_each(|manifest| loaded.libraries.add_manifest(&manifest.file));
     respell_options(&mut loaded);
     (loaded, notes)
 }
 
 /// Reads generated files, given as name and text. Each is one document without includes.
 #[cfg(feature = "servers")]
-pub(crate) fn load_texts(files: &[(&str, &str)]) -> Loaded {
-    let loaded = Loaded { files: files.len(), ..Loaded::default() };
+pub(crate) fn load_texts(files: &[(&str, &str)]) -> LoadedFiles {
+    let loaded = LoadedFiles { files: files.len(), ..LoadedFiles::default() };
     let mut loader = Loader { loaded, ..Loader::default() };
     for &(name, text) in files {
         let file = FoundPath { path: name.into(), relative: name.into(), folder: None };
@@ -122,8 +124,8 @@ fn read_documents(file: &FoundPath) -> Result<Vec<Document>, Problem> {
     let file_text = read_text(&file.path, &name)?;
     let Some(texts) = documents::split(&file_text) else {
         let help = format!("split the file: their first line numbers may add up to {MAX_PADDING}");
-        let details = Words::new("too many YAML documents").help(help);
-        return Err(Problem::of_file(Rule::TooLarge, &name, details));
+        let details = ProblemDetails::new("too many YAML documents").help(help);
+        return Err(Problem::in_file(Rule::TooLarge, &name, details));
     };
     Ok(match texts.as_slice() {
         [text] => vec![Document::new(&name, text, &file_text)],
@@ -170,9 +172,9 @@ impl Loader {
                 }
                 MappedText::unchanged(&display, &text)
             }
-            None => compose::unexpanded(&display, &text),
+            None => expand::unexpanded(&display, &text),
         };
-        let source = Source::from_mapped(mapped, display, relative, hashed_text);
+        let source = SourceFile::from_mapped(mapped, display, relative, hashed_text);
         add_by_kind(source.map_err(|problem| vec![problem])?.normalized(), &mut self.loaded)
     }
 
@@ -180,12 +182,12 @@ impl Loader {
         let root = include_root(file);
         let location =
             FileLocation { path: file.path.clone(), relative: file.relative.clone(), root };
-        compose::expand_suite(raw, &location, &mut self.includes, &mut self.loaded.problems)
+        expand::expand_suite(raw, &location, &mut self.includes, &mut self.loaded.problems)
     }
 }
 
-fn add_by_kind(source: Source, loaded: &mut Loaded) -> Result<(), Vec<Problem>> {
-    let path = Route::default().key("kind");
+fn add_by_kind(source: SourceFile, loaded: &mut LoadedFiles) -> Result<(), Vec<Problem>> {
+    let path = YamlPath::default().key("kind");
     match source.scalar(&path) {
         Some("suite") => loaded.suites.push(deserialize(source)?),
         Some("pins") => loaded.pins.push(deserialize(source)?),
@@ -206,7 +208,7 @@ fn add_by_kind(source: Source, loaded: &mut Loaded) -> Result<(), Vec<Problem>> 
     Ok(())
 }
 
-fn add_suites(results: Vec<Result<Read<SuiteFile>, Vec<Problem>>>, loaded: &mut Loaded) {
+fn add_suites(results: Vec<Result<ParsedFile<SuiteFile>, Vec<Problem>>>, loaded: &mut LoadedFiles) {
     for result in results {
         match result {
             Ok(suite) => loaded.suites.push(suite),
@@ -216,7 +218,7 @@ fn add_suites(results: Vec<Result<Read<SuiteFile>, Vec<Problem>>>, loaded: &mut 
 }
 
 /// Omits problems on a line that has a tag or an ambiguous number, which often cause a type error.
-fn add_problems(mut problems: Vec<Problem>, loaded: &mut Loaded) {
+fn add_problems(mut problems: Vec<Problem>, loaded: &mut LoadedFiles) {
     let explains = |earlier: &Problem, problem: &Problem| {
         let is_ambiguity = matches!(earlier.rule, Rule::Tag | Rule::OtherNotation);
         is_ambiguity && earlier.file == problem.file && earlier.line == problem.line
@@ -225,11 +227,11 @@ fn add_problems(mut problems: Vec<Problem>, loaded: &mut Loaded) {
     loaded.problems.extend(problems);
 }
 
-fn deserialize_suite(pending: PendingSuite) -> Result<Read<SuiteFile>, Vec<Problem>> {
+fn deserialize_suite(pending: PendingSuite) -> Result<ParsedFile<SuiteFile>, Vec<Problem>> {
     let PendingSuite { expanded, display, relative, hashed_text } = pending;
-    let source = Source::from_mapped(expanded.mapped, display, relative, hashed_text)
+    let source = SourceFile::from_mapped(expanded.mapped, display, relative, hashed_text)
         .map_err(|problem| vec![problem])?;
-    let mut suite: Read<SuiteFile> = deserialize(source.normalized())?;
+    let mut suite: ParsedFile<SuiteFile> = deserialize(source.normalized())?;
     for (scenario, combination) in suite.file.scenarios.iter_mut().zip(expanded.combinations) {
         let Some(combination) = combination else { continue };
         scenario.value.id.value.push_str(&combination.id_suffix);
@@ -238,9 +240,9 @@ fn deserialize_suite(pending: PendingSuite) -> Result<Read<SuiteFile>, Vec<Probl
     Ok(suite)
 }
 
-fn deserialize<T: DeserializeOwned>(source: Source) -> Result<Read<T>, Vec<Problem>> {
-    let file = parse::typed(&source)?;
-    Ok(Read { source, file })
+fn deserialize<T: DeserializeOwned>(source: SourceFile) -> Result<ParsedFile<T>, Vec<Problem>> {
+    let file = parse::deserialize_source(&source)?;
+    Ok(ParsedFile { source, file })
 }
 
 /// The directory that a file's includes may not leave: the nearest one with a pins file, else the
@@ -255,7 +257,7 @@ fn include_root(file: &FoundPath) -> PathBuf {
 }
 
 /// Reads and normalises one file without expanding it. `relative` is its name in the suite hash.
-pub(crate) fn open(path: &Path, relative: &str) -> Result<Source, Vec<Problem>> {
+pub(crate) fn load_source(path: &Path, relative: &str) -> Result<SourceFile, Vec<Problem>> {
     let name = display_path(path);
     let text = documents::only_document(read_text(path, &name).map_err(|problem| vec![problem])?);
     let raw = RawDocument::parse(&name, &text);
@@ -263,7 +265,8 @@ pub(crate) fn open(path: &Path, relative: &str) -> Result<Source, Vec<Problem>> 
     if !problems.is_empty() {
         return Err(problems);
     }
-    let source = Source::new(name, relative.to_owned(), text).map_err(|problem| vec![problem])?;
+    let source =
+        SourceFile::new(name, relative.to_owned(), text).map_err(|problem| vec![problem])?;
     Ok(source.normalized())
 }
 
@@ -276,9 +279,9 @@ pub(super) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
     }
     if !metadata.is_file() {
         // A pipe waits for a writer, and a device may never end.
-        let details = Words::new("not a regular file")
+        let details = ProblemDetails::new("not a regular file")
             .help("pass a regular YAML file or a directory".to_owned());
-        return Err(Problem::of_file(Rule::UnreadableFile, name, details));
+        return Err(Problem::in_file(Rule::UnreadableFile, name, details));
     }
     let mut bytes = Vec::new();
     // The size can be wrong: kernel files report none, and others grow while they are read.
@@ -288,24 +291,25 @@ pub(super) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
     if bytes.len() as u64 > MAX_FILE_BYTES {
         return Err(too_large(name, "file is too large".to_owned()));
     }
-    decode(&bytes).map_err(|message| Problem::of_file(Rule::NotUtf8, name, Words::new(message)))
+    decode(&bytes)
+        .map_err(|message| Problem::in_file(Rule::NotUtf8, name, ProblemDetails::new(message)))
 }
 
 pub(super) fn unreadable(path: &Path, error: &std::io::Error) -> Problem {
     let details = match error.kind() {
         ErrorKind::NotFound => {
             let help = "check the path, or create a suite with `ackproof init FOLDER`";
-            Words::new("no such file or directory").help(help.to_owned())
+            ProblemDetails::new("no such file or directory").help(help.to_owned())
         }
-        ErrorKind::PermissionDenied => Words::new("permission denied"),
-        _ => Words::new(format!("read failed: {error}")),
+        ErrorKind::PermissionDenied => ProblemDetails::new("permission denied"),
+        _ => ProblemDetails::new(format!("read failed: {error}")),
     };
-    Problem::of_file(Rule::UnreadableFile, &display_path(path), details)
+    Problem::in_file(Rule::UnreadableFile, &display_path(path), details)
 }
 
 fn too_large(name: &str, message: String) -> Problem {
     let help = format!("split the file: the limit is {MAX_FILE_BYTES} bytes");
-    Problem::of_file(Rule::TooLarge, name, Words::new(message).help(help))
+    Problem::in_file(Rule::TooLarge, name, ProblemDetails::new(message).help(help))
 }
 
 pub(super) fn display_path(path: &Path) -> String {

@@ -1,6 +1,6 @@
 //! Converts common spellings of booleans, numbers and durations to their canonical form.
 
-use crate::spec::time::Time;
+use crate::spec::duration::DurationSpec;
 
 pub(super) fn boolean(text: &str) -> Option<String> {
     match text.to_ascii_lowercase().as_str() {
@@ -32,11 +32,11 @@ pub(super) fn unit_ms(key: &str) -> Option<u64> {
 /// A duration as a whole number of units.
 pub(super) fn duration(text: &str, unit_ms: Option<u64>) -> Option<String> {
     let unit_ms = unit_ms?;
-    let ms = text.parse::<Time>().ok()?.ms(None)?;
+    let ms = text.parse::<DurationSpec>().ok()?.to_millis(None)?;
     ms.is_multiple_of(unit_ms).then(|| (ms / unit_ms).to_string())
 }
 
 /// A version without its `v` prefix.
-pub(crate) fn version(text: &str) -> Option<&str> {
+pub(crate) fn strip_version_prefix(text: &str) -> Option<&str> {
     text.strip_prefix(['v', 'V']).filter(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use super::notation;
 use crate::names::{BrokerKind, Role};
-use crate::suite::library::Libraries;
+use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::options::ClientOptions;
-use crate::suite::{Loaded, options};
+use crate::suite::{LoadedFiles, options};
 
 /// Replaces each value that no known client accepts with an equivalent that one does.
-pub(crate) fn respell_options(loaded: &mut Loaded) {
+pub(crate) fn respell_options(loaded: &mut LoadedFiles) {
     let libraries = &loaded.libraries;
     for scenario in loaded.suites.iter_mut().flat_map(|suite| &mut suite.file.scenarios) {
         let scenario = &mut scenario.value;
@@ -35,7 +35,7 @@ pub(crate) fn respell_options(loaded: &mut Loaded) {
 }
 
 fn respell_worker(
-    libraries: &Libraries,
+    libraries: &ClientLibraries,
     role: Role,
     options_by_broker: &mut BTreeMap<BrokerKind, BTreeMap<String, String>>,
     options_by_library: &mut BTreeMap<String, BTreeMap<String, Option<String>>>,
@@ -48,7 +48,7 @@ fn respell_worker(
     }
     for (library, values) in options_by_library {
         let Some(library) = libraries.get(library) else { continue };
-        let clients = library.told().unwrap_or_default();
+        let clients = library.declared_options().unwrap_or_default();
         for (name, value) in values {
             let Some(value) = value else { continue };
             respell_value(&clients, library.broker, role, name, value);
@@ -63,10 +63,11 @@ fn respell_value(
     name: &str,
     value: &mut String,
 ) {
-    let worker_values = options::own(name).map(|(values, _)| values);
+    let worker_values = options::find_worker_option(name).map(|(values, _)| values);
     let is_accepted = |text: &str| {
-        let client_values = clients.iter().filter_map(|client| client.of(broker, role, name));
-        client_values.chain(worker_values.as_ref()).any(|values| values.admit(text))
+        let client_values =
+            clients.iter().filter_map(|client| client.allowed_values(broker, role, name));
+        client_values.chain(worker_values.as_ref()).any(|values| values.allows(text))
     };
     let spellings = [
         Some(value.clone()),

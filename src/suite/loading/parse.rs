@@ -8,13 +8,13 @@ use serde_saphyr::budget::BudgetBreach;
 use serde_saphyr::{Error, Location, Options};
 
 use super::lookalikes;
-use super::mend::Recovery;
-use crate::spec::time::Time;
-use crate::suite::compose::MappedText;
-use crate::suite::problem::{Problem, Words, near, suggest};
+use super::recovery::Recovery;
+use crate::spec::duration::DurationSpec;
+use crate::suite::expand::MappedText;
+use crate::suite::keywords::{self, Presence};
+use crate::suite::problem::{Problem, ProblemDetails, closest_match, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::source::{Enclosing, IncompleteMapping, Route, Source, span};
-use crate::suite::words::{self, Presence};
+use crate::suite::source::{Enclosing, IncompleteMapping, SourceFile, YamlPath, span};
 
 /// The nodes that the aliases of one file may expand to, over all combinations of its matrices.
 const MAX_ALIASED_NODES: usize = 30_000;
@@ -48,14 +48,14 @@ pub(in crate::suite) fn options() -> Options {
 
 /// Parses YAML or JSON. Unlike `serde_json`, it rejects duplicate keys.
 #[cfg(feature = "servers")]
-pub(crate) fn document<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+pub(crate) fn parse_document<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     serde_saphyr::from_str_with_options(text, options()).map_err(|error| plain_message(&error))
 }
 
 /// Like `parse_document`, but an error names its line and that line's key. The rest of the line is
 /// not shown, because it could hold a credential.
 #[cfg(feature = "servers")]
-pub(crate) fn located_document<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+pub(crate) fn parse_document_with_line<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     serde_saphyr::from_str_with_options(text, options()).map_err(|error| {
         let message = plain_message(&error);
         let cause = root_cause(&error);
@@ -71,13 +71,15 @@ pub(crate) fn located_document<T: DeserializeOwned>(text: &str) -> Result<T, Str
 }
 
 #[cfg(feature = "servers")]
-pub(crate) fn yaml<T: serde::Serialize>(value: &T) -> Result<String, String> {
+pub(crate) fn to_yaml<T: serde::Serialize>(value: &T) -> Result<String, String> {
     serde_saphyr::to_string(value).map_err(|error| error.to_string())
 }
 
 /// Deserialises a source. After an error, it removes the invalid entry and parses again, so that
 /// one call reports several problems.
-pub(crate) fn typed<T: DeserializeOwned>(source: &Source) -> Result<T, Vec<Problem>> {
+pub(crate) fn deserialize_source<T: DeserializeOwned>(
+    source: &SourceFile,
+) -> Result<T, Vec<Problem>> {
     let rendered = source.rendered().map_err(|problem| vec![problem])?;
     let source = rendered.as_ref().unwrap_or(source);
     let mut problems = Vec::new();
@@ -92,7 +94,7 @@ pub(crate) fn typed<T: DeserializeOwned>(source: &Source) -> Result<T, Vec<Probl
         let is_first = problems.is_empty();
         if is_first || !is_consequence {
             // After a removal, an error that is not local to an entry may not be in the original.
-            if !is_first && !problem.rule.is_of_one_entry() {
+            if !is_first && !problem.rule.concerns_single_entry() {
                 return Err(problems);
             }
             problems.push(problem);
@@ -111,7 +113,7 @@ struct Diagnosis<'a> {
     is_consequence: bool,
 }
 
-fn diagnose<'a>(source: &'a Source, recovery: &Recovery, error: &Error) -> Diagnosis<'a> {
+fn diagnose<'a>(source: &'a SourceFile, recovery: &Recovery, error: &Error) -> Diagnosis<'a> {
     let diagnosis = |problem: Problem, enclosing: Enclosing<'a>| {
         let is_consequence = recovery.has_removal_in(enclosing.entry);
         Diagnosis { problem, enclosing, is_consequence }
@@ -120,7 +122,7 @@ fn diagnose<'a>(source: &'a Source, recovery: &Recovery, error: &Error) -> Diagn
     let Some(location) = cause.location() else {
         return diagnosis(to_problem(source.mapped(), error), Enclosing::default());
     };
-    let range = error_range(source.filled(), location);
+    let range = error_range(source.expanded_text(), location);
     let offset = range.start;
     let is_aliased = alias_location(error).is_some();
 
@@ -139,9 +141,9 @@ fn diagnose<'a>(source: &'a Source, recovery: &Recovery, error: &Error) -> Diagn
     if let Error::Unexpected { expected: MAPPING_START, .. } = cause
         && let Some(keyword_range) = source.scalar_before_key(offset)
     {
-        let keyword = source.filled().get(keyword_range.clone()).unwrap_or_default();
+        let keyword = source.expanded_text().get(keyword_range.clone()).unwrap_or_default();
         let help = format!("write `{keyword}: {{…}}`; see `ackproof explain {keyword}`");
-        let details = Words::new(format!("`{keyword}` requires a mapping")).help(help);
+        let details = ProblemDetails::new(format!("`{keyword}` requires a mapping")).help(help);
         let enclosing = source.enclosing(keyword_range.start);
         let problem = source.mapped().problem(Rule::WrongType, keyword_range, None, details);
         return diagnosis(problem, enclosing);
@@ -156,13 +158,18 @@ fn diagnose<'a>(source: &'a Source, recovery: &Recovery, error: &Error) -> Diagn
 }
 
 /// The required keys that the author omitted. A misspelt key is reported as unknown instead.
-fn missing_keys<'a>(source: &Source, mapping: &IncompleteMapping, field: &'a str) -> Vec<&'a str> {
-    let kind = source.scalar(&Route::default().key("kind")).unwrap_or_default();
-    let known = words::of_files().keys_at(kind, &mapping.path);
+fn missing_keys<'a>(
+    source: &SourceFile,
+    mapping: &IncompleteMapping,
+    field: &'a str,
+) -> Vec<&'a str> {
+    let kind = source.scalar(&YamlPath::default().key("kind")).unwrap_or_default();
+    let known = keywords::file_keywords().keys_at(kind, &mapping.path);
     let is_known = |key: &&str| known.iter().any(|(name, _)| name == key);
     let unknown: Vec<&str> = mapping.keys.iter().copied().filter(|key| !is_known(key)).collect();
     let is_written = |name: &str| {
-        mapping.keys.contains(&name) || unknown.iter().any(|key| near(key, [name]).is_some())
+        mapping.keys.contains(&name)
+            || unknown.iter().any(|key| closest_match(key, [name]).is_some())
     };
     let required = known.iter().filter(|(_, presence)| *presence == Presence::Required);
     let mut missing: Vec<&str> = required.map(|(name, _)| *name).collect();
@@ -175,12 +182,12 @@ fn missing_keys<'a>(source: &Source, mapping: &IncompleteMapping, field: &'a str
 }
 
 fn missing_keys_problem(
-    source: &Source,
+    source: &SourceFile,
     parser_range: Range<usize>,
     enclosing: Enclosing,
     missing: &[&str],
 ) -> Problem {
-    let text = source.filled();
+    let text = source.expanded_text();
     let (keys, help) = match missing {
         [key] => (format!("key `{key}`"), format!("add it; see `ackproof explain {key}`")),
         _ => {
@@ -196,7 +203,7 @@ fn missing_keys_problem(
         }
         None => (format!("missing {keys}"), extend_over_word(text, parser_range)),
     };
-    source.mapped().problem(Rule::MissingKey, range, None, Words::new(message).help(help))
+    source.mapped().problem(Rule::MissingKey, range, None, ProblemDetails::new(message).help(help))
 }
 
 pub(in crate::suite) fn to_problem(mapped: &MappedText, error: &Error) -> Problem {
@@ -210,20 +217,20 @@ pub(in crate::suite) fn to_problem(mapped: &MappedText, error: &Error) -> Proble
     let token = rest.split([' ', ',', '}', ']', '\n']).next().unwrap_or_default();
     let lookalike = match rule {
         Rule::BadSyntax => lookalikes::find_before_value(text, range.start),
-        _ if rule.is_of_one_entry() => {
+        _ if rule.concerns_single_entry() => {
             lookalikes::find_in(text, range.start..range.start + token.len())
         }
         _ => None,
     };
     if let Some((offset, name, fix)) = lookalike {
-        let mut details = Words::new(format!("unexpected {name}")).help(fix.to_owned());
+        let mut details = ProblemDetails::new(format!("unexpected {name}")).help(fix.to_owned());
         if rule == Rule::BadSyntax {
             details = details.note(plain_message(cause));
         }
         return mapped.problem(rule, offset..offset, alias_offset, details);
     }
     let value = token.trim_matches('"');
-    if matches!(cause, Error::InvalidScalar { .. }) && value.parse::<Time>().is_ok() {
+    if matches!(cause, Error::InvalidScalar { .. }) && value.parse::<DurationSpec>().is_ok() {
         let help = "durations fit only keys that end in `_ms`, or in `_s` for whole seconds";
         details = details.help(help.to_owned());
     }
@@ -259,11 +266,11 @@ fn root_cause(error: &Error) -> &Error {
     }
 }
 
-fn explain(error: &Error) -> (Rule, Words) {
+fn explain(error: &Error) -> (Rule, ProblemDetails) {
     match error {
         Error::SerdeUnknownField { field, expected, .. } => {
             let help = suggest(field, expected.iter().copied());
-            (Rule::UnknownKey, Words::new(format!("unknown key `{field}`")).help(help))
+            (Rule::UnknownKey, ProblemDetails::new(format!("unknown key `{field}`")).help(help))
         }
         Error::SerdeUnknownVariant { variant, expected, .. } => {
             let help = suggest_implemented(variant, expected);
@@ -272,72 +279,78 @@ fn explain(error: &Error) -> (Rule, Words) {
                 "~" => "expected a keyword, found an empty value".to_owned(),
                 _ => format!("unknown keyword `{variant}`"),
             };
-            (Rule::UnknownWord, Words::new(message).help(help))
+            (Rule::UnknownWord, ProblemDetails::new(message).help(help))
         }
         Error::SerdeMissingField { field, .. } => {
             let help = format!("add it; see `ackproof explain {field}`");
-            (Rule::MissingKey, Words::new(format!("missing key `{field}`")).help(help))
+            (Rule::MissingKey, ProblemDetails::new(format!("missing key `{field}`")).help(help))
         }
         Error::DuplicateMappingKey { key: Some(key), .. } => {
-            (Rule::DuplicateKey, Words::new(format!("duplicate key `{key}`")))
+            (Rule::DuplicateKey, ProblemDetails::new(format!("duplicate key `{key}`")))
         }
-        Error::DuplicateMappingKey { .. } => (Rule::DuplicateKey, Words::new("duplicate key")),
+        Error::DuplicateMappingKey { .. } => {
+            (Rule::DuplicateKey, ProblemDetails::new("duplicate key"))
+        }
         Error::SerdeInvalidType { unexpected, expected, .. }
         | Error::SerdeInvalidValue { unexpected, expected, .. } => {
             let expected = describe_type(expected);
-            (Rule::WrongType, Words::new(format!("expected {expected}, found {unexpected}")))
+            (
+                Rule::WrongType,
+                ProblemDetails::new(format!("expected {expected}, found {unexpected}")),
+            )
         }
         // The parser asks for a scalar before it checks the target type.
         Error::Unexpected { expected: "string scalar", .. } => {
             let help = "use a string or a number, not a list or a mapping".to_owned();
-            (Rule::WrongType, Words::new("expected a single value").help(help))
+            (Rule::WrongType, ProblemDetails::new("expected a single value").help(help))
         }
         Error::Unexpected { expected: MAPPING_START | "empty mapping start", .. } => {
             let help = "write `{key: value}`, or `{}` for an empty mapping";
-            (Rule::WrongType, Words::new("expected a mapping").help(help.to_owned()))
+            (Rule::WrongType, ProblemDetails::new("expected a mapping").help(help.to_owned()))
         }
         Error::Unexpected { expected: "sequence start", .. } => {
             let help = "write `[a, b]`, one `- item` per line, or `[]` for an empty list";
-            (Rule::WrongType, Words::new("expected a list").help(help.to_owned()))
+            (Rule::WrongType, ProblemDetails::new("expected a list").help(help.to_owned()))
         }
         Error::ExpectedMappingEndAfterEnumVariantValue { .. } => {
             let help = "remove one key, or start a new list item with `- `".to_owned();
-            (Rule::WrongType, Words::new("expected one key, found a second").help(help))
+            (Rule::WrongType, ProblemDetails::new("expected one key, found a second").help(help))
         }
         Error::NullIntoString { .. } => {
             let help = "use a string or a number".to_owned();
-            (Rule::WrongType, Words::new("missing value").help(help))
+            (Rule::WrongType, ProblemDetails::new("missing value").help(help))
         }
         Error::InvalidScalar { ty, .. } => {
-            (Rule::WrongType, Words::new(format!("expected {}", describe_type(ty))))
+            (Rule::WrongType, ProblemDetails::new(format!("expected {}", describe_type(ty))))
         }
         Error::Budget { breach: BudgetBreach::Documents { .. }, .. } => {
-            (Rule::SecondDocument, Words::new("the file has more than one YAML document"))
+            (Rule::SecondDocument, ProblemDetails::new("the file has more than one YAML document"))
         }
-        Error::Budget { .. } => {
-            (Rule::TooLarge, Words::new("the YAML document is too large or nested too deeply"))
-        }
+        Error::Budget { .. } => (
+            Rule::TooLarge,
+            ProblemDetails::new("the YAML document is too large or nested too deeply"),
+        ),
         Error::AliasReplayLimitExceeded { .. }
         | Error::AliasExpansionLimitExceeded { .. }
         | Error::AliasReplayStackDepthExceeded { .. } => {
             let message = "the aliases in this file expand beyond the limit";
             let help =
                 format!("use fewer aliases: they may expand to at most {MAX_ALIASED_NODES} nodes");
-            (Rule::TooLarge, Words::new(message).help(help))
+            (Rule::TooLarge, ProblemDetails::new(message).help(help))
         }
         _ => explain_other(error),
     }
 }
 
-fn explain_other(error: &Error) -> (Rule, Words) {
+fn explain_other(error: &Error) -> (Rule, ProblemDetails) {
     // A type's own parser rejected the value, so the YAML itself is well formed.
     let is_value = matches!(error, Error::Message { .. } | Error::InvalidBooleanStrict { .. });
     let rule = if is_value { Rule::WrongType } else { Rule::BadSyntax };
-    (rule, Words::new(plain_message(error)))
+    (rule, ProblemDetails::new(plain_message(error)))
 }
 
 fn suggest_implemented(word: &str, known: &[&str]) -> Option<String> {
-    suggest(word, known.iter().copied().filter(|name| !words::UNIMPLEMENTED.contains(name)))
+    suggest(word, known.iter().copied().filter(|name| !keywords::UNIMPLEMENTED.contains(name)))
 }
 
 fn describe_type(rust_type: &str) -> &str {

@@ -43,23 +43,23 @@ const MAX_LISTED_WORDS: usize = 30;
 const MAX_WORD_BYTES: usize = 100;
 
 /// The most problems that are reported for one scenario or file. No hand-written file has more.
-pub(in crate::suite) const MOST_PROBLEMS: usize = 1_000;
+pub(in crate::suite) const MAX_PROBLEMS: usize = 1_000;
 
 /// The message that replaces the first problem beyond `MAX_PROBLEMS`.
-pub(in crate::suite) fn others() -> String {
-    format!("more than {MOST_PROBLEMS} problems: the rest are omitted")
+pub(in crate::suite) fn too_many_problems() -> String {
+    format!("more than {MAX_PROBLEMS} problems: the rest are omitted")
 }
 
 /// The message of a problem, and the help and note below its source line.
 #[derive(Debug, Clone, Default)]
-pub struct Words {
+pub struct ProblemDetails {
     message: String,
     help: Option<String>,
     note: Option<String>,
     is_warning: bool,
 }
 
-impl Words {
+impl ProblemDetails {
     pub fn new(message: impl Into<String>) -> Self {
         Self { message: message.into(), ..Self::default() }
     }
@@ -101,7 +101,13 @@ impl fmt::Display for Problem {
 
 impl Problem {
     /// A problem at a byte range of `text`, which is shown under the name `file`.
-    pub fn at(rule: Rule, file: &str, text: &str, range: Range<usize>, details: Words) -> Self {
+    pub fn at(
+        rule: Rule,
+        file: &str,
+        text: &str,
+        range: Range<usize>,
+        details: ProblemDetails,
+    ) -> Self {
         Self::at_indexed(rule, file, text, &LineIndex::new(text), range, details)
     }
 
@@ -112,7 +118,7 @@ impl Problem {
         text: &str,
         lines: &LineIndex,
         mut range: Range<usize>,
-        details: Words,
+        details: ProblemDetails,
     ) -> Self {
         let details = details.finalize(rule);
         // A problem at the end of the file is shown after its last character.
@@ -140,7 +146,7 @@ impl Problem {
     }
 
     /// A problem with a whole file, for example that it cannot be read.
-    pub fn of_file(rule: Rule, file: &str, details: Words) -> Self {
+    pub fn in_file(rule: Rule, file: &str, details: ProblemDetails) -> Self {
         let details = details.finalize(rule);
         let message = &details.message;
         let heading = if file.is_empty() { message.clone() } else { format!("{file}: {message}") };
@@ -150,8 +156,8 @@ impl Problem {
     }
 
     /// A problem with a request, such as a command-line option, which has no source text.
-    pub fn of_request(rule: Rule, details: Words) -> Self {
-        Self::of_file(rule, "", details)
+    pub fn in_request(rule: Rule, details: ProblemDetails) -> Self {
+        Self::in_file(rule, "", details)
     }
 
     /// Appends a note to a problem that is already rendered.
@@ -169,7 +175,7 @@ impl Problem {
         self
     }
 
-    fn without_position(rule: Rule, file: &str, details: Words, rendered: String) -> Self {
+    fn without_position(rule: Rule, file: &str, details: ProblemDetails, rendered: String) -> Self {
         Self {
             file: file.to_owned(),
             line: 0,
@@ -193,7 +199,7 @@ impl Problem {
 ///
 /// # Errors
 /// All problems, including the warnings, so that the user can fix them together.
-pub fn refuse_errors(problems: Vec<Problem>) -> Result<Vec<Problem>, Vec<Problem>> {
+pub fn fail_on_errors(problems: Vec<Problem>) -> Result<Vec<Problem>, Vec<Problem>> {
     if problems.iter().any(Problem::is_error) { Err(problems) } else { Ok(problems) }
 }
 
@@ -220,7 +226,7 @@ fn printable(text: &str) -> String {
     text.chars().map(escape).collect()
 }
 
-fn render<'a>(mut group: Group<'a>, details: &'a Words) -> String {
+fn render<'a>(mut group: Group<'a>, details: &'a ProblemDetails) -> String {
     if let Some(help) = &details.help {
         group = group.element(Level::HELP.message(help));
     }
@@ -274,7 +280,7 @@ impl LineIndex {
 }
 
 /// The known word that was probably meant.
-pub fn near<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn closest_match<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     if word.len() > MAX_WORD_BYTES {
         return None;
     }
@@ -290,7 +296,7 @@ pub fn near<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<
 
 /// Whether a word is one or two edits away from a known word. Related names that only share a
 /// prefix are not typos.
-pub fn is_slip<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> bool {
+pub fn is_typo<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> bool {
     let is_close = |candidate: &str| matches!(strsim::damerau_levenshtein(word, candidate), 1..=2);
     word.len() <= MAX_WORD_BYTES && known.into_iter().any(is_close)
 }
@@ -301,13 +307,16 @@ pub fn suggest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
     if known.is_empty() {
         return None;
     }
-    if let Some(candidate) = near(word, known.iter().copied()) {
+    if let Some(candidate) = closest_match(word, known.iter().copied()) {
         return Some(format!("did you mean `{candidate}`?"));
     }
     let listed = &known[..known.len().min(MAX_LISTED_WORDS)];
     let ellipsis = if known.len() > MAX_LISTED_WORDS { ", …" } else { "" };
     Some(format!("expected one of: {}{ellipsis}", listed.join(", ")))
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::loading::problem::*;
 
 #[cfg(test)]
 mod tests {
@@ -328,14 +337,15 @@ mod tests {
     fn invalid_ranges_and_long_lines_are_rendered() {
         let text = "a: ü\nb";
         for range in [0..1, 3..4, 4..5, 6..7, 99..120, 5..5] {
-            let problem = Problem::at(Rule::BadName, "f", text, range, Words::new("m"));
+            let problem = Problem::at(Rule::BadName, "f", text, range, ProblemDetails::new("m"));
             assert!(problem.rendered.contains("error[bad-name]: m"), "{}", problem.rendered);
         }
         let long = format!("{}x", "long ".repeat(1000));
-        let problem = Problem::at(Rule::BadName, "f", &long, 5000..5001, Words::new(&long));
+        let problem =
+            Problem::at(Rule::BadName, "f", &long, 5000..5001, ProblemDetails::new(&long));
         assert!(problem.rendered.contains("--> f:1:5001"), "{problem}");
         assert!(problem.rendered.len() < 1000 && problem.message.ends_with("long x"), "{problem}");
-        let problem = Problem::at(Rule::BadName, "f", text, 6..7, Words::new("m"));
+        let problem = Problem::at(Rule::BadName, "f", text, 6..7, ProblemDetails::new("m"));
         assert_eq!((problem.line, problem.column, problem.end), (2, 1, 2));
     }
 }

@@ -1,7 +1,7 @@
 //! A YAML file as an untyped tree that keeps the position of every key and value. Validation uses
 //! it to report a problem at a path such as `scenarios[0].id`.
 
-mod around;
+mod enclosing;
 mod normalize;
 mod render;
 mod spelling;
@@ -9,19 +9,18 @@ mod spelling;
 use std::fmt;
 use std::ops::Range;
 
+pub(in crate::suite) use enclosing::{Enclosing, Entry, IncompleteMapping};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
 
-use crate::suite::compose::MappedText;
+use crate::suite::expand::MappedText;
 use crate::suite::parse;
-use crate::suite::problem::{MOST_PROBLEMS, Problem, Words};
+use crate::suite::problem::{MAX_PROBLEMS, Problem, ProblemDetails};
 use crate::suite::rule::Rule;
-
-pub(in crate::suite) use around::{Enclosing, Entry, IncompleteMapping};
 
 /// The text of a YAML file, with the position of every key and value.
 #[derive(Debug, Clone)]
-pub struct Source {
+pub struct SourceFile {
     /// The path that problems show, as the user gave it.
     pub display: String,
     /// The name in the suite hash: the path below the given directory, separated by `/`.
@@ -58,7 +57,7 @@ enum Shape {
 
 /// The keys and list indexes that lead from the root of a document to a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Route(Vec<Step>);
+pub struct YamlPath(Vec<Step>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Step {
@@ -69,7 +68,7 @@ enum Step {
     Name(String),
 }
 
-impl Route {
+impl YamlPath {
     /// The path of the value under a key.
     pub fn key(&self, key: &str) -> Self {
         self.join(Step::Key(key.to_owned()))
@@ -81,7 +80,7 @@ impl Route {
     }
 
     /// The path of a key itself, instead of its value.
-    pub fn name(&self, key: &str) -> Self {
+    pub fn key_itself(&self, key: &str) -> Self {
         self.join(Step::Name(key.to_owned()))
     }
 
@@ -94,14 +93,14 @@ impl Route {
 
 /// One step of the path that a visitor receives.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum At<'a> {
+pub enum YamlStep<'a> {
     Key(&'a str),
     Item(usize),
     /// A scalar value. Always the last step.
     Word(&'a str),
 }
 
-impl Source {
+impl SourceFile {
     /// Parses a text without expanding it.
     ///
     /// # Errors
@@ -128,25 +127,30 @@ impl Source {
     }
 
     /// The text that was parsed, with includes and variables expanded.
-    pub fn filled(&self) -> &str {
+    pub fn expanded_text(&self) -> &str {
         self.mapped.text()
     }
 
-    pub fn problem(&self, rule: Rule, path: &Route, message: impl Into<String>) -> Problem {
-        self.said(rule, path, Words::new(message))
+    pub fn problem(&self, rule: Rule, path: &YamlPath, message: impl Into<String>) -> Problem {
+        self.problem_with_details(rule, path, ProblemDetails::new(message))
     }
 
     pub fn problem_with_help(
         &self,
         rule: Rule,
-        path: &Route,
+        path: &YamlPath,
         message: impl Into<String>,
         help: Option<String>,
     ) -> Problem {
-        self.said(rule, path, Words::new(message).help(help))
+        self.problem_with_details(rule, path, ProblemDetails::new(message).help(help))
     }
 
-    pub(crate) fn said(&self, rule: Rule, path: &Route, details: Words) -> Problem {
+    pub(crate) fn problem_with_details(
+        &self,
+        rule: Rule,
+        path: &YamlPath,
+        details: ProblemDetails,
+    ) -> Problem {
         let (range, alias_offset) = self.locate(path);
         let problem = self.mapped.problem(rule, range, alias_offset, details);
         match self.default_note(path) {
@@ -156,20 +160,20 @@ impl Source {
     }
 
     /// The `file:line` of a path.
-    pub(crate) fn place(&self, path: &Route) -> String {
+    pub(crate) fn file_and_line(&self, path: &YamlPath) -> String {
         self.mapped.file_and_line(self.locate(path).0.start).unwrap_or_default()
     }
 
     /// A problem for each key or value with an unprintable character, up to `MAX_PROBLEMS`.
-    pub(crate) fn unprintable(&self) -> Vec<Problem> {
+    pub(crate) fn unprintable_problems(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
         self.tree.visit_strings(&mut |text, range| {
-            if problems.len() >= MOST_PROBLEMS {
+            if problems.len() >= MAX_PROBLEMS {
                 return;
             }
             if let Some(character) = text.chars().find(|c| is_unprintable(*c)) {
                 let escaped = character.escape_unicode();
-                let details = Words::new(format!("unprintable character {escaped}"));
+                let details = ProblemDetails::new(format!("unprintable character {escaped}"));
                 let range = trim_range(self.mapped.text(), range);
                 problems.push(self.mapped.problem(Rule::Unprintable, range, None, details));
             }
@@ -178,7 +182,7 @@ impl Source {
     }
 
     /// The scalar at a path.
-    pub fn scalar(&self, path: &Route) -> Option<&str> {
+    pub fn scalar(&self, path: &YamlPath) -> Option<&str> {
         let mut node = &self.tree;
         for step in &path.0 {
             node = node.child(step)?.1;
@@ -191,13 +195,13 @@ impl Source {
 
     /// Visits every key and scalar with its path, which ends in that key or scalar, and its range
     /// in the expanded text. The range of a key includes its value.
-    pub fn visit<'a>(&'a self, visit: &mut impl FnMut(&[At<'a>], Range<usize>)) {
+    pub fn visit<'a>(&'a self, visit: &mut impl FnMut(&[YamlStep<'a>], Range<usize>)) {
         self.tree.visit(&mut Vec::new(), visit);
     }
 
     /// The token to underline for a path, and the offset of an alias that refers to it. A
     /// collection is shown at its key, and a missing node at its nearest ancestor.
-    fn locate(&self, path: &Route) -> (Range<usize>, Option<usize>) {
+    fn locate(&self, path: &YamlPath) -> (Range<usize>, Option<usize>) {
         let text = self.mapped.text();
         let mut node = &self.tree;
         let mut nearest = (node.first_token(text), node.alias_offset);
@@ -229,13 +233,13 @@ impl Node {
 
     fn visit<'a>(
         &'a self,
-        path: &mut Vec<At<'a>>,
-        visit: &mut impl FnMut(&[At<'a>], Range<usize>),
+        path: &mut Vec<YamlStep<'a>>,
+        visit: &mut impl FnMut(&[YamlStep<'a>], Range<usize>),
     ) {
         match &self.shape {
             Shape::Map(entries) => {
                 for (key, node) in entries.iter().filter(|(_, node)| !node.is_default) {
-                    path.push(At::Key(&key.value));
+                    path.push(YamlStep::Key(&key.value));
                     let key_range = span(key.defined);
                     visit(path, key_range.start..node.end().max(key_range.end));
                     node.visit(path, visit);
@@ -244,13 +248,13 @@ impl Node {
             }
             Shape::List(items) => {
                 for (index, node) in items.iter().enumerate() {
-                    path.push(At::Item(index));
+                    path.push(YamlStep::Item(index));
                     node.visit(path, visit);
                     path.pop();
                 }
             }
             Shape::Scalar(text) => {
-                path.push(At::Word(text));
+                path.push(YamlStep::Word(text));
                 visit(path, self.span.clone());
                 path.pop();
             }
@@ -399,6 +403,9 @@ impl<'de> Visitor<'de> for ShapeVisitor {
     }
 }
 
+#[cfg(not(test))]
+pub use crate::compat::suite::loading::source::*;
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -407,17 +414,17 @@ mod tests {
     const TEXT: &str = "kind: suite\nlist:\n  - id: ä-1\n    flow: {kill: {worker: \"c\", n: 7}}\n\
                         empty: []\n";
 
-    fn token_at(path: &Route) -> &'static str {
-        let source = Source::new("f".into(), "f".into(), TEXT.into()).unwrap();
+    fn token_at(path: &YamlPath) -> &'static str {
+        let source = SourceFile::new("f".into(), "f".into(), TEXT.into()).unwrap();
         &TEXT[source.locate(path).0]
     }
 
     #[test]
     fn paths_lead_to_tokens() {
-        let root = Route::default();
+        let root = YamlPath::default();
         let item = root.key("list").item(0);
         assert_eq!(token_at(&root.key("kind")), "suite");
-        assert_eq!(token_at(&root.name("kind")), "kind");
+        assert_eq!(token_at(&root.key_itself("kind")), "kind");
         assert_eq!(token_at(&item.key("id")), "ä-1");
         assert_eq!(token_at(&item.key("flow").key("kill").key("worker")), "\"c\"");
         assert_eq!(token_at(&item.key("flow").key("kill").key("n")), "7");
@@ -426,7 +433,7 @@ mod tests {
 
     #[test]
     fn missing_node_is_shown_at_its_nearest_ancestor() {
-        let root = Route::default();
+        let root = YamlPath::default();
         assert_eq!(token_at(&root.key("nothing").key("at all")), "kind");
         assert_eq!(token_at(&root.key("list").item(7)), "list");
         assert_eq!(token_at(&root.key("list").item(0)), "id");
@@ -434,7 +441,7 @@ mod tests {
 
     #[test]
     fn duplicate_key_is_reported_with_its_position() {
-        let problem = Source::new("f".into(), "f".into(), "a: 1\na: 2\n".into()).unwrap_err();
+        let problem = SourceFile::new("f".into(), "f".into(), "a: 1\na: 2\n".into()).unwrap_err();
         assert_eq!((problem.line, problem.column), (2, 1), "{problem}");
     }
 }

@@ -1,5 +1,5 @@
 //! JSON Schemas and the reference text behind `ackproof explain`.
 
-pub mod meanings;
+pub mod descriptions;
+pub mod keywords;
 pub mod schema;
-pub mod words;

@@ -9,11 +9,11 @@ use serde_json::{Map, Value, json};
 
 use crate::checks::{AlwaysOn, CheckSpec};
 use crate::names::ID_PATTERN;
-use crate::suite::compose::FragmentsFile;
+use crate::suite::descriptions::{CAPABILITIES, CLAUSES, PATTERNS};
 use crate::suite::deviations::DeviationsFile;
+use crate::suite::expand::FragmentsFile;
 use crate::suite::loading::defaults::DEFAULTED_KEYS;
-use crate::suite::manifest::Manifest;
-use crate::suite::meanings::{CAPABILITIES, CLAUSES, PATTERNS};
+use crate::suite::manifest::WorkerManifest;
 use crate::suite::model::SuiteFile;
 use crate::suite::pins::{PinsFile, ProfileFile};
 
@@ -50,7 +50,7 @@ impl FileKind {
 
 /// The schema of a file as it is written. In a suite, a variable may replace any value.
 pub fn schema(kind: FileKind) -> Value {
-    let mut schema = filled(kind);
+    let mut schema = expanded_schema(kind);
     schema["title"] = json!(format!("ackproof {}", kind.name()));
     if kind == FileKind::Suite {
         let definitions = schema["$defs"].as_object_mut().into_iter().flat_map(Map::values_mut);
@@ -60,14 +60,14 @@ pub fn schema(kind: FileKind) -> Value {
 }
 
 /// The schema of a file after its variables are expanded.
-pub fn filled(kind: FileKind) -> Value {
+pub fn expanded_schema(kind: FileKind) -> Value {
     match kind {
         FileKind::Suite => with_defaults(schema_of::<SuiteFile>()),
         FileKind::Pins => schema_of::<PinsFile>(),
         FileKind::Profile => schema_of::<ProfileFile>(),
         FileKind::Deviations => schema_of::<DeviationsFile>(),
         FileKind::Fragments => schema_of::<FragmentsFile>(),
-        FileKind::Worker => schema_of::<Manifest>(),
+        FileKind::Worker => schema_of::<WorkerManifest>(),
     }
 }
 
@@ -307,3 +307,6 @@ impl<K: JsonSchema, V: JsonSchema> JsonSchema for Keyed<K, V> {
         })
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::suite::reference::schema::*;

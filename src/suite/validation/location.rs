@@ -2,18 +2,18 @@
 
 use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
-use crate::suite::source::{Route, Source};
+use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::vocabulary::{ID_HELP, is_id};
 
 #[derive(Clone)]
 pub(super) struct Location<'a> {
-    pub(super) source: &'a Source,
-    pub(super) route: Route,
+    pub(super) source: &'a SourceFile,
+    pub(super) route: YamlPath,
 }
 
 impl<'a> Location<'a> {
-    pub(super) fn root(source: &'a Source) -> Self {
-        Self { source, route: Route::default() }
+    pub(super) fn root(source: &'a SourceFile) -> Self {
+        Self { source, route: YamlPath::default() }
     }
 
     /// The value under `key`.
@@ -23,7 +23,7 @@ impl<'a> Location<'a> {
 
     /// The key itself, rather than its value.
     pub(super) fn name(&self, key: &str) -> Self {
-        Self { source: self.source, route: self.route.name(key) }
+        Self { source: self.source, route: self.route.key_itself(key) }
     }
 
     pub(super) fn item(&self, index: usize) -> Self {
@@ -31,7 +31,7 @@ impl<'a> Location<'a> {
     }
 
     pub(super) fn file_and_line(&self) -> String {
-        self.source.place(&self.route)
+        self.source.file_and_line(&self.route)
     }
 
     pub(super) fn problem(&self, rule: Rule, message: impl Into<String>) -> Problem {

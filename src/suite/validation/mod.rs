@@ -2,7 +2,7 @@
 
 pub(super) mod lint;
 mod location;
-pub mod machinery;
 pub mod rule;
-pub(super) mod scene;
+pub mod unsupported;
 pub(super) mod validate;
+pub(super) mod validator;

@@ -337,7 +337,7 @@ impl Rule {
     }
 
     /// Whether the rule comes from the delivery contract, so that its problems cite a clause.
-    pub fn is_of_contract(self) -> bool {
+    pub fn is_contract_rule(self) -> bool {
         matches!(
             self,
             Self::RedeliveryUnchecked
@@ -353,12 +353,12 @@ impl Rule {
     }
 
     /// Whether the rule concerns one key or value, so that the rest of the file can be parsed.
-    pub fn is_of_one_entry(self) -> bool {
+    pub fn concerns_single_entry(self) -> bool {
         matches!(self, Self::UnknownKey | Self::MissingKey | Self::UnknownWord | Self::WrongType)
     }
 
     /// Whether the rule reports a reference to something that is not defined.
-    pub fn is_of_a_name(self) -> bool {
+    pub fn is_unknown_reference(self) -> bool {
         matches!(
             self,
             Self::UnknownWorker
@@ -372,7 +372,7 @@ impl Rule {
     }
 
     /// Whether the rule concerns the command line rather than the content of a file.
-    pub fn is_of_request(self) -> bool {
+    pub fn is_command_line_rule(self) -> bool {
         matches!(
             self,
             Self::BadFilter

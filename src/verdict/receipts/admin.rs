@@ -2,11 +2,11 @@
 
 use super::{Receipt, Stages};
 use crate::evidence::event::FaultStage;
-use crate::names::wire_name;
+use crate::names::serialized_name;
 use crate::spec::admin::AdminSpec;
 
 pub(super) fn confirm(spec: &AdminSpec, stages: &Stages<'_>) -> Receipt {
-    let action = wire_name(&spec.action);
+    let action = serialized_name(&spec.action);
     match find_action(stages) {
         None => Err(format!("{action} was never run")),
         Some((_, Err(response))) => Err(format!("{action} had no effect: {response}")),

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use super::trigger::{self, FiredTrigger};
 use super::{Receipt, Stages};
-use crate::checks::counted;
+use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::names::Point;
+use crate::names::Failpoint;
 use crate::spec::barrier::BarrierSpec;
 
 pub(super) fn confirm(spec: &BarrierSpec, stages: &Stages<'_>, history: &History) -> Receipt {
@@ -30,7 +30,7 @@ pub(super) fn confirm(spec: &BarrierSpec, stages: &Stages<'_>, history: &History
         return Err(format!("{shortfall} in {held_ms} ms: {arrived_names}"));
     }
     for process in &arrived {
-        if !workers.iter().any(|worker| process.is_of(worker)) {
+        if !workers.iter().any(|worker| process.belongs_to(worker)) {
             let names = workers.join(", ");
             return Err(format!("{process} is not one of the barrier's workers: {names}"));
         }
@@ -107,10 +107,10 @@ impl<'a> Barrier<'a> {
         };
         let is_before_commit = matches!(
             self.spec.when.point,
-            Point::Received | Point::BeforeEffect | Point::InTransaction
+            Failpoint::Received | Failpoint::BeforeEffect | Failpoint::InTransaction
         );
         if is_before_commit && probe.effects > 0 {
-            let effects = counted(probe.effects, "effect");
+            let effects = format_count(probe.effects, "effect");
             return Err(format!("the database already had {effects} for {event_id}"));
         }
         if !is_before_commit && probe.effects == 0 {

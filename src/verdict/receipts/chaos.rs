@@ -8,14 +8,14 @@ use super::{
 };
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
-use crate::names::wire_name;
-use crate::spec::chaos::{ChaosSpec, Kind, Step};
+use crate::names::serialized_name;
+use crate::spec::chaos::{ChaosSpec, Step, StepKind};
 use crate::verdict::FaultReport;
 
 /// One report for each step, in the order of the schedule.
 pub(super) fn step_reports(spec: &ChaosSpec, history: &History) -> Vec<FaultReport> {
     let mut stages_by_step: BTreeMap<&str, Vec<(u64, &FaultStage)>> = BTreeMap::new();
-    for record in history.global() {
+    for record in history.global_records() {
         if let Event::Fault(step) = &record.event {
             stages_by_step.entry(&step.fault).or_default().push((record.seq, &step.stage));
         }
@@ -29,7 +29,7 @@ pub(super) fn step_reports(spec: &ChaosSpec, history: &History) -> Vec<FaultRepo
             .map(|(_, stage)| matches!(stage, FaultStage::Healed { verified: true, .. }));
         reports.push(FaultReport {
             id,
-            kind: wire_name(&step.fault),
+            kind: serialized_name(&step.fault),
             trigger: describe_trigger(step),
             target: target(spec, step),
             landed: receipt.is_ok(),
@@ -42,7 +42,7 @@ pub(super) fn step_reports(spec: &ChaosSpec, history: &History) -> Vec<FaultRepo
 
 fn describe_trigger(step: &Step) -> String {
     match (step.at, step.delay) {
-        (Some(frame), _) => format!("{} from event {}", wire_name(&frame), step.event),
+        (Some(frame), _) => format!("{} from event {}", serialized_name(&frame), step.event),
         (None, Some(delay)) => format!("{delay} after event {}", step.event),
         (None, None) => format!("event {}", step.event),
     }
@@ -50,10 +50,10 @@ fn describe_trigger(step: &Step) -> String {
 
 fn target(spec: &ChaosSpec, step: &Step) -> String {
     if let Some(server) = step.fault.server() {
-        wire_name(&server)
-    } else if step.fault == Kind::Cut || step.fault.fails_request() {
+        serialized_name(&server)
+    } else if step.fault == StepKind::Cut || step.fault.fails_request() {
         cut::target(step.link())
-    } else if step.fault == Kind::Unload {
+    } else if step.fault == StepKind::Unload {
         String::from("source")
     } else {
         spec.worker.clone()
@@ -81,18 +81,18 @@ fn confirm_fault(step: &Step, stages: &Stages<'_>) -> Receipt {
     // A step of any kind that could not be injected records that as a failed action.
     let action = admin::confirm_step_action(stages)?;
     match step.fault {
-        Kind::Kill => kill::confirm_step(stages),
-        Kind::Terminate | Kind::ScaleDown => terminate::confirm_step(stages),
-        Kind::Freeze => freeze::confirm_step(stages),
-        Kind::Stall | Kind::DropFrame | Kind::DelayFrame => stall::confirm_step(stages),
-        Kind::Cut => cut::confirm_step(step, stages),
-        Kind::BrokerRestart | Kind::DatabaseRestart => restart::confirm_step(step, stages),
-        Kind::LeaderLoss => {
+        StepKind::Kill => kill::confirm_step(stages),
+        StepKind::Terminate | StepKind::ScaleDown => terminate::confirm_step(stages),
+        StepKind::Freeze => freeze::confirm_step(stages),
+        StepKind::Stall | StepKind::DropFrame | StepKind::DelayFrame => stall::confirm_step(stages),
+        StepKind::Cut => cut::confirm_step(step, stages),
+        StepKind::BrokerRestart | StepKind::DatabaseRestart => restart::confirm_step(step, stages),
+        StepKind::LeaderLoss => {
             let outage = restart::confirm_step(step, stages)?;
             let (_, election) = action.ok_or(NO_EFFECT)?;
             Ok(format!("{outage}; {election}"))
         }
-        Kind::ScaleUp | Kind::Unload | Kind::Partition => {
+        StepKind::ScaleUp | StepKind::Unload | StepKind::Partition => {
             let (name, response) = action.ok_or(NO_EFFECT)?;
             Ok(format!("{name}: {response}"))
         }

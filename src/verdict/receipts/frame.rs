@@ -2,25 +2,27 @@
 
 use super::kill::Kill;
 use super::{NO_EFFECT, Receipt, Stages, service_kill, stall, terminate};
-use crate::checks::{counted, named};
+use crate::checks::{format_count, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
-use crate::names::goes_by;
+use crate::names::kind_matches;
 use crate::spec::chaos::Step;
-use crate::spec::frame::{FrameAction, FrameSpec, Since, Which};
+use crate::spec::frame::{FrameAction, FramePosition, FrameSelector, FrameSpec};
 
 /// Describes the frame that a fault waits for.
 pub(super) fn describe_trigger(spec: &FrameSpec) -> String {
     let names: Vec<&str> = spec.frame.values().map(String::as_str).collect();
     let names = names.join(" or ");
     match spec.which {
-        Which::Event(event) => format!("{names} of event {event}"),
-        Which::Nth(nth) => format!("{names}, number {nth}"),
-        Which::Since(Since { event, nth }) => {
+        FrameSelector::Event(event) => format!("{names} of event {event}"),
+        FrameSelector::Nth(nth) => format!("{names}, number {nth}"),
+        FrameSelector::Since(FramePosition { event, nth }) => {
             format!("{names}, number {nth} after event {event} was delivered")
         }
-        Which::During(Since { event, nth }) => format!("{names}, number {nth} of event {event}"),
-        Which::Every => format!("every {names}"),
+        FrameSelector::During(FramePosition { event, nth }) => {
+            format!("{names}, number {nth} of event {event}")
+        }
+        FrameSelector::Every => format!("every {names}"),
     }
 }
 
@@ -81,8 +83,11 @@ pub(super) fn affected_frames(
     history: &History,
 ) -> Result<AffectedFrames, String> {
     let expected_event = match spec.which {
-        Which::Event(ordinal) => history.id_at(ordinal),
-        Which::Nth(_) | Which::Since(_) | Which::During(_) | Which::Every => None,
+        FrameSelector::Event(ordinal) => history.event_id_at(ordinal),
+        FrameSelector::Nth(_)
+        | FrameSelector::Since(_)
+        | FrameSelector::During(_)
+        | FrameSelector::Every => None,
     };
     let allowed_copies = spec.action.forwarded_copies();
     let kill_seq = Kill::find(stages).map(|kill| kill.seq);
@@ -92,11 +97,11 @@ pub(super) fn affected_frames(
         let FaultStage::FrameStruck { process, frame, id, bytes, events, passed } = stage else {
             continue;
         };
-        if !process.is_of(&spec.worker) {
+        if !process.belongs_to(&spec.worker) {
             let expected = &spec.worker;
             return Err(format!("the fault affected a frame of {process}, expected {expected}"));
         }
-        if !spec.frame.values().any(|name| goes_by(frame, name)) {
+        if !spec.frame.values().any(|name| kind_matches(frame, name)) {
             return Err(format!("the fault affected {frame}, expected {}", describe_trigger(spec)));
         }
         if let Some(expected) = expected_event
@@ -105,19 +110,22 @@ pub(super) fn affected_frames(
             return Err(format!("the affected {frame} is not for {expected}"));
         }
         if !allowed_copies.contains(passed) {
-            let times = counted(u64::from(*passed), "time");
+            let times = format_count(u64::from(*passed), "time");
             let expected = allowed_copies.end();
             return Err(format!("{frame} of {process} was forwarded {times}, expected {expected}"));
         }
         let was_killed_first = kill_seq.is_some_and(|kill_seq| kill_seq < seq);
-        if spec.action.holds() && !was_killed_first {
+        if spec.action.holds_until_kill() && !was_killed_first {
             return Err(format!("{frame} of {process} was not held until the worker was killed"));
         }
         count += 1;
         if count == 1 {
             let id = id.map(|id| format!(" {id}")).unwrap_or_default();
-            let for_events =
-                if events.is_empty() { String::new() } else { format!(" for {}", named(events)) };
+            let for_events = if events.is_empty() {
+                String::new()
+            } else {
+                format!(" for {}", format_ids(events))
+            };
             let copies = ["not forwarded", "forwarded once", "forwarded twice"][*passed as usize];
             first = format!("{frame}{id} of {process}{for_events}, {bytes} bytes, {copies}");
         }

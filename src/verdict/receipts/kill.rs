@@ -2,11 +2,11 @@
 //! self-reported, so probes of the database and the broker around the kill have to agree with it.
 
 use super::{NO_EFFECT, Receipt, SIGKILL, Stages, trigger};
-use crate::checks::counted;
-use crate::checks::observed::role_of;
+use crate::checks::format_count;
+use crate::checks::queries::role_of;
 use crate::evidence::History;
-use crate::evidence::event::{Event, Exit, FaultStage, Probe, ProbeWhen, Process};
-use crate::names::{Point, Role};
+use crate::evidence::event::{Event, Exit, FaultProbe, FaultStage, ProbeTiming, Process};
+use crate::names::{Failpoint, Role};
 use crate::spec::kill::KillSpec;
 
 /// The record of a process that a fault ended.
@@ -48,12 +48,12 @@ pub(super) fn confirm(spec: &KillSpec, stages: &Stages<'_>, history: &History) -
     }
     kill.check_sigkill(&[Exit::Signal(SIGKILL)])?;
 
-    let mut probes_before = probes(&spec.id, fired.event, ProbeWhen::Before, history);
+    let mut probes_before = probes(&spec.id, fired.event, ProbeTiming::Before, history);
     probes_before.retain(|(seq, _)| fired.seq < *seq && *seq < kill.seq);
     if probes_before.is_empty() {
         return Err(format!("the state of {} was not read while {process} was held", fired.event));
     }
-    let mut probes_after = probes(&spec.id, fired.event, ProbeWhen::After, history);
+    let mut probes_after = probes(&spec.id, fired.event, ProbeTiming::After, history);
     probes_after.retain(|(seq, _)| kill.seq < *seq);
     if probes_after.is_empty() {
         let event = fired.event;
@@ -111,9 +111,9 @@ pub(super) fn has_restarted(stages: &Stages<'_>, history: &History) -> Option<bo
 fn probes<'a>(
     fault_id: &str,
     event: &str,
-    when: ProbeWhen,
+    when: ProbeTiming,
     history: &'a History,
-) -> Vec<(u64, &'a Probe)> {
+) -> Vec<(u64, &'a FaultProbe)> {
     let matching = history.records().iter().filter_map(|record| match &record.event {
         Event::Probe(probe)
             if probe.fault == fault_id && probe.when == when && probe.event == event =>
@@ -128,21 +128,21 @@ fn probes<'a>(
 fn deliveries_before(seq: u64, event: &str, history: &History) -> usize {
     let deliveries = history.records().iter().filter(|record| {
         let Event::ClaimAt(hit) = &record.event else { return false };
-        record.seq < seq && hit.point == Point::Received && hit.event == event
+        record.seq < seq && hit.point == Failpoint::Received && hit.event == event
     });
     deliveries.count()
 }
 
 /// The state of one event for one destination, before and after the kill.
 struct ProbePair<'a> {
-    point: Point,
+    point: Failpoint,
     role: Role,
     /// Another process received the event before the second probe, and may have changed its state.
     was_redelivered: bool,
     /// Includes the held delivery. With more than one, an effect may come from an earlier one.
     deliveries_before_trigger: usize,
-    before: &'a Probe,
-    after: &'a Probe,
+    before: &'a FaultProbe,
+    after: &'a FaultProbe,
 }
 
 impl ProbePair<'_> {
@@ -150,7 +150,7 @@ impl ProbePair<'_> {
     fn check(&self) -> Result<(), String> {
         match self.role {
             Role::Consumer => self.check_effects()?,
-            Role::Redriver if self.point == Point::Redriven => self.check_redrive()?,
+            Role::Redriver if self.point == Failpoint::Redriven => self.check_redrive()?,
             Role::Redriver | Role::Producer | Role::Reconciler => {}
             // These roles acknowledge nothing.
             Role::Application | Role::Relay => return self.check_effects(),
@@ -164,14 +164,17 @@ impl ProbePair<'_> {
         let after = self.after.effects;
         let is_before_commit = matches!(
             point,
-            Point::Received | Point::BeforeEffect | Point::InTransaction | Point::OutboxPublished
+            Failpoint::Received
+                | Failpoint::BeforeEffect
+                | Failpoint::InTransaction
+                | Failpoint::OutboxPublished
         );
         if is_before_commit && before > 0 && self.deliveries_before_trigger < 2 {
             return Err(format!(
                 "the worker reported {point}, but its effect was already committed"
             ));
         }
-        if matches!(point, Point::EffectCommitted | Point::BeforeAck) && before == 0 {
+        if matches!(point, Failpoint::EffectCommitted | Failpoint::BeforeAck) && before == 0 {
             let hint = "use `ack_visible` for a worker that acknowledges first";
             return Err(format!(
                 "the worker reported {point}, but the database has no effect ({hint})"
@@ -200,15 +203,15 @@ impl ProbePair<'_> {
         let point = self.point;
         let is_before_ack = matches!(
             point,
-            Point::EffectCommitted
-                | Point::BeforeAck
-                | Point::BeforeNack
-                | Point::DlqPublished
-                | Point::Redriven
+            Failpoint::EffectCommitted
+                | Failpoint::BeforeAck
+                | Failpoint::BeforeNack
+                | Failpoint::DlqPublished
+                | Failpoint::Redriven
         );
-        if point == Point::AckVisible && !acked_before {
+        if point == Failpoint::AckVisible && !acked_before {
             Err(String::from("held before the ACK was visible"))
-        } else if point == Point::AckVisible && !acked_after {
+        } else if point == Failpoint::AckVisible && !acked_after {
             Err(String::from("the ACK was lost after the crash"))
         } else if is_before_ack && acked_before {
             Err(format!("the worker reported {point}, but the message was already acknowledged"))
@@ -229,17 +232,21 @@ impl ProbePair<'_> {
         )
     }
 
-    fn describe_probe(&self, probe: &Probe) -> String {
+    fn describe_probe(&self, probe: &FaultProbe) -> String {
         let effects = probe.effects;
         let ack_state = match (self.role, probe.acked) {
-            (Role::Application, _) => return format!("{} committed", counted(effects, "order")),
-            (Role::Relay, _) => return format!("{} marked as published", counted(effects, "row")),
+            (Role::Application, _) => {
+                return format!("{} committed", format_count(effects, "order"));
+            }
+            (Role::Relay, _) => {
+                return format!("{} marked as published", format_count(effects, "row"));
+            }
             (_, Some(true)) => "acknowledged",
             (_, Some(false)) => "not acknowledged",
             (_, None) => "ACK state unknown",
         };
         let redriven =
             probe.redriven.map(|count| format!(", {count} redriven")).unwrap_or_default();
-        format!("{}, {ack_state}{redriven}", counted(effects, "effect"))
+        format!("{}, {ack_state}{redriven}", format_count(effects, "effect"))
     }
 }

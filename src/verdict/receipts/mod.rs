@@ -23,9 +23,9 @@ use super::FaultReport;
 use crate::checks::Scope;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
-use crate::names::wire_name;
+use crate::names::serialized_name;
 use crate::spec::frame::FrameSpec;
-use crate::spec::{FaultSpec, unbuilt};
+use crate::spec::{FaultSpec, skew};
 
 pub(super) const SIGKILL: i32 = 9;
 
@@ -63,24 +63,25 @@ fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultR
             (workers.join(", "), barrier::confirm(spec, &stages, history))
         }
         FaultSpec::Withhold(spec) => {
-            (wire_name(&spec.piece), withhold::confirm(spec, &stages, history))
+            (serialized_name(&spec.piece), withhold::confirm(spec, &stages, history))
         }
         FaultSpec::Admin(spec) => (spec.topic.to_string(), admin::confirm(spec, &stages)),
         FaultSpec::Cut(spec) => (cut::target(spec.link), cut::confirm(spec, &stages, history)),
         FaultSpec::Frame(spec) => (spec.worker.clone(), frame::confirm(spec, &stages, history)),
         FaultSpec::Restart(spec) => {
-            (wire_name(&spec.target), restart::confirm(spec, &stages, history, scope))
+            (serialized_name(&spec.target), restart::confirm(spec, &stages, history, scope))
         }
         FaultSpec::Swap(spec) => {
-            (wire_name(&spec.target), swap::confirm(spec, &stages, history, scope))
+            (serialized_name(&spec.target), swap::confirm(spec, &stages, history, scope))
         }
         FaultSpec::Chaos(spec) => return chaos::step_reports(spec, history),
         FaultSpec::Skew(_) => {
-            let reason = unbuilt::reason(fault).unwrap_or("this fault was never injected");
+            let reason = skew::unsupported_reason(fault).unwrap_or("this fault was never injected");
             (String::from("nothing"), Err(reason.to_owned()))
         }
     };
-    let kind = if unbuilt::reason(fault).is_some() { "unbuilt" } else { descriptor.keyword };
+    let kind =
+        if skew::unsupported_reason(fault).is_some() { "unbuilt" } else { descriptor.keyword };
     vec![FaultReport {
         id: descriptor.id.to_owned(),
         kind: kind.to_owned(),
@@ -93,7 +94,7 @@ fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultR
 }
 
 fn recorded_stages<'a>(history: &'a History, fault_id: &str) -> Vec<(u64, &'a FaultStage)> {
-    let stages = history.global().filter_map(|record| match &record.event {
+    let stages = history.global_records().filter_map(|record| match &record.event {
         Event::Fault(step) if step.fault == fault_id => Some((record.seq, &step.stage)),
         _ => None,
     });
@@ -109,7 +110,7 @@ fn healed(fault: &FaultSpec, stages: &Stages<'_>, history: &History) -> Option<b
     let is_verified = last_heal.unwrap_or(false);
     match fault {
         FaultSpec::Kill(_) | FaultSpec::Terminate(_) | FaultSpec::Frame(_) => {
-            fault.starts_again().and_then(|_| kill::has_restarted(stages, history))
+            fault.restarted_worker().and_then(|_| kill::has_restarted(stages, history))
         }
         FaultSpec::Freeze(_) | FaultSpec::Cut(_) | FaultSpec::Restart(_) | FaultSpec::Swap(_) => {
             Some(is_verified)

@@ -2,12 +2,12 @@
 //! and came back.
 
 use super::{NO_EFFECT, Receipt, Stages, frame, trigger};
-use crate::checks::{Scope, counted};
+use crate::checks::{Scope, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
-use crate::names::{ServerKind, wire_name};
+use crate::names::{ServerKind, serialized_name};
 use crate::spec::chaos::Step;
-use crate::spec::restart::{HowDown, RestartSpec};
+use crate::spec::restart::{RestartSpec, ShutdownMode};
 
 /// The exit code that the container engine reports for a process that SIGKILL ended.
 const KILLED_EXIT_CODE: i64 = 137;
@@ -19,14 +19,17 @@ pub(super) fn confirm(
     scope: &Scope,
 ) -> Receipt {
     let occasion = match (&spec.at, spec.alone_for) {
-        (Some(at), _) => frame::affected_frames(&at.severed(&spec.id), stages, history)?.first,
+        (Some(at), _) => {
+            frame::affected_frames(&at.as_sever_fault(&spec.id), stages, history)?.first
+        }
         (None, None) => trigger::in_phase(&spec.in_phase, stages)?,
         (None, Some(_)) => confirm_followers_frozen(&spec.in_phase, stages)?,
     };
-    let server = format!("the {}", wire_name(&spec.target));
+    let server = format!("the {}", serialized_name(&spec.target));
     let outage = Outage::find(&server, spec.how, stages)?;
     let down_ms = outage.down_ms;
-    if spec.down_for.ms(scope.ack_timeout_ms).is_none_or(|required_ms| down_ms < required_ms) {
+    if spec.down_for.to_millis(scope.ack_timeout_ms).is_none_or(|required_ms| down_ms < required_ms)
+    {
         return Err(format!("{server} was down for {down_ms} ms, less than {}", spec.down_for));
     }
     // A faulty worker may not wait for the database to come back, so it only has to have work when
@@ -53,7 +56,7 @@ pub(super) fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
 struct Outage<'a> {
     /// The server's name in sentences.
     server: &'a str,
-    how: HowDown,
+    how: ShutdownMode,
     /// How it went down, such as `was killed`.
     shutdown: String,
     before: &'a ContainerState,
@@ -67,7 +70,7 @@ struct Outage<'a> {
 
 impl<'a> Outage<'a> {
     /// Fails unless the server went down as `how` asks, and did not respond until it was back.
-    fn find(server: &'a str, how: HowDown, stages: &Stages<'a>) -> Result<Self, String> {
+    fn find(server: &'a str, how: ShutdownMode, stages: &Stages<'a>) -> Result<Self, String> {
         let down = stages.iter().find(|(_, stage)| matches!(stage, FaultStage::ServerDown { .. }));
         let Some((down_seq, FaultStage::ServerDown { before, then })) = down.copied() else {
             return Err(format!("{server} was not taken down"));
@@ -101,10 +104,10 @@ impl<'a> Outage<'a> {
         let Self { server, shutdown, down_ms, .. } = self;
         let was_restarted = self.after.started_at != self.before.started_at;
         match self.how {
-            HowDown::Stopped | HowDown::Killed if !was_restarted => {
+            ShutdownMode::Stopped | ShutdownMode::Killed if !was_restarted => {
                 Err(format!("{server} did not restart: its start time is unchanged"))
             }
-            HowDown::Paused if was_restarted => {
+            ShutdownMode::Paused if was_restarted => {
                 Err(format!("{server} was restarted instead of frozen"))
             }
             _ => Ok(format!("{server} {shutdown} and was down for {down_ms} ms")),
@@ -125,17 +128,17 @@ pub(super) fn check_frame_held(stages: &Stages<'_>) -> Result<(), String> {
 
 /// Confirms from the container's state that the server went down as `how` asks. The result
 /// continues a sentence that starts with the server's name.
-pub(super) fn confirm_down(how: HowDown, state: &ContainerState) -> Receipt {
+pub(super) fn confirm_down(how: ShutdownMode, state: &ContainerState) -> Receipt {
     match (how, state.running, state.exit_code) {
-        (HowDown::Paused, true, _) if state.paused => Ok(String::from("was frozen")),
-        (HowDown::Killed, false, Some(KILLED_EXIT_CODE)) => Ok(String::from("was killed")),
-        (HowDown::Stopped, false, Some(KILLED_EXIT_CODE)) => {
+        (ShutdownMode::Paused, true, _) if state.paused => Ok(String::from("was frozen")),
+        (ShutdownMode::Killed, false, Some(KILLED_EXIT_CODE)) => Ok(String::from("was killed")),
+        (ShutdownMode::Stopped, false, Some(KILLED_EXIT_CODE)) => {
             Err(String::from("had to be killed to stop"))
         }
-        (HowDown::Stopped, false, Some(code)) => Ok(format!("exited with code {code}")),
-        (_, true, _) => Err(format!("kept running instead of being {}", wire_name(&how))),
+        (ShutdownMode::Stopped, false, Some(code)) => Ok(format!("exited with code {code}")),
+        (_, true, _) => Err(format!("kept running instead of being {}", serialized_name(&how))),
         (_, false, code) => {
-            Err(format!("exited with code {code:?} instead of being {}", wire_name(&how)))
+            Err(format!("exited with code {code:?} instead of being {}", serialized_name(&how)))
         }
     }
 }
@@ -156,6 +159,6 @@ fn confirm_followers_frozen(phase: &str, stages: &Stages<'_>) -> Receipt {
     if first.is_empty() || first.iter().chain(last).any(|follower| !follower.paused) {
         return Err(String::from("the other brokers did not stay frozen"));
     }
-    let followers = counted(first.len() as u64, "other broker");
+    let followers = format_count(first.len() as u64, "other broker");
     Ok(format!("{followers} had been frozen since phase {phase} began"))
 }

@@ -4,14 +4,14 @@
 
 use super::{Receipt, Stages};
 use crate::evidence::History;
-use crate::evidence::event::{Event, FaultStage, ProbeWhen, Process, ReadWhy};
+use crate::evidence::event::{Event, FaultStage, ProbeTiming, Process, ReadKind};
 use crate::names::event_id::event_id;
-use crate::names::{ACK, STATEMENT, goes_by};
-use crate::spec::frame::{FrameAction, FrameSpec, Which};
+use crate::names::{ACK, STATEMENT, kind_matches};
+use crate::spec::frame::{FrameAction, FrameSelector, FrameSpec};
 
 /// Returns `None` if the fault is no such kill, or its frame implies no particular state.
 pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) -> Option<Receipt> {
-    let Which::Event(ordinal) = spec.which else { return None };
+    let FrameSelector::Event(ordinal) = spec.which else { return None };
     if spec.then.is_none() || spec.action == FrameAction::Terminate {
         return None;
     }
@@ -22,13 +22,14 @@ pub(super) fn confirm(spec: &FrameSpec, stages: &Stages<'_>, history: &History) 
     let is_service = history
         .events()
         .any(|event| matches!(event, Event::Subscribed { process: service } if service == process));
-    let implies_state = is_write(frame) || goes_by(frame, ACK) || goes_by(frame, "CommitComplete");
+    let implies_state =
+        is_write(frame) || kind_matches(frame, ACK) || kind_matches(frame, "CommitComplete");
     (is_service && implies_state)
         .then(|| confirm_state(&spec.id, process, frame, &event_id(ordinal), history))
 }
 
 fn is_write(frame: &str) -> bool {
-    [STATEMENT, "Execute", "Commit"].into_iter().any(|name| goes_by(frame, name))
+    [STATEMENT, "Execute", "Commit"].into_iter().any(|name| kind_matches(frame, name))
 }
 
 /// Checks that the state of `event` is the one that blocking `frame` must leave.
@@ -41,7 +42,7 @@ fn confirm_state(
 ) -> Receipt {
     let probe = history.events().find_map(|recorded| match recorded {
         Event::Probe(probe) if probe.fault == fault_id && probe.event == event => {
-            (probe.when == ProbeWhen::After).then_some(probe)
+            (probe.when == ProbeTiming::After).then_some(probe)
         }
         _ => None,
     });
@@ -49,7 +50,7 @@ fn confirm_state(
         return Err(format!("the state of {event} was not read after the kill"));
     };
     let mut final_effects = history
-        .audit(ReadWhy::Final)
+        .audit_rows(ReadKind::Final)
         .filter(|row| row.event == event && row.destination == probe.destination);
     if is_write(frame) {
         if final_effects.any(|row| row.application == process.to_string()) {
@@ -63,7 +64,7 @@ fn confirm_state(
     if probe.effects == 0 && final_effects.next().is_some() {
         return Err(format!("the effect of {event} had not been committed when {frame} was sent"));
     }
-    let is_ack = goes_by(frame, ACK);
+    let is_ack = kind_matches(frame, ACK);
     if is_ack && probe.acked != Some(false) {
         return Err(format!("the broker did not show {event} as unacknowledged after the kill"));
     }

@@ -4,7 +4,7 @@ use super::trigger::{self, FiredTrigger};
 use super::{NO_EFFECT, Receipt, Stages};
 use crate::checks::Scope;
 use crate::evidence::History;
-use crate::evidence::event::{At, Event, FaultStage, Process};
+use crate::evidence::event::{Event, FailpointHit, FaultStage, Process};
 use crate::spec::stall::{StallEnd, StallSpec};
 
 /// The record that ends a hold of a handler, a process or a frame.
@@ -58,7 +58,7 @@ fn progress_while_held<'a>(
     fired: FiredTrigger<'_>,
     stages: &Stages<'_>,
     history: &'a History,
-) -> Option<&'a At> {
+) -> Option<&'a FailpointHit> {
     let mut releases = holds(stages).into_iter().map(|hold| hold.release_seq);
     let release_seq = releases.find(|seq| *seq > fired.seq).unwrap_or(u64::MAX);
     // Concurrent handlers of the process continue with other deliveries.

@@ -2,11 +2,11 @@
 //! the other. If the upgrade path expects that version to reject the data, the first must resume.
 
 use super::{Receipt, Stages, frame, restart, trigger};
-use crate::checks::{Scope, counted};
+use crate::checks::{Scope, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{ContainerState, FaultStage};
 use crate::names::ServerKind;
-use crate::spec::swap::{Ending, PathSpec, SwapSpec};
+use crate::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome};
 use crate::suite::server_pin;
 
 pub(super) fn confirm(
@@ -16,12 +16,12 @@ pub(super) fn confirm(
     scope: &Scope,
 ) -> Receipt {
     let occasion = match &spec.at {
-        Some(at) => frame::affected_frames(&at.severed(&spec.id), stages, history)?.first,
+        Some(at) => frame::affected_frames(&at.as_sever_fault(&spec.id), stages, history)?.first,
         None => trigger::in_phase(&spec.in_phase, stages)?,
     };
     let path = scope.path.as_ref().ok_or("the plan has no upgrade path")?;
     restart::check_frame_held(stages)?;
-    let is_broker = !spec.target.is(ServerKind::Postgres);
+    let is_broker = !spec.target.matches(ServerKind::Postgres);
     let mut receipts = Vec::new();
     let stages_by_container =
         stages.split_inclusive(|(_, stage)| matches!(stage, FaultStage::Healed { .. }));
@@ -29,7 +29,11 @@ pub(super) fn confirm(
         let change = VersionChange::from_stages(container_stages)
             .map_err(|reason| format!("the server {reason}"))?;
         let down_ms = change.down_ms;
-        if spec.down_for.ms(scope.ack_timeout_ms).is_none_or(|required_ms| down_ms < required_ms) {
+        if spec
+            .down_for
+            .to_millis(scope.ack_timeout_ms)
+            .is_none_or(|required_ms| down_ms < required_ms)
+        {
             let required = spec.down_for;
             return Err(format!("the server was down for {down_ms} ms, less than {required}"));
         }
@@ -83,32 +87,32 @@ impl<'a> VersionChange<'a> {
         let down_state = down_state.ok_or("was not taken down")?;
         let (back_seq, down_ms) = first_return.ok_or("was not brought back up")?;
         let [before, after] = versions[..] else {
-            let times = counted(versions.len() as u64, "time");
+            let times = format_count(versions.len() as u64, "time");
             return Err(format!("reported its version {times}, expected twice"));
         };
         Ok(Self { down_state, back_seq, down_ms, rejection, is_restored, before, after })
     }
 
-    fn confirm(&self, spec: &SwapSpec, path: &PathSpec) -> Receipt {
+    fn confirm(&self, spec: &SwapSpec, path: &ServerUpgradePath) -> Receipt {
         let Self { down_state, down_ms, rejection, is_restored, before, after, .. } = *self;
         let shutdown = restart::confirm_down(spec.how, down_state)
             .map_err(|reason| format!("{before} {reason}"))?;
         let target = path.version(spec.to);
-        match (rejection, path.ending(spec)) {
-            (Some(message), Ending::TakesOver) => {
+        match (rejection, path.expected_outcome(spec)) {
+            (Some(message), UpgradeOutcome::TakesOver) => {
                 Err(format!("{target} rejected the data from {before}: {message}"))
             }
-            (Some(message), Ending::Refuses) if before == after => Ok(format!(
+            (Some(message), UpgradeOutcome::Refuses) if before == after => Ok(format!(
                 "{before} {shutdown}, {target} rejected its data as expected, and {before} resumed \
                  on that data: {message}"
             )),
-            (None, Ending::Refuses) => {
+            (None, UpgradeOutcome::Refuses) => {
                 Err(format!("{target} accepted the data from {before} but should have rejected it"))
             }
-            (None, Ending::TakesOver) if before == after => {
+            (None, UpgradeOutcome::TakesOver) if before == after => {
                 Err(format!("the version did not change: the server restarted as {before}"))
             }
-            (None, Ending::TakesOver) if server_pin::matches(after, target) => {
+            (None, UpgradeOutcome::TakesOver) if server_pin::matches(after, target) => {
                 let data = if is_restored { "with its data restored" } else { "on the same data" };
                 Ok(format!(
                     "{before} {shutdown} and restarted as {after} after {down_ms} ms, {data}"

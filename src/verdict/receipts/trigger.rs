@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use super::{Receipt, Stages, frame};
 use crate::evidence::History;
-use crate::evidence::event::{At, CallResult, Event, FaultStage, Process};
-use crate::names::{Operation, Point};
+use crate::evidence::event::{CallResult, Event, FailpointHit, FaultStage, Process};
+use crate::names::{Failpoint, Operation};
 use crate::spec::descriptor::{Descriptor, Trigger};
-use crate::spec::{EventRef, PointTrigger};
+use crate::spec::{EventRef, FailpointTrigger};
 
 /// The record of a trigger that fired at a failpoint.
 #[derive(Debug, Clone, Copy)]
@@ -25,7 +25,7 @@ pub(super) fn describe(fault: &Descriptor<'_>) -> String {
         },
         Trigger::Frame(spec) => frame::describe_trigger(spec),
         Trigger::InPhase { frame: Some(trigger), .. } => {
-            frame::describe_trigger(&trigger.severed(fault.id))
+            frame::describe_trigger(&trigger.as_sever_fault(fault.id))
         }
         Trigger::InPhase { phase, frame: None } => format!("in phase {phase}"),
         Trigger::AfterPhase(phase) => format!("after phase {phase}"),
@@ -44,7 +44,7 @@ pub(super) fn in_phase(phase: &str, stages: &Stages<'_>) -> Receipt {
 
 /// Confirms that the trigger fired at the worker, failpoint and event that the scenario names.
 pub(super) fn at_failpoint<'a>(
-    when: &PointTrigger,
+    when: &FailpointTrigger,
     stages: &Stages<'a>,
     history: &History,
 ) -> Result<FiredTrigger<'a>, String> {
@@ -54,7 +54,7 @@ pub(super) fn at_failpoint<'a>(
 /// Like [`at_failpoint`], if any of several workers may have been the first.
 pub(super) fn at_failpoint_of_any<'a>(
     workers: &[&str],
-    when: &PointTrigger,
+    when: &FailpointTrigger,
     stages: &Stages<'a>,
     history: &History,
 ) -> Result<FiredTrigger<'a>, String> {
@@ -68,15 +68,15 @@ pub(super) fn at_failpoint_of_any<'a>(
     let (Some(process), Some(point), Some(event)) = (process, point, event) else {
         return Err(String::from("the trigger record lacks a worker, failpoint or event"));
     };
-    if !workers.iter().any(|worker| process.is_of(worker)) {
+    if !workers.iter().any(|worker| process.belongs_to(worker)) {
         return Err(format!("triggered by {process}, not by {}", workers.join(" or ")));
     }
     // For a failpoint that workers do not know, the runner pauses them at a nearby one.
-    if *point != when.point && *point != when.point.armed_as() {
+    if *point != when.point && *point != when.point.worker_failpoint() {
         return Err(format!("triggered at {point}, not at {}", when.point));
     }
     if let EventRef::Ordinal(ordinal) = when.event
-        && history.id_at(ordinal) != Some(event.as_str())
+        && history.event_id_at(ordinal) != Some(event.as_str())
     {
         return Err(format!("triggered by {event}, not by event {ordinal}"));
     }
@@ -90,7 +90,7 @@ pub(super) fn deliveries_to_others<'a>(
 ) -> impl Iterator<Item = (u64, &'a Process)> {
     history.records().iter().filter_map(move |record| match &record.event {
         Event::ClaimAt(hit)
-            if hit.point == Point::Received
+            if hit.point == Failpoint::Received
                 && hit.event == fired.event
                 && hit.process != *fired.process =>
         {
@@ -109,7 +109,8 @@ pub(super) fn had_work_left(since_seq: u64, stages: &Stages<'_>, history: &Histo
     let mut earlier_events = BTreeSet::new();
     for record in history.records() {
         match &record.event {
-            Event::ClaimAt(At { event, .. }) | Event::ClaimResult(CallResult { event, .. })
+            Event::ClaimAt(FailpointHit { event, .. })
+            | Event::ClaimResult(CallResult { event, .. })
                 if record.seq < since_seq =>
             {
                 earlier_events.insert(event);
@@ -126,7 +127,7 @@ pub(super) fn had_work_left(since_seq: u64, stages: &Stages<'_>, history: &Histo
             {
                 return true;
             }
-            Event::ClaimAt(At { process, event, .. })
+            Event::ClaimAt(FailpointHit { process, event, .. })
             | Event::ClaimResult(CallResult { process, event, .. })
                 if running.contains(process) && earlier_events.contains(event) =>
             {

@@ -1,14 +1,14 @@
 //! Confirms that a withheld topic or subscription did not exist.
 
 use super::{Receipt, Stages};
-use crate::checks::state::tables;
+use crate::checks::state::recorded_tables;
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
-use crate::names::wire_name;
+use crate::names::serialized_name;
 use crate::spec::withhold::WithholdSpec;
 
 pub(super) fn confirm(spec: &WithholdSpec, stages: &Stages<'_>, history: &History) -> Receipt {
-    let piece = wire_name(&spec.piece);
+    let piece = serialized_name(&spec.piece);
     let mut lookups = stages.iter().filter_map(|&(_, stage)| match stage {
         FaultStage::Withheld { proof, absent, .. } => Some((proof, *absent)),
         _ => None,
@@ -20,7 +20,7 @@ pub(super) fn confirm(spec: &WithholdSpec, stages: &Stages<'_>, history: &Histor
         return Err(format!("the {piece} exists: {first_proof}"));
     }
     // A service that is judged by its final state may create the missing piece itself.
-    let may_appear = tables(history).next().is_some();
+    let may_appear = recorded_tables(history).next().is_some();
     if !may_appear && let Some((later_proof, _)) = lookups.find(|(_, is_absent)| !is_absent) {
         return Err(format!("the {piece} exists: {later_proof}"));
     }

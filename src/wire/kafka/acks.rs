@@ -2,38 +2,42 @@
 //! and responses, and the broker's response to a commit.
 
 use super::api::{Api, SHARE_FETCH, TXN_OFFSET_COMMIT};
-use super::body::Body;
-use super::record::records;
-use crate::wire::fields::{take, text};
-use crate::wire::known::{Commit, Known, TopicPartition};
+use super::body::BodyReader;
+use super::record::record_events;
+use crate::wire::event_index::{EventIndex, OffsetCommit, TopicPartition};
+use crate::wire::primitives::{lossy_string, take};
 
 /// `AcknowledgeType`s after which a record is not delivered again: accept and reject.
 const FINAL_ACK_TYPES: [u8; 2] = [1, 3];
 
 /// The transactional id and offsets of a `TxnOffsetCommit` request.
-pub(super) fn txn_commits(api: Api, rest: &[u8], index: &Known) -> Option<(String, Vec<Commit>)> {
-    let mut body = Body::of_question(api.if_version(0..=6)?, rest)?;
-    let transactional_id = text(body.text()?);
-    let group = text(body.text()?);
+pub(super) fn txn_commits(
+    api: Api,
+    rest: &[u8],
+    index: &EventIndex,
+) -> Option<(String, Vec<OffsetCommit>)> {
+    let mut body = BodyReader::of_request(api.if_version(0..=6)?, rest)?;
+    let transactional_id = lossy_string(body.string()?);
+    let group = lossy_string(body.string()?);
     body.skip(8 + 2)?; // producer id and epoch
     if api.version >= 3 {
         body.skip(4)?; // generation
-        body.text()?; // member id
-        body.text()?; // group instance id
+        body.string()?; // member id
+        body.string()?; // group instance id
     }
     Some((transactional_id, body.offsets(&group, index)?))
 }
 
 /// The transactional id of an `EndTxn` request, and whether it commits.
 pub(super) fn end_txn_request(api: Api, rest: &[u8]) -> Option<(String, bool)> {
-    let mut body = Body::of_question(api.if_version(0..=5)?, rest)?;
-    let transactional_id = text(body.text()?);
+    let mut body = BodyReader::of_request(api.if_version(0..=5)?, rest)?;
+    let transactional_id = lossy_string(body.string()?);
     body.skip(8 + 2)?; // producer id and epoch
     Some((transactional_id, take(&mut body.rest, 1)? != [0]))
 }
 
 pub(super) fn end_txn_succeeded(api: Api, rest: &[u8]) -> Option<bool> {
-    let mut body = Body::of_answer(api, rest)?;
+    let mut body = BodyReader::of_response(api, rest)?;
     body.skip(4)?; // throttle time
     Some(body.i16()? == 0)
 }
@@ -42,26 +46,26 @@ pub(super) fn end_txn_succeeded(api: Api, rest: &[u8]) -> Option<bool> {
 pub(super) fn accepted_partitions(
     api: Api,
     rest: &[u8],
-    index: &Known,
+    index: &EventIndex,
 ) -> Option<Vec<TopicPartition>> {
-    let mut body = Body::of_answer(api, rest)?;
+    let mut body = BodyReader::of_response(api, rest)?;
     if api.key == TXN_OFFSET_COMMIT || api.version >= 3 {
         body.skip(4)?; // throttle time
     }
-    let error_codes = body.partitions(index, Body::i16)?.into_iter();
+    let error_codes = body.partitions(index, BodyReader::i16)?.into_iter();
     Some(error_codes.filter(|(_, code)| *code == 0).map(|(partition, _)| partition).collect())
 }
 
 /// The events that a `ShareFetch` or `ShareAcknowledge` request acknowledges.
-pub(super) fn share_acked_events(api: Api, rest: &[u8], index: &Known) -> Option<Vec<String>> {
-    let mut body = Body::of_question(api.if_version(1..=2)?, rest)?;
-    body.text()?; // group id
-    body.text()?; // member id
+pub(super) fn share_acked_events(api: Api, rest: &[u8], index: &EventIndex) -> Option<Vec<String>> {
+    let mut body = BodyReader::of_request(api.if_version(1..=2)?, rest)?;
+    body.string()?; // group id
+    body.string()?; // member id
     let is_fetch = api.key == SHARE_FETCH;
     body.skip(if is_fetch { 6 * 4 } else { 4 })?; // session epoch, and five limits of a fetch
     body.skip_since(2, if is_fetch { 2 } else { 1 })?; // flags
     let partitions = body.partitions(index, |body| {
-        body.list(|body| Some((body.i64()?, body.i64()?, body.blob()?)))
+        body.list(|body| Some((body.i64()?, body.i64()?, body.bytes()?)))
     })?;
     let mut events = Vec::new();
     for (partition, batches) in partitions {
@@ -83,27 +87,27 @@ pub(super) fn share_acked_events(api: Api, rest: &[u8], index: &Known) -> Option
 pub(super) fn share_fetched_events(
     api: Api,
     rest: &[u8],
-    index: &mut Known,
+    index: &mut EventIndex,
 ) -> Option<Vec<String>> {
-    let mut body = Body::of_answer(api.if_version(1..=2)?, rest)?;
+    let mut body = BodyReader::of_response(api.if_version(1..=2)?, rest)?;
     body.skip(4 + 2)?; // throttle time, error code
-    body.text()?; // error message
+    body.string()?; // error message
     body.skip(4)?; // acquisition lock timeout
     let partitions = body.partitions(index, |body| {
         // The error code and message of the fetch, then those of the acknowledgment.
         for _ in 0..2 {
             body.skip(2)?;
-            body.text()?;
+            body.string()?;
         }
         body.skip(4 + 4)?; // leader id and epoch
-        body.tags()?;
-        let batches = body.blob()?;
+        body.skip_tags()?;
+        let batches = body.bytes()?;
         let acquired = body.list(|body| Some((body.i64()?..=body.i64()?, body.i16()?)))?;
         Some((batches, acquired))
     })?;
     let mut events = Vec::new();
     for (partition, (batches, acquired)) in partitions {
-        for (offset, event) in records(batches) {
+        for (offset, event) in record_events(batches) {
             if acquired.iter().any(|(offsets, _delivery_count)| offsets.contains(&offset)) {
                 index.insert_record(&partition, offset, event.clone());
                 events.push(event);

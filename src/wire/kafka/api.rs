@@ -57,11 +57,11 @@ impl Api {
         self.version >= since
     }
 
-    pub fn request(self) -> String {
+    pub fn request_kind(self) -> String {
         self.name() + "Request"
     }
 
-    pub fn response(self) -> String {
+    pub fn response_kind(self) -> String {
         self.name() + "Response"
     }
 
@@ -71,7 +71,7 @@ impl Api {
 }
 
 /// One more than the highest key that has a name.
-pub const END: i16 = 90;
+pub const KEY_LIMIT: i16 = 90;
 
 /// The name of a client API, without `Request` or `Response`.
 pub fn name(key: i16) -> Option<&'static str> {

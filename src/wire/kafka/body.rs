@@ -4,83 +4,87 @@
 use std::collections::BTreeMap;
 
 use super::api::{self, Api};
-use super::record::records;
+use super::record::record_events;
 use crate::wire::Resource;
-use crate::wire::fields::{array, take, text, varint};
-use crate::wire::known::{Commit, Known, TopicPartition};
+use crate::wire::event_index::{EventIndex, OffsetCommit, TopicPartition};
+use crate::wire::primitives::{lossy_string, take, take_array, take_varint};
 
 /// The events in a `Produce` request.
-pub fn produced(api: Api, rest: &[u8]) -> Option<Vec<String>> {
-    let mut body = Body::of_question(api.if_version(3..=13)?, rest)?;
-    body.text()?; // transactional id
+pub fn produced_events(api: Api, rest: &[u8]) -> Option<Vec<String>> {
+    let mut body = BodyReader::of_request(api.if_version(3..=13)?, rest)?;
+    body.string()?; // transactional id
     body.skip(2 + 4)?; // acks, timeout
     let mut events = Vec::new();
-    for _ in 0..body.items()? {
-        body.topic(&Known::default())?;
-        for _ in 0..body.items()? {
+    for _ in 0..body.array_length()? {
+        body.topic(&EventIndex::default())?;
+        for _ in 0..body.array_length()? {
             body.skip(4)?; // partition
-            events.extend(records(body.blob()?).into_iter().map(|(_, event)| event));
-            body.tags()?;
+            events.extend(record_events(body.bytes()?).into_iter().map(|(_, event)| event));
+            body.skip_tags()?;
         }
-        body.tags()?;
+        body.skip_tags()?;
     }
     Some(events)
 }
 
 /// The offset from which a `Fetch` request reads each partition.
-pub fn fetch_offsets(api: Api, rest: &[u8], index: &Known) -> Option<Vec<(TopicPartition, i64)>> {
-    let mut body = Body::of_question(api.if_version(4..=18)?, rest)?;
-    body.fetch_limits()?;
-    body.partitions(index, Body::fetch_offset)
+pub fn fetch_offsets(
+    api: Api,
+    rest: &[u8],
+    index: &EventIndex,
+) -> Option<Vec<(TopicPartition, i64)>> {
+    let mut body = BodyReader::of_request(api.if_version(4..=18)?, rest)?;
+    body.skip_fetch_limits()?;
+    body.partitions(index, BodyReader::fetch_offset)
 }
 
 /// The events in a `Fetch` response. Also adds their offsets to the index.
-pub fn fetched(
+pub fn fetched_events(
     api: Api,
     rest: &[u8],
     start_offsets: &BTreeMap<TopicPartition, i64>,
-    index: &mut Known,
+    index: &mut EventIndex,
 ) -> Option<Vec<String>> {
-    let mut body = Body::of_answer(api.if_version(4..=18)?, rest)?;
+    let mut body = BodyReader::of_response(api.if_version(4..=18)?, rest)?;
     body.skip(4)?; // throttle time
     body.skip_since(7, 2 + 4)?; // error code, session id
     let mut events = Vec::new();
-    for _ in 0..body.items()? {
+    for _ in 0..body.array_length()? {
         let topic = body.topic(index)?;
-        for _ in 0..body.items()? {
+        for _ in 0..body.array_length()? {
             let partition = (topic.clone(), body.i32()?);
             body.skip(2 + 8 + 8)?; // error code, high watermark, last stable offset
             body.skip_since(5, 8)?; // log start offset
             body.list(|body| body.skip(8 + 8))?; // aborted transactions
             body.skip_since(11, 4)?; // preferred read replica
-            for (offset, event) in records(body.blob()?) {
+            for (offset, event) in record_events(body.bytes()?) {
                 index.insert_record(&partition, offset, event.clone());
                 // The broker sends whole batches; the client drops the records before its offset.
                 if start_offsets.get(&partition).is_none_or(|start| offset >= *start) {
                     events.push(event);
                 }
             }
-            body.tags()?;
+            body.skip_tags()?;
         }
-        body.tags()?;
+        body.skip_tags()?;
     }
     Some(events)
 }
 
 /// The offsets in an `OffsetCommit` request.
-pub fn commits(api: Api, rest: &[u8], index: &Known) -> Option<Vec<Commit>> {
-    let mut body = Body::of_question(api.if_version(2..=10)?, rest)?;
-    let group = text(body.member()?);
+pub fn offset_commits(api: Api, rest: &[u8], index: &EventIndex) -> Option<Vec<OffsetCommit>> {
+    let mut body = BodyReader::of_request(api.if_version(2..=10)?, rest)?;
+    let group = lossy_string(body.commit_group()?);
     body.offsets(&group, index)
 }
 
 /// The topics or the group that a request names.
 pub fn resources(api: Api, rest: &[u8]) -> Option<Vec<Resource>> {
-    let mut body = Body::of_question(api, rest)?;
+    let mut body = BodyReader::of_request(api, rest)?;
     match api.key {
         api::METADATA => body.list(|body| {
             body.skip(if api.has_topic_ids() { 16 } else { 0 })?;
-            Some(Resource::Topic(text(body.text()?)))
+            Some(Resource::Topic(lossy_string(body.string()?)))
         }),
         api::OFFSET_FETCH
         | api::OFFSET_COMMIT
@@ -88,66 +92,66 @@ pub fn resources(api: Api, rest: &[u8]) -> Option<Vec<Resource>> {
         | api::CONSUMER_GROUP_HEARTBEAT
         | api::SHARE_GROUP_HEARTBEAT => {
             if api.key == api::OFFSET_FETCH && api.version >= 8 {
-                body.items()?; // number of groups; only the first is read
+                body.array_length()?; // number of groups; only the first is read
             }
-            Some(vec![Resource::Group(text(body.text()?))])
+            Some(vec![Resource::Group(lossy_string(body.string()?))])
         }
         _ => None,
     }
 }
 
 /// Adds the topic ids and names in a `Metadata` response to the index.
-pub fn name_topics(api: Api, rest: &[u8], index: &mut Known) -> Option<()> {
-    let mut body = Body::of_answer(api.if_version(10..=13)?, rest)?;
+pub fn index_topic_names(api: Api, rest: &[u8], index: &mut EventIndex) -> Option<()> {
+    let mut body = BodyReader::of_response(api.if_version(10..=13)?, rest)?;
     body.skip(4)?; // throttle time
-    for _ in 0..body.items()? {
+    for _ in 0..body.array_length()? {
         body.skip(4)?; // broker id
-        body.text()?; // host
+        body.string()?; // host
         body.skip(4)?; // port
-        body.text()?; // rack
-        body.tags()?;
+        body.string()?; // rack
+        body.skip_tags()?;
     }
-    body.text()?; // cluster id
+    body.string()?; // cluster id
     body.skip(4)?; // controller id
-    for _ in 0..body.items()? {
+    for _ in 0..body.array_length()? {
         body.skip(2)?; // error code
-        let name = text(body.text()?);
-        index.insert_topic(array(&mut body.rest)?, name);
+        let name = lossy_string(body.string()?);
+        index.insert_topic(take_array(&mut body.rest)?, name);
         body.skip(1)?; // is internal
-        for _ in 0..body.items()? {
+        for _ in 0..body.array_length()? {
             body.skip(2 + 4 + 4 + 4)?; // error code, partition, leader id, leader epoch
             // All replicas, in-sync replicas and offline replicas.
             for _ in 0..3 {
-                let replicas = body.items()?;
+                let replicas = body.array_length()?;
                 body.skip(replicas.checked_mul(4)?)?;
             }
-            body.tags()?;
+            body.skip_tags()?;
         }
         body.skip(4)?; // authorized operations
-        body.tags()?;
+        body.skip_tags()?;
     }
     Some(())
 }
 
 /// A cursor over a body, in the classic or the flexible encoding. Null values read as empty.
-pub(super) struct Body<'a> {
+pub(super) struct BodyReader<'a> {
     pub rest: &'a [u8],
     pub api: Api,
 }
 
-impl<'a> Body<'a> {
-    pub fn of_question(api: Api, rest: &'a [u8]) -> Option<Self> {
+impl<'a> BodyReader<'a> {
+    pub fn of_request(api: Api, rest: &'a [u8]) -> Option<Self> {
         let mut body = Self { rest, api };
         // The client id always has the classic encoding.
         let client_id_length = body.i16()?;
         body.skip(usize::try_from(client_id_length).unwrap_or(0))?;
-        body.tags()?;
+        body.skip_tags()?;
         Some(body)
     }
 
-    pub fn of_answer(api: Api, rest: &'a [u8]) -> Option<Self> {
+    pub fn of_response(api: Api, rest: &'a [u8]) -> Option<Self> {
         let mut body = Self { rest, api };
-        body.tags()?;
+        body.skip_tags()?;
         Some(body)
     }
 
@@ -161,24 +165,24 @@ impl<'a> Body<'a> {
     }
 
     pub fn i16(&mut self) -> Option<i16> {
-        array(&mut self.rest).map(i16::from_be_bytes)
+        take_array(&mut self.rest).map(i16::from_be_bytes)
     }
 
     pub fn i32(&mut self) -> Option<i32> {
-        array(&mut self.rest).map(i32::from_be_bytes)
+        take_array(&mut self.rest).map(i32::from_be_bytes)
     }
 
     pub fn i64(&mut self) -> Option<i64> {
-        array(&mut self.rest).map(i64::from_be_bytes)
+        take_array(&mut self.rest).map(i64::from_be_bytes)
     }
 
     /// Reads an `OffsetCommit` request up to its topics, and returns the group id.
-    pub fn member(&mut self) -> Option<&'a [u8]> {
-        let group = self.text()?;
+    pub fn commit_group(&mut self) -> Option<&'a [u8]> {
+        let group = self.string()?;
         self.skip(4)?; // generation
-        self.text()?; // member id
+        self.string()?; // member id
         if self.api.version >= 7 {
-            self.text()?; // group instance id
+            self.string()?; // group instance id
         }
         if self.api.version <= 4 {
             self.skip(8)?; // retention time
@@ -187,16 +191,16 @@ impl<'a> Body<'a> {
     }
 
     /// Reads one partition of a commit request, and returns its offset.
-    pub fn position(&mut self) -> Option<i64> {
+    pub fn commit_offset(&mut self) -> Option<i64> {
         let offset = self.i64()?;
         let leader_epoch_since = if self.api.key == api::TXN_OFFSET_COMMIT { 2 } else { 6 };
         self.skip_since(leader_epoch_since, 4)?;
-        self.text()?; // metadata
+        self.string()?; // metadata
         Some(offset)
     }
 
     /// Skips a `Fetch` request up to its topics.
-    pub fn fetch_limits(&mut self) -> Option<()> {
+    pub fn skip_fetch_limits(&mut self) -> Option<()> {
         if self.api.version < 15 {
             self.skip(4)?; // replica id
         }
@@ -217,9 +221,9 @@ impl<'a> Body<'a> {
     /// Reads an array of structures.
     pub fn list<T>(&mut self, mut read: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
         let mut items = Vec::new();
-        for _ in 0..self.items()? {
+        for _ in 0..self.array_length()? {
             items.push(read(self)?);
-            self.tags()?;
+            self.skip_tags()?;
         }
         Some(items)
     }
@@ -227,7 +231,7 @@ impl<'a> Body<'a> {
     /// Reads an array of topics with their partitions. `read` starts after a partition's index.
     pub fn partitions<T>(
         &mut self,
-        index: &Known,
+        index: &EventIndex,
         mut read: impl FnMut(&mut Self) -> Option<T>,
     ) -> Option<Vec<(TopicPartition, T)>> {
         let topics = self.list(|body| {
@@ -238,13 +242,13 @@ impl<'a> Body<'a> {
     }
 
     /// Reads the topics of a commit request.
-    pub fn offsets(&mut self, group: &str, index: &Known) -> Option<Vec<Commit>> {
+    pub fn offsets(&mut self, group: &str, index: &EventIndex) -> Option<Vec<OffsetCommit>> {
         let to_commit =
-            |(partition, position)| Commit { group: group.to_owned(), partition, position };
-        Some(self.partitions(index, Self::position)?.into_iter().map(to_commit).collect())
+            |(partition, position)| OffsetCommit { group: group.to_owned(), partition, position };
+        Some(self.partitions(index, Self::commit_offset)?.into_iter().map(to_commit).collect())
     }
 
-    pub fn text(&mut self) -> Option<&'a [u8]> {
+    pub fn string(&mut self) -> Option<&'a [u8]> {
         let length = if self.api.is_flexible() {
             self.compact_length()?
         } else {
@@ -253,12 +257,12 @@ impl<'a> Body<'a> {
         take(&mut self.rest, length)
     }
 
-    pub fn blob(&mut self) -> Option<&'a [u8]> {
-        let length = self.items()?;
+    pub fn bytes(&mut self) -> Option<&'a [u8]> {
+        let length = self.array_length()?;
         take(&mut self.rest, length)
     }
 
-    pub fn items(&mut self) -> Option<usize> {
+    pub fn array_length(&mut self) -> Option<usize> {
         if self.api.is_flexible() {
             return self.compact_length();
         }
@@ -267,27 +271,27 @@ impl<'a> Body<'a> {
 
     /// The flexible encoding stores a length plus one, so that 0 can mean null.
     fn compact_length(&mut self) -> Option<usize> {
-        usize::try_from(varint(&mut self.rest)?.saturating_sub(1)).ok()
+        usize::try_from(take_varint(&mut self.rest)?.saturating_sub(1)).ok()
     }
 
     /// In the flexible encoding, every structure ends with tagged fields.
-    pub fn tags(&mut self) -> Option<()> {
+    pub fn skip_tags(&mut self) -> Option<()> {
         if !self.api.is_flexible() {
             return Some(());
         }
-        for _ in 0..varint(&mut self.rest)? {
-            varint(&mut self.rest)?; // tag
-            let length = usize::try_from(varint(&mut self.rest)?).ok()?;
+        for _ in 0..take_varint(&mut self.rest)? {
+            take_varint(&mut self.rest)?; // tag
+            let length = usize::try_from(take_varint(&mut self.rest)?).ok()?;
             self.skip(length)?;
         }
         Some(())
     }
 
     /// Reads a topic's id or name, and returns the name.
-    pub fn topic(&mut self, index: &Known) -> Option<String> {
+    pub fn topic(&mut self, index: &EventIndex) -> Option<String> {
         if self.api.has_topic_ids() {
-            return Some(index.topic_name(array(&mut self.rest)?));
+            return Some(index.topic_name(take_array(&mut self.rest)?));
         }
-        self.text().map(text)
+        self.string().map(lossy_string)
     }
 }

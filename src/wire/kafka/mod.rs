@@ -1,12 +1,12 @@
 //! Parses Kafka requests and responses, and pairs them by correlation id.
 
 mod acks;
-mod answer;
-#[cfg(all(test, feature = "servers"))]
-mod answer_tests;
 mod api;
 mod body;
 mod record;
+mod response;
+#[cfg(all(test, feature = "servers"))]
+mod response_tests;
 
 use std::collections::BTreeMap;
 
@@ -14,23 +14,23 @@ use self::api::{
     Api, END_TXN, FETCH, METADATA, OFFSET_COMMIT, PRODUCE, SHARE_ACKNOWLEDGE, SHARE_FETCH,
     TXN_OFFSET_COMMIT,
 };
-use super::fields::array;
-use super::known::{Commit, Known, TopicPartition};
-use super::{BrokerError, Dissector, ParsedFrame, Way};
+use super::event_index::{EventIndex, OffsetCommit, TopicPartition};
+use super::primitives::take_array;
+use super::{BrokerError, Direction, Dissector, ParsedFrame};
 use crate::names::ACK;
 
 /// Bounds the state of a connection. Some requests never get a response (`Produce` with `acks=0`).
 const PENDING_MAX: usize = 1 << 14;
 
 pub(super) fn frame_kinds() -> impl Iterator<Item = String> {
-    let names = (0..api::END).filter_map(api::name);
+    let names = (0..api::KEY_LIMIT).filter_map(api::name);
     names
         .flat_map(|name| [format!("{name}Request"), format!("{name}Response")])
         .chain([ACK.to_owned()])
 }
 
 pub(super) fn fakeable_kinds() -> impl Iterator<Item = String> {
-    answer::ANSWERED.into_iter().filter_map(api::name).map(|name| format!("{name}Request"))
+    response::FAKEABLE_APIS.into_iter().filter_map(api::name).map(|name| format!("{name}Request"))
 }
 
 #[derive(Debug, Default)]
@@ -45,34 +45,41 @@ pub(super) struct KafkaDissector {
 struct PendingRequest {
     api: Api,
     events: Vec<String>,
-    commits: Vec<Commit>,
+    commits: Vec<OffsetCommit>,
     transactional_id: String,
 }
 
 impl Dissector for KafkaDissector {
-    fn peek_kind(&self, direction: Way, frame_start: &[u8]) -> Option<String> {
+    fn peek_kind(&self, direction: Direction, frame_start: &[u8]) -> Option<String> {
         Some(match direction {
-            Way::ToServer => split_request(frame_start)?.0.request(),
-            Way::ToWorker => self.pending.get(&response_id(frame_start)?)?.api.response(),
+            Direction::ToServer => split_request(frame_start)?.0.request_kind(),
+            Direction::ToWorker => {
+                self.pending.get(&response_id(frame_start)?)?.api.response_kind()
+            }
         })
     }
 
-    fn parse(&mut self, direction: Way, frame: &[u8], index: &mut Known) -> Option<ParsedFrame> {
+    fn parse(
+        &mut self,
+        direction: Direction,
+        frame: &[u8],
+        index: &mut EventIndex,
+    ) -> Option<ParsedFrame> {
         match direction {
-            Way::ToServer => self.parse_request(frame, index),
-            Way::ToWorker => self.parse_response(frame, index),
+            Direction::ToServer => self.parse_request(frame, index),
+            Direction::ToWorker => self.parse_response(frame, index),
         }
     }
 
     fn success_response(&self, request: &[u8]) -> Option<Vec<u8>> {
         let (api, id, rest) = split_request(request)?;
-        answer::to(api, id, rest, None)
+        response::build(api, id, rest, None)
     }
 }
 
 pub(super) fn error_response(request: &[u8], error: BrokerError) -> Option<Vec<u8>> {
     let (api, id, rest) = split_request(request)?;
-    answer::to(api, id, rest, Some(error))
+    response::build(api, id, rest, Some(error))
 }
 
 /// An `ApiVersions` request, which changes nothing and keeps a place in the order of responses.
@@ -82,20 +89,20 @@ pub(super) fn placeholder(id: u32) -> Vec<u8> {
 
 /// The correlation id of a response.
 pub(super) fn response_id(frame_start: &[u8]) -> Option<u32> {
-    array(&mut frame_start.get(4..)?).map(u32::from_be_bytes)
+    take_array(&mut frame_start.get(4..)?).map(u32::from_be_bytes)
 }
 
 /// A request's API, its correlation id, and the bytes that follow the id.
 fn split_request(frame: &[u8]) -> Option<(Api, u32, &[u8])> {
     let mut rest = frame.get(4..)?;
-    let key = i16::from_be_bytes(array(&mut rest)?);
-    let version = i16::from_be_bytes(array(&mut rest)?);
-    let id = u32::from_be_bytes(array(&mut rest)?);
+    let key = i16::from_be_bytes(take_array(&mut rest)?);
+    let version = i16::from_be_bytes(take_array(&mut rest)?);
+    let id = u32::from_be_bytes(take_array(&mut rest)?);
     Some((Api { key, version }, id, rest))
 }
 
 impl KafkaDissector {
-    fn parse_request(&mut self, frame: &[u8], index: &mut Known) -> Option<ParsedFrame> {
+    fn parse_request(&mut self, frame: &[u8], index: &mut EventIndex) -> Option<ParsedFrame> {
         let (api, id, rest) = split_request(frame)?;
         let mut events = Vec::new();
         let mut commits = Vec::new();
@@ -108,8 +115,8 @@ impl KafkaDissector {
                 let offsets = body::fetch_offsets(api, rest, index).unwrap_or_default();
                 self.fetch_offsets.extend(offsets);
             }
-            PRODUCE => events = body::produced(api, rest).unwrap_or_default(),
-            OFFSET_COMMIT => commits = body::commits(api, rest, index).unwrap_or_default(),
+            PRODUCE => events = body::produced_events(api, rest).unwrap_or_default(),
+            OFFSET_COMMIT => commits = body::offset_commits(api, rest, index).unwrap_or_default(),
             TXN_OFFSET_COMMIT => {
                 (transactional_id, commits) =
                     acks::txn_commits(api, rest, index).unwrap_or_default();
@@ -133,17 +140,18 @@ impl KafkaDissector {
             self.pending.pop_first();
         }
         let resources = body::resources(api, rest).unwrap_or_default();
-        Some(ParsedFrame { kind: api.request(), id: Some(id.into()), events, resources })
+        Some(ParsedFrame { kind: api.request_kind(), id: Some(id.into()), events, resources })
     }
 
-    fn parse_response(&mut self, frame: &[u8], index: &mut Known) -> Option<ParsedFrame> {
+    fn parse_response(&mut self, frame: &[u8], index: &mut EventIndex) -> Option<ParsedFrame> {
         let mut rest = frame.get(4..)?;
-        let id = u32::from_be_bytes(array(&mut rest)?);
+        let id = u32::from_be_bytes(take_array(&mut rest)?);
         let request = self.pending.remove(&id)?;
         let PendingRequest { api, mut events, mut commits, transactional_id } = request;
         match api.key {
             FETCH => {
-                events = body::fetched(api, rest, &self.fetch_offsets, index).unwrap_or_default();
+                events =
+                    body::fetched_events(api, rest, &self.fetch_offsets, index).unwrap_or_default();
             }
             SHARE_FETCH => {
                 events = acks::share_fetched_events(api, rest, index).unwrap_or_default();
@@ -162,13 +170,13 @@ impl KafkaDissector {
                 Some(true) => index.pending_commits(&transactional_id).clear(),
                 _ => commits.clear(),
             },
-            METADATA => body::name_topics(api, rest, index).unwrap_or_default(),
+            METADATA => body::index_topic_names(api, rest, index).unwrap_or_default(),
             _ => {}
         }
         for commit in commits {
             index.mark_committed(commit);
         }
-        let kind = api.response();
+        let kind = api.response_kind();
         Some(ParsedFrame { kind, id: Some(id.into()), events, resources: Vec::new() })
     }
 }

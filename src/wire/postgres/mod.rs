@@ -1,14 +1,16 @@
 //! Parses version 3 of PostgreSQL's protocol. A message starts with a type byte and a length,
 //! except during start-up, when the client's messages have no type byte.
 
-mod ids;
+mod event_ids;
 mod session;
 mod sql;
 
 use self::session::{Session, TRANSACTION_KINDS};
-use super::fields::{array, size};
-use super::known::Known;
-use super::{Dissector, Frame, FrameLength, OTHER, ParsedFrame, Way, is_tls_handshake};
+use super::event_index::EventIndex;
+use super::primitives::{take_array, take_length};
+use super::{
+    Direction, Dissector, Frame, FrameLength, ParsedFrame, UNKNOWN_KIND, is_tls_handshake,
+};
 use crate::names::STATEMENT;
 
 /// Type bytes, and their names in the protocol's documentation.
@@ -86,34 +88,39 @@ pub(super) struct PostgresDissector {
 }
 
 impl Dissector for PostgresDissector {
-    fn frame_length(&self, direction: Way, bytes: &[u8]) -> FrameLength {
+    fn frame_length(&self, direction: Direction, bytes: &[u8]) -> FrameLength {
         if self.is_encrypted || is_tls_handshake(bytes) {
             return FrameLength::Encrypted;
         }
         let type_length = match (direction, bytes.first()) {
-            (Way::ToServer, _) if !self.has_started => 0,
-            (Way::ToWorker, Some(b'S' | b'N' | b'G')) if self.is_negotiating => {
+            (Direction::ToServer, _) if !self.has_started => 0,
+            (Direction::ToWorker, Some(b'S' | b'N' | b'G')) if self.is_negotiating => {
                 return FrameLength::Bytes(1);
             }
             _ => 1,
         };
-        match bytes.get(type_length..).and_then(|mut rest| size(&mut rest)) {
+        match bytes.get(type_length..).and_then(|mut rest| take_length(&mut rest)) {
             // The length includes its own four bytes, so a smaller value is invalid.
             Some(length) => FrameLength::Bytes(type_length + length.max(4)),
             None => FrameLength::NeedsMoreBytes,
         }
     }
 
-    fn parse(&mut self, direction: Way, frame: &[u8], _index: &mut Known) -> Option<ParsedFrame> {
+    fn parse(
+        &mut self,
+        direction: Direction,
+        frame: &[u8],
+        _index: &mut EventIndex,
+    ) -> Option<ParsedFrame> {
         match direction {
-            Way::ToServer if !self.has_started => self.parse_startup(frame),
-            Way::ToServer => self.session.request(*frame.first()?, frame.get(5..)?),
-            Way::ToWorker if self.is_negotiating && frame.len() == 1 => {
+            Direction::ToServer if !self.has_started => self.parse_startup(frame),
+            Direction::ToServer => self.session.request(*frame.first()?, frame.get(5..)?),
+            Direction::ToWorker if self.is_negotiating && frame.len() == 1 => {
                 self.is_negotiating = false;
                 self.is_encrypted = frame != b"N";
                 Some(ParsedFrame::of_kind("EncryptionResponse"))
             }
-            Way::ToWorker => Some(self.session.response(*frame.first()?, frame.get(5..)?)),
+            Direction::ToWorker => Some(self.session.response(*frame.first()?, frame.get(5..)?)),
         }
     }
 }
@@ -121,7 +128,7 @@ impl Dissector for PostgresDissector {
 impl PostgresDissector {
     /// Special requests have a code where `StartupMessage` has the protocol version.
     fn parse_startup(&mut self, frame: &[u8]) -> Option<ParsedFrame> {
-        let code = u32::from_be_bytes(array(&mut frame.get(4..)?)?);
+        let code = u32::from_be_bytes(take_array(&mut frame.get(4..)?)?);
         let kind = match code {
             80_877_102 => "CancelRequest",
             80_877_103 => "SSLRequest",
@@ -135,5 +142,5 @@ impl PostgresDissector {
 }
 
 fn message_name(names: &[(u8, &'static str)], type_byte: u8) -> &'static str {
-    names.iter().find(|(byte, _)| *byte == type_byte).map_or(OTHER, |(_, name)| name)
+    names.iter().find(|(byte, _)| *byte == type_byte).map_or(UNKNOWN_KIND, |(_, name)| name)
 }

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::mem::take;
 
 use super::sql::{StatementKind, classify};
-use super::{CLIENT_MESSAGES, SERVER_MESSAGES, ids, message_name};
+use super::{CLIENT_MESSAGES, SERVER_MESSAGES, event_ids, message_name};
 use crate::wire::ParsedFrame;
-use crate::wire::fields::until_zero;
+use crate::wire::primitives::take_c_string;
 
 /// Bounds the events of a transaction.
 const EVENTS_MAX: usize = 1 << 12;
@@ -63,26 +63,26 @@ impl Session {
     pub(super) fn request(&mut self, type_byte: u8, mut body: &[u8]) -> Option<ParsedFrame> {
         let kind = message_name(CLIENT_MESSAGES, type_byte);
         Some(match type_byte {
-            b'Q' => self.query(until_zero(&mut body)?),
+            b'Q' => self.query(take_c_string(&mut body)?),
             b'P' => {
-                let name = until_zero(&mut body)?;
-                let sql = until_zero(&mut body)?;
-                let events = ids::find_events(sql).take(EVENTS_MAX).collect();
+                let name = take_c_string(&mut body)?;
+                let sql = take_c_string(&mut body)?;
+                let events = event_ids::find_events(sql).take(EVENTS_MAX).collect();
                 let prepared = Prepared { statements: classify(sql), events };
                 insert_bounded(&mut self.prepared, name, prepared);
                 ParsedFrame::of_kind(kind)
             }
             b'B' => {
-                let portal = until_zero(&mut body)?;
-                let name = until_zero(&mut body)?;
+                let portal = take_c_string(&mut body)?;
+                let name = take_c_string(&mut body)?;
                 let prepared = self.prepared.get(name).cloned().unwrap_or_default();
                 insert_bounded(&mut self.portals, portal, prepared.statements);
-                self.add_events(prepared.events.into_iter().chain(ids::find_events(body)));
+                self.add_events(prepared.events.into_iter().chain(event_ids::find_events(body)));
                 with_events(kind, &self.events)
             }
-            b'E' => self.execute(until_zero(&mut body)?),
+            b'E' => self.execute(take_c_string(&mut body)?),
             b'd' => {
-                self.add_events(ids::find_events(body));
+                self.add_events(event_ids::find_events(body));
                 with_events(kind, &self.events)
             }
             b'c' | b'f' => self.end_copy(type_byte),
@@ -139,7 +139,7 @@ impl Session {
     }
 
     fn query(&mut self, sql: &[u8]) -> ParsedFrame {
-        self.add_events(ids::find_events(sql));
+        self.add_events(event_ids::find_events(sql));
         let statements = classify(sql);
         self.apply(b'Q', &statements);
         if self.copy_started_by.is_some() {

@@ -4,13 +4,13 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::protobuf::{fields, key_value, number, pieces};
+use super::protobuf::{bytes_fields, decode_fields, key_value, varint_field};
 use crate::names::Properties;
-use crate::wire::fields::{size, take, text};
+use crate::wire::primitives::{lossy_string, take, take_length};
 
 /// One message of a batch, or the only message of an unbatched entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct InBatch<'a> {
+pub struct BatchMessage<'a> {
     pub properties: Properties,
     pub key: Option<String>,
     pub event_time_ms: Option<i64>,
@@ -25,7 +25,7 @@ const EVENT_TIME: u64 = 5;
 const KEY_IS_BASE64: u64 = 6;
 
 /// Returns `None` unless `bytes` holds exactly `count` messages.
-pub fn batch(bytes: &[u8], count: usize) -> Option<Vec<InBatch<'_>>> {
+pub fn split_batch(bytes: &[u8], count: usize) -> Option<Vec<BatchMessage<'_>>> {
     let mut rest = bytes;
     let mut messages = Vec::new();
     for _ in 0..count {
@@ -34,22 +34,24 @@ pub fn batch(bytes: &[u8], count: usize) -> Option<Vec<InBatch<'_>>> {
     rest.is_empty().then_some(messages)
 }
 
-fn take_message<'a>(bytes: &mut &'a [u8]) -> Option<InBatch<'a>> {
-    let metadata_length = size(bytes)?;
-    let metadata = fields(take(bytes, metadata_length)?)?;
-    let properties = pieces(&metadata, PROPERTY).map(key_value).collect::<Option<_>>()?;
-    let is_base64 = number(&metadata, KEY_IS_BASE64) == Some(1);
-    let key = pieces(&metadata, PARTITION_KEY).last().map(|key| plain_key(text(key), is_base64));
+fn take_message<'a>(bytes: &mut &'a [u8]) -> Option<BatchMessage<'a>> {
+    let metadata_length = take_length(bytes)?;
+    let metadata = decode_fields(take(bytes, metadata_length)?)?;
+    let properties = bytes_fields(&metadata, PROPERTY).map(key_value).collect::<Option<_>>()?;
+    let is_base64 = varint_field(&metadata, KEY_IS_BASE64) == Some(1);
+    let key = bytes_fields(&metadata, PARTITION_KEY)
+        .last()
+        .map(|key| decode_key(lossy_string(key), is_base64));
     // The default, 0, means that there is no event time.
-    let event_time = number(&metadata, EVENT_TIME).filter(|time| *time > 0);
+    let event_time = varint_field(&metadata, EVENT_TIME).filter(|time| *time > 0);
     let event_time_ms = event_time.and_then(|time| i64::try_from(time).ok());
-    let payload_length = usize::try_from(number(&metadata, PAYLOAD_SIZE)?).ok()?;
-    Some(InBatch { properties, key, event_time_ms, payload: take(bytes, payload_length)? })
+    let payload_length = usize::try_from(varint_field(&metadata, PAYLOAD_SIZE)?).ok()?;
+    Some(BatchMessage { properties, key, event_time_ms, payload: take(bytes, payload_length)? })
 }
 
 /// Clients send a key of bytes as base64. It stays encoded unless the bytes are text, so that
 /// different binary keys remain different.
-pub(crate) fn plain_key(key: String, is_base64: bool) -> String {
+pub(crate) fn decode_key(key: String, is_base64: bool) -> String {
     if !is_base64 {
         return key;
     }
@@ -57,11 +59,15 @@ pub(crate) fn plain_key(key: String, is_base64: bool) -> String {
     decoded.unwrap_or(key)
 }
 
+#[cfg(not(test))]
+pub use crate::compat::wire::pulsar::batch::*;
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     /// `{"n":10}` with properties ce_id and CaSe and key k10, as a Python client sent it.
     fn recorded() -> Vec<u8> {
@@ -75,7 +81,7 @@ mod tests {
     #[test]
     fn a_recorded_message_is_read() {
         let bytes = [recorded(), recorded()].concat();
-        let messages = batch(&bytes, 2).unwrap();
+        let messages = split_batch(&bytes, 2).unwrap();
         assert_eq!(messages[0], messages[1]);
         assert_eq!(messages[0].properties["ce_id"], "e-0010");
         assert_eq!(messages[0].properties["CaSe"], "v");
@@ -86,22 +92,22 @@ mod tests {
     #[test]
     fn a_wrong_count_or_length_is_rejected() {
         let bytes = recorded();
-        assert!(batch(&bytes, 0).is_none());
-        assert!(batch(&bytes, 2).is_none());
-        assert!(batch(&bytes[..bytes.len() - 1], 1).is_none());
-        assert!(batch(&[&bytes[..], b"x"].concat(), 1).is_none());
-        assert!(batch(&[0, 0, 0, 0], 1).is_none(), "without a payload size");
-        assert!(batch(&[0xff; 64], 1).is_none());
-        assert!(batch(&[0, 0, 0, 2, 0x18, 0xff], 1).is_none(), "an unterminated varint");
+        assert!(split_batch(&bytes, 0).is_none());
+        assert!(split_batch(&bytes, 2).is_none());
+        assert!(split_batch(&bytes[..bytes.len() - 1], 1).is_none());
+        assert!(split_batch(&[&bytes[..], b"x"].concat(), 1).is_none());
+        assert!(split_batch(&[0, 0, 0, 0], 1).is_none(), "without a payload size");
+        assert!(split_batch(&[0xff; 64], 1).is_none());
+        assert!(split_batch(&[0, 0, 0, 2, 0x18, 0xff], 1).is_none(), "an unterminated varint");
     }
 
     proptest! {
         #[test]
         fn arbitrary_bytes_cause_no_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
-            let _ = batch(&bytes, 3);
+            let _ = split_batch(&bytes, 3);
             let mut framed = u32::try_from(bytes.len()).unwrap().to_be_bytes().to_vec();
             framed.extend(bytes);
-            let _ = batch(&framed, 1);
+            let _ = split_batch(&framed, 1);
         }
     }
 }

@@ -17,10 +17,10 @@ pub const LOOKUP_RESPONSE: u64 = 24;
 pub const ACK_RESPONSE: u64 = 38;
 
 /// One more than the highest type that has a name.
-pub const END: u64 = 82;
+pub const TYPE_LIMIT: u64 = 82;
 
 /// A command's unique name, and the number of its sequence id or request id field (0 if none).
-pub fn name(command_type: u64) -> Option<(&'static str, u64)> {
+pub fn name_and_id_field(command_type: u64) -> Option<(&'static str, u64)> {
     Some(match command_type {
         2 => ("Connect", 0),
         3 => ("Connected", 0),
@@ -107,17 +107,17 @@ fn added_in_pulsar_5(command_type: u64) -> Option<(&'static str, u64)> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::name;
+    use super::name_and_id_field;
     use crate::names::ServerKind;
-    use crate::wire::{is_background, kinds};
+    use crate::wire::{frame_kinds, is_background};
 
     #[test]
     fn every_command_of_pulsar_5_has_a_distinct_name() {
         let numbers: Vec<u64> = (2..=40).chain(50..=68).chain(70..=81).collect();
-        let names: BTreeSet<String> = kinds(ServerKind::Pulsar).into_iter().collect();
+        let names: BTreeSet<String> = frame_kinds(ServerKind::Pulsar).into_iter().collect();
         assert_eq!(names.len(), numbers.len());
         for number in numbers {
-            let (command, _) = name(number).expect("a name");
+            let (command, _) = name_and_id_field(number).expect("a name");
             assert!(names.contains(command), "{command}");
             // These carry no event, so a sweep must not make crash points of them.
             assert!(number < 70 || is_background(ServerKind::Pulsar, command), "{command}");

@@ -8,17 +8,17 @@ pub(crate) mod protobuf;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use self::batch::{batch, plain_key};
+use self::batch::{decode_key, split_batch};
 use self::command::{
     ACK, ACK_RESPONSE, ERROR, LOOKUP, LOOKUP_RESPONSE, MESSAGE, PRODUCER, REDELIVER, SEND,
     SEND_ERROR, SEND_RECEIPT, SUBSCRIBE, TOPIC_METADATA, TOPIC_METADATA_RESPONSE,
 };
-use self::protobuf::{Value, fields, key_value, number, pieces};
-use super::fields::{size, take, text, varint};
-use super::known::{EntryId, Known};
-use super::packed::{Method, unpack};
-use super::{BrokerError, Dissector, EVENT_ID, ParsedFrame, Resource, Way};
-use crate::names::id_scope::event_of;
+use self::protobuf::{Value, bytes_fields, decode_fields, key_value, varint_field};
+use super::compression::{Codec, decompress};
+use super::event_index::{EntryId, EventIndex};
+use super::primitives::{lossy_string, take, take_length, take_varint};
+use super::{BrokerError, Direction, Dissector, EVENT_ID_HEADER, ParsedFrame, Resource};
+use crate::names::id_scope::message_event_id;
 
 /// Bounds each map of a connection, because a response or an ACK may never arrive.
 const PENDING_MAX: usize = 1 << 16;
@@ -31,7 +31,7 @@ const FAKE_LEDGER: u64 = 1 << 40;
 type Field<'a> = (u64, Value<'a>);
 
 pub(super) fn frame_kinds() -> impl Iterator<Item = String> {
-    (0..command::END).filter_map(frame_kind)
+    (0..command::TYPE_LIMIT).filter_map(frame_kind)
 }
 
 /// The commands whose success response the proxy can fake.
@@ -40,7 +40,7 @@ pub(super) fn fakeable_kinds() -> impl Iterator<Item = String> {
 }
 
 fn frame_kind(command_type: u64) -> Option<String> {
-    command::name(command_type).map(|(name, _)| name.to_owned())
+    command::name_and_id_field(command_type).map(|(name, _)| name.to_owned())
 }
 
 #[derive(Debug, Default)]
@@ -54,23 +54,28 @@ pub(super) struct PulsarDissector {
 }
 
 impl Dissector for PulsarDissector {
-    fn peek_kind(&self, _direction: Way, frame_start: &[u8]) -> Option<String> {
+    fn peek_kind(&self, _direction: Direction, frame_start: &[u8]) -> Option<String> {
         frame_kind(parse_base_command(frame_start)?.0)
     }
 
-    fn parse(&mut self, _direction: Way, frame: &[u8], index: &mut Known) -> Option<ParsedFrame> {
-        let (command_type, body, rest) = command(frame)?;
-        let (name, id_field) = command::name(command_type)?;
-        let id = number(&body, id_field);
+    fn parse(
+        &mut self,
+        _direction: Direction,
+        frame: &[u8],
+        index: &mut EventIndex,
+    ) -> Option<ParsedFrame> {
+        let (command_type, body, rest) = parse_command(frame)?;
+        let (name, id_field) = command::name_and_id_field(command_type)?;
+        let id = varint_field(&body, id_field);
         let events = match command_type {
             SEND => {
-                let producer = number(&body, 1)?;
+                let producer = varint_field(&body, 1)?;
                 let events = message_events(rest).unwrap_or_default();
                 insert_bounded(&mut self.pending_sends, (producer, id?), events.clone());
                 events
             }
             SEND_RECEIPT | SEND_ERROR => {
-                let producer = number(&body, 1)?;
+                let producer = varint_field(&body, 1)?;
                 self.pending_sends.remove(&(producer, id?)).unwrap_or_default()
             }
             MESSAGE => self.deliver(&body, rest, index)?,
@@ -83,7 +88,8 @@ impl Dissector for PulsarDissector {
             }
             ACK_RESPONSE => self.pending_acks.remove(&id?).unwrap_or_default(),
             REDELIVER => {
-                let ids = pieces(&body, 2).map(parse_message_id).collect::<Option<Vec<_>>>()?;
+                let ids =
+                    bytes_fields(&body, 2).map(parse_message_id).collect::<Option<Vec<_>>>()?;
                 ids.into_iter().flat_map(|(entry, _)| index.entry_events(entry).to_vec()).collect()
             }
             _ => Vec::new(),
@@ -93,17 +99,21 @@ impl Dissector for PulsarDissector {
     }
 
     fn success_response(&self, request: &[u8]) -> Option<Vec<u8>> {
-        let (command_type, body, _) = command(request)?;
-        let echo = |field| number(&body, field).map(Value::Number);
+        let (command_type, body, _) = parse_command(request)?;
+        let echo = |field| varint_field(&body, field).map(Value::Number);
         match command_type {
             SEND => {
-                let message_id =
-                    protobuf::message(&[(1, Value::Number(FAKE_LEDGER)), (2, Value::Number(0))]);
+                let message_id = protobuf::encode_fields(&[
+                    (1, Value::Number(FAKE_LEDGER)),
+                    (2, Value::Number(0)),
+                ]);
                 let receipt = [(1, echo(1)?), (2, echo(2)?), (3, Value::Bytes(&message_id))];
-                Some(said(SEND_RECEIPT, &receipt))
+                Some(encode_command(SEND_RECEIPT, &receipt))
             }
             ACK => match echo(8) {
-                Some(request_id) => Some(said(ACK_RESPONSE, &[(1, echo(1)?), (6, request_id)])),
+                Some(request_id) => {
+                    Some(encode_command(ACK_RESPONSE, &[(1, echo(1)?), (6, request_id)]))
+                }
                 None => Some(Vec::new()),
             },
             _ => None,
@@ -117,30 +127,31 @@ impl PulsarDissector {
         &mut self,
         body: &[Field<'_>],
         rest: &[u8],
-        index: &mut Known,
+        index: &mut EventIndex,
     ) -> Option<Vec<String>> {
         let mut events = message_events(rest).unwrap_or_default();
-        let (entry, _) = parse_message_id(pieces(body, 2).last()?)?;
+        let (entry, _) = parse_message_id(bytes_fields(body, 2).last()?)?;
         index.insert_entry(entry, events.clone());
         // A redelivered batch marks the messages that are still unacknowledged.
         let ack_set = parse_ack_set(body, 4);
         if !ack_set.is_empty() {
             take_acknowledged(&mut events, &ack_set);
         }
-        let consumer = number(body, 1)?;
+        let consumer = varint_field(body, 1)?;
         insert_bounded(&mut self.unacknowledged, (consumer, entry), events.clone());
         Some(events)
     }
 
     /// The events that an individual or cumulative `Ack` covers.
-    fn acknowledge(&mut self, body: &[Field<'_>], index: &Known) -> Option<Vec<String>> {
+    fn acknowledge(&mut self, body: &[Field<'_>], index: &EventIndex) -> Option<Vec<String>> {
         const CUMULATIVE: u64 = 1;
-        let message_ids = pieces(body, 3).map(parse_message_id).collect::<Option<Vec<_>>>()?;
-        let consumer = number(body, 1)?;
+        let message_ids =
+            bytes_fields(body, 3).map(parse_message_id).collect::<Option<Vec<_>>>()?;
+        let consumer = varint_field(body, 1)?;
         let mut events = Vec::new();
         for (entry, ack_set) in message_ids {
             let key = (consumer, entry);
-            if number(body, 2)? == CUMULATIVE {
+            if varint_field(body, 2)? == CUMULATIVE {
                 let earlier = self.unacknowledged.extract_if((consumer, (0, 0))..key, |_, _| true);
                 events.extend(earlier.flat_map(|(_, events)| events));
             }
@@ -162,19 +173,23 @@ impl PulsarDissector {
 }
 
 pub(super) fn error_response(request: &[u8], error: BrokerError) -> Option<Vec<u8>> {
-    let (command_type, body, _) = command(request)?;
-    let echo = |field| number(&body, field).map(Value::Number);
-    let id = echo(command::name(command_type)?.1)?;
+    let (command_type, body, _) = parse_command(request)?;
+    let echo = |field| varint_field(&body, field).map(Value::Number);
+    let id = echo(command::name_and_id_field(command_type)?.1)?;
     let code = Value::Number(error.code().into());
     let reason = Value::Bytes(b"injected by ackproof");
     // Field 3 of both lookup responses is `Failed`.
     Some(match command_type {
-        SEND => said(SEND_ERROR, &[(1, echo(1)?), (2, id), (3, code), (4, reason)]),
-        SUBSCRIBE | PRODUCER => said(ERROR, &[(1, id), (2, code), (3, reason)]),
-        LOOKUP => said(LOOKUP_RESPONSE, &[(3, Value::Number(2)), (4, id), (6, code), (7, reason)]),
-        TOPIC_METADATA => {
-            said(TOPIC_METADATA_RESPONSE, &[(2, id), (3, Value::Number(1)), (4, code), (5, reason)])
-        }
+        SEND => encode_command(SEND_ERROR, &[(1, echo(1)?), (2, id), (3, code), (4, reason)]),
+        SUBSCRIBE | PRODUCER => encode_command(ERROR, &[(1, id), (2, code), (3, reason)]),
+        LOOKUP => encode_command(
+            LOOKUP_RESPONSE,
+            &[(3, Value::Number(2)), (4, id), (6, code), (7, reason)],
+        ),
+        TOPIC_METADATA => encode_command(
+            TOPIC_METADATA_RESPONSE,
+            &[(2, id), (3, Value::Number(1)), (4, code), (5, reason)],
+        ),
         _ => return None,
     })
 }
@@ -182,34 +197,36 @@ pub(super) fn error_response(request: &[u8], error: BrokerError) -> Option<Vec<u
 /// The type and fields of a frame's `BaseCommand`, and the bytes that follow it.
 fn parse_base_command(frame: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])> {
     let mut rest = frame.get(4..)?;
-    let length = size(&mut rest)?;
-    let base = fields(take(&mut rest, length)?)?;
-    Some((number(&base, 1)?, base, rest))
+    let length = take_length(&mut rest)?;
+    let base = decode_fields(take(&mut rest, length)?)?;
+    Some((varint_field(&base, 1)?, base, rest))
 }
 
 /// The type and fields of the command inside the `BaseCommand`, and the bytes that follow it.
-pub(crate) fn command(frame: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])> {
+pub(crate) fn parse_command(frame: &[u8]) -> Option<(u64, Vec<Field<'_>>, &[u8])> {
     let (command_type, base, rest) = parse_base_command(frame)?;
     // A command's field number equals its type.
-    let body = fields(pieces(&base, command_type).last()?)?;
+    let body = decode_fields(bytes_fields(&base, command_type).last()?)?;
     Some((command_type, body, rest))
 }
 
 /// Encodes a frame with a command and no payload.
-pub(crate) fn said(command_type: u64, fields: &[Field<'_>]) -> Vec<u8> {
-    let body = protobuf::message(fields);
-    let base =
-        protobuf::message(&[(1, Value::Number(command_type)), (command_type, Value::Bytes(&body))]);
+pub(crate) fn encode_command(command_type: u64, fields: &[Field<'_>]) -> Vec<u8> {
+    let body = protobuf::encode_fields(fields);
+    let base = protobuf::encode_fields(&[
+        (1, Value::Number(command_type)),
+        (command_type, Value::Bytes(&body)),
+    ]);
     let length = base.len() as u32;
     [&(length + 4).to_be_bytes()[..], &length.to_be_bytes(), &base].concat()
 }
 
 fn named_resources(command_type: u64, body: &[Field<'_>]) -> Vec<Resource> {
-    let names = |field| pieces(body, field).map(text);
+    let names = |field| bytes_fields(body, field).map(lossy_string);
     match command_type {
         SUBSCRIBE => {
             // A reader's subscription is not durable, and has a generated name.
-            let is_durable = number(body, 8) != Some(0);
+            let is_durable = varint_field(body, 8) != Some(0);
             let subscription = names(2).filter(|_| is_durable).map(Resource::Group);
             names(1).map(Resource::Topic).chain(subscription).collect()
         }
@@ -227,8 +244,8 @@ fn insert_bounded<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: V) {
 
 /// The entry and the `ack_set` of a `MessageIdData`.
 fn parse_message_id(bytes: &[u8]) -> Option<(EntryId, Vec<u64>)> {
-    let id = fields(bytes)?;
-    Some(((number(&id, 1)?, number(&id, 2)?), parse_ack_set(&id, 5)))
+    let id = decode_fields(bytes)?;
+    Some(((varint_field(&id, 1)?, varint_field(&id, 2)?), parse_ack_set(&id, 5)))
 }
 
 /// An `ack_set`, packed or not. A set bit marks a message of the batch as unacknowledged.
@@ -237,7 +254,9 @@ fn parse_ack_set(fields: &[Field<'_>], wanted: u64) -> Vec<u64> {
     for (_, value) in fields.iter().filter(|(field, _)| *field == wanted) {
         match *value {
             Value::Number(word) => words.push(word),
-            Value::Bytes(mut packed) => words.extend(std::iter::from_fn(|| varint(&mut packed))),
+            Value::Bytes(mut packed) => {
+                words.extend(std::iter::from_fn(|| take_varint(&mut packed)))
+            }
             Value::Fixed => {}
         }
     }
@@ -257,39 +276,42 @@ fn take_acknowledged(events: &mut [String], ack_set: &[u64]) -> Vec<String> {
 }
 
 /// Splits the bytes after a command into `MessageMetadata` and payload.
-pub(crate) fn metadata(mut rest: &[u8]) -> Option<(Vec<Field<'_>>, &[u8])> {
+pub(crate) fn split_metadata(mut rest: &[u8]) -> Option<(Vec<Field<'_>>, &[u8])> {
     if rest.starts_with(&BROKER_METADATA_MAGIC) {
         take(&mut rest, 2)?;
-        let length = size(&mut rest)?;
+        let length = take_length(&mut rest)?;
         take(&mut rest, length)?;
     }
     if rest.starts_with(&CHECKSUM_MAGIC) {
         take(&mut rest, 2 + 4)?;
     }
-    let length = size(&mut rest)?;
-    Some((fields(take(&mut rest, length)?)?, rest))
+    let length = take_length(&mut rest)?;
+    Some((decode_fields(take(&mut rest, length)?)?, rest))
 }
 
-pub(crate) fn uncompressed<'a>(metadata: &[Field<'_>], payload: &'a [u8]) -> Option<Cow<'a, [u8]>> {
+pub(crate) fn decompress_payload<'a>(
+    metadata: &[Field<'_>],
+    payload: &'a [u8],
+) -> Option<Cow<'a, [u8]>> {
     const COMPRESSION: u64 = 8;
     const UNCOMPRESSED_SIZE: u64 = 9;
-    let codec = match number(metadata, COMPRESSION).unwrap_or(0) {
+    let codec = match varint_field(metadata, COMPRESSION).unwrap_or(0) {
         0 => return Some(Cow::from(payload)),
-        1 => Method::Lz4Block(usize::try_from(number(metadata, UNCOMPRESSED_SIZE)?).ok()?),
-        2 => Method::Zlib,
-        3 => Method::Zstd,
-        4 => Method::Snappy,
+        1 => Codec::Lz4Block(usize::try_from(varint_field(metadata, UNCOMPRESSED_SIZE)?).ok()?),
+        2 => Codec::Zlib,
+        3 => Codec::Zstd,
+        4 => Codec::Snappy,
         _ => return None,
     };
-    unpack(codec, payload).map(Cow::from)
+    decompress(codec, payload).map(Cow::from)
 }
 
 /// The key in a `MessageMetadata`.
-pub(crate) fn key_of(metadata: &[Field<'_>]) -> Option<String> {
+pub(crate) fn message_key(metadata: &[Field<'_>]) -> Option<String> {
     const PARTITION_KEY: u64 = 6;
     const KEY_IS_BASE64: u64 = 17;
-    let key = text(pieces(metadata, PARTITION_KEY).last()?);
-    Some(plain_key(key, number(metadata, KEY_IS_BASE64) == Some(1)))
+    let key = lossy_string(bytes_fields(metadata, PARTITION_KEY).last()?);
+    Some(decode_key(key, varint_field(metadata, KEY_IS_BASE64) == Some(1)))
 }
 
 /// The event of each message that follows a command, in batch order.
@@ -297,25 +319,29 @@ fn message_events(rest: &[u8]) -> Option<Vec<String>> {
     const PROPERTY: u64 = 4;
     const BATCH_SIZE: u64 = 11;
     const ENCRYPTION_KEY: u64 = 13;
-    let (metadata, payload) = metadata(rest)?;
-    let is_encrypted = pieces(&metadata, ENCRYPTION_KEY).next().is_some();
-    let payload = if is_encrypted { None } else { uncompressed(&metadata, payload) };
-    let Some(count) = number(&metadata, BATCH_SIZE) else {
-        let mut properties = pieces(&metadata, PROPERTY).filter_map(key_value);
-        let id = properties.find(|(name, _)| name == EVENT_ID).map(|(_, id)| id);
+    let (metadata, payload) = split_metadata(rest)?;
+    let is_encrypted = bytes_fields(&metadata, ENCRYPTION_KEY).next().is_some();
+    let payload = if is_encrypted { None } else { decompress_payload(&metadata, payload) };
+    let Some(count) = varint_field(&metadata, BATCH_SIZE) else {
+        let mut properties = bytes_fields(&metadata, PROPERTY).filter_map(key_value);
+        let id = properties.find(|(name, _)| name == EVENT_ID_HEADER).map(|(_, id)| id);
         // An encrypted message, or a chunk of a compressed one, still has its id and its key.
         let payload = payload.as_deref().unwrap_or_default();
-        return Some(vec![event_or_empty(id.as_ref(), key_of(&metadata).as_deref(), payload)]);
+        return Some(vec![event_or_empty(id.as_ref(), message_key(&metadata).as_deref(), payload)]);
     };
-    let messages = batch(payload.as_deref()?, usize::try_from(count).ok()?)?;
+    let messages = split_batch(payload.as_deref()?, usize::try_from(count).ok()?)?;
     let events = messages.iter().map(|message| {
-        event_or_empty(message.properties.get(EVENT_ID), message.key.as_deref(), message.payload)
+        event_or_empty(
+            message.properties.get(EVENT_ID_HEADER),
+            message.key.as_deref(),
+            message.payload,
+        )
     });
     Some(events.collect())
 }
 
 fn event_or_empty(id: Option<&String>, key: Option<&str>, payload: &[u8]) -> String {
-    event_of(id, key.unwrap_or_default().as_bytes(), payload).unwrap_or_default()
+    message_event_id(id, key.unwrap_or_default().as_bytes(), payload).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -327,7 +353,7 @@ mod tests {
 
     /// Metadata with its length, and the payload: the form of an entry and of a batched message.
     fn with_metadata(metadata: &[(u64, Value<'_>)], payload: &[u8]) -> Vec<u8> {
-        let metadata = protobuf::message(metadata);
+        let metadata = protobuf::encode_fields(metadata);
         [&(metadata.len() as u32).to_be_bytes()[..], &metadata, payload].concat()
     }
 
@@ -342,13 +368,13 @@ mod tests {
                 assert_eq!(message_events(&entry), Some(vec![String::from("e-0007")]), "{key:?}");
             }
         }
-        assert_eq!(plain_key(String::from("/w=="), true), "/w==", "not text");
+        assert_eq!(decode_key(String::from("/w=="), true), "/w==", "not text");
     }
 
     #[test]
     fn a_message_with_an_unreadable_payload_is_known_by_its_id_or_key() {
-        let id = [(1, Value::Bytes(EVENT_ID.as_bytes())), (2, Value::Bytes(SCOPED_ID))];
-        let id = protobuf::message(&id);
+        let id = [(1, Value::Bytes(EVENT_ID_HEADER.as_bytes())), (2, Value::Bytes(SCOPED_ID))];
+        let id = protobuf::encode_fields(&id);
         let encrypted = (13, Value::Bytes(b""));
         let compressed = (8, Value::Number(3));
         for unreadable in [encrypted, compressed] {
@@ -367,10 +393,17 @@ mod tests {
             pulsar.unacknowledged.insert((consumer, entry), events);
         }
         let mut acknowledge = |ack_set| {
-            let id =
-                protobuf::message(&[(1, Value::Number(6)), (2, Value::Number(0)), (5, ack_set)]);
+            let id = protobuf::encode_fields(&[
+                (1, Value::Number(6)),
+                (2, Value::Number(0)),
+                (5, ack_set),
+            ]);
             let body = [(1, Value::Number(1)), (2, Value::Number(1)), (3, Value::Bytes(&id))];
-            let parsed = pulsar.parse(Way::ToServer, &said(ACK, &body), &mut Known::default());
+            let parsed = pulsar.parse(
+                Direction::ToServer,
+                &encode_command(ACK, &body),
+                &mut EventIndex::default(),
+            );
             parsed.expect("a valid frame").events.concat()
         };
         assert_eq!(acknowledge(Value::Number(0b110)), "ab");

@@ -1,6 +1,6 @@
 //! A minimal Protocol Buffers reader and writer, which needs no schema.
 
-use crate::wire::fields::{take, text, varint};
+use crate::wire::primitives::{lossy_string, take, take_varint};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Value<'a> {
@@ -11,7 +11,7 @@ pub enum Value<'a> {
 }
 
 /// A message's field numbers and values, in wire order. Returns `None` if any field is malformed.
-pub fn fields(mut bytes: &[u8]) -> Option<Vec<(u64, Value<'_>)>> {
+pub fn decode_fields(mut bytes: &[u8]) -> Option<Vec<(u64, Value<'_>)>> {
     let mut decoded = Vec::new();
     while !bytes.is_empty() {
         decoded.push(take_field(&mut bytes)?);
@@ -21,12 +21,12 @@ pub fn fields(mut bytes: &[u8]) -> Option<Vec<(u64, Value<'_>)>> {
 
 /// Pulsar does not use groups (wire types 3 and 4).
 fn take_field<'a>(bytes: &mut &'a [u8]) -> Option<(u64, Value<'a>)> {
-    let tag = varint(bytes)?;
+    let tag = take_varint(bytes)?;
     let value = match tag & 7 {
-        0 => Value::Number(varint(bytes)?),
+        0 => Value::Number(take_varint(bytes)?),
         1 => take(bytes, 8).map(|_| Value::Fixed)?,
         2 => {
-            let length = usize::try_from(varint(bytes)?).ok()?;
+            let length = usize::try_from(take_varint(bytes)?).ok()?;
             Value::Bytes(take(bytes, length)?)
         }
         5 => take(bytes, 4).map(|_| Value::Fixed)?,
@@ -36,7 +36,7 @@ fn take_field<'a>(bytes: &mut &'a [u8]) -> Option<(u64, Value<'a>)> {
 }
 
 /// The value of a varint field. If the field is repeated, the last value wins.
-pub fn number(fields: &[(u64, Value<'_>)], wanted: u64) -> Option<u64> {
+pub fn varint_field(fields: &[(u64, Value<'_>)], wanted: u64) -> Option<u64> {
     fields.iter().rev().find_map(|(field, value)| match value {
         Value::Number(value) if *field == wanted => Some(*value),
         _ => None,
@@ -44,7 +44,10 @@ pub fn number(fields: &[(u64, Value<'_>)], wanted: u64) -> Option<u64> {
 }
 
 /// Every value of a length-delimited field: strings, bytes or nested messages.
-pub fn pieces<'a>(fields: &[(u64, Value<'a>)], wanted: u64) -> impl Iterator<Item = &'a [u8]> {
+pub fn bytes_fields<'a>(
+    fields: &[(u64, Value<'a>)],
+    wanted: u64,
+) -> impl Iterator<Item = &'a [u8]> {
     fields.iter().filter_map(move |(field, value)| match value {
         Value::Bytes(bytes) if *field == wanted => Some(*bytes),
         _ => None,
@@ -53,13 +56,13 @@ pub fn pieces<'a>(fields: &[(u64, Value<'a>)], wanted: u64) -> impl Iterator<Ite
 
 /// Decodes Pulsar's `KeyValue` message.
 pub fn key_value(bytes: &[u8]) -> Option<(String, String)> {
-    let pair = fields(bytes)?;
-    let string = |field| pieces(&pair, field).last().map(text);
+    let pair = decode_fields(bytes)?;
+    let string = |field| bytes_fields(&pair, field).last().map(lossy_string);
     Some((string(1)?, string(2)?))
 }
 
 /// Encodes a message. Fixed-width fields are left out.
-pub fn message(fields: &[(u64, Value<'_>)]) -> Vec<u8> {
+pub fn encode_fields(fields: &[(u64, Value<'_>)]) -> Vec<u8> {
     let mut encoded = Vec::new();
     for (field, value) in fields {
         match value {

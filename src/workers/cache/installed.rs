@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
+use crate::env::EnvError;
 use crate::env::checkout::embedded;
-use crate::env::{EnvError, tool};
-use crate::suite::manifest::{self, Manifest};
+use crate::process::tool;
+use crate::suite::manifest::{self, WorkerManifest};
 use crate::workers::build::inputs_hash;
 
 const EXECUTABLE: &str = "ackproof-worker";
@@ -16,7 +17,10 @@ const CLIENTS: [(&str, &str); 2] =
 
 /// The installed executable, if it was built from this worker's sources and client versions.
 /// Fails if the worker matches, but the executable is missing or comes from another build.
-pub(crate) async fn find(manifest: &Manifest, folder: &Path) -> Result<Option<PathBuf>, EnvError> {
+pub(crate) async fn find(
+    manifest: &WorkerManifest,
+    folder: &Path,
+) -> Result<Option<PathBuf>, EnvError> {
     if !is_built_in(manifest, folder) {
         return Ok(None);
     }
@@ -31,12 +35,12 @@ pub(crate) async fn find(manifest: &Manifest, folder: &Path) -> Result<Option<Pa
     Ok(Some(executable))
 }
 
-fn is_built_in(manifest: &Manifest, folder: &Path) -> bool {
+fn is_built_in(manifest: &WorkerManifest, folder: &Path) -> bool {
     has_installed_clients(manifest)
         && built_in_hash().is_some_and(|hash| Some(hash) == source_hash(manifest, folder))
 }
 
-fn has_installed_clients(manifest: &Manifest) -> bool {
+fn has_installed_clients(manifest: &WorkerManifest) -> bool {
     let mut clients = manifest.clients.values();
     clients.all(|client| CLIENTS.contains(&(client.library.as_str(), client.version.as_str())))
 }
@@ -47,7 +51,7 @@ fn built_in_hash() -> Option<String> {
     source_hash(&manifest::load(&folder.join("worker.yaml")).ok()?, &folder)
 }
 
-fn source_hash(manifest: &Manifest, folder: &Path) -> Option<String> {
+fn source_hash(manifest: &WorkerManifest, folder: &Path) -> Option<String> {
     // The first variant has the version placeholders filled in.
     let variant = manifest.variants().into_iter().next()?;
     inputs_hash(&variant.inputs, variant.build.as_ref()?, folder).ok()
@@ -57,7 +61,7 @@ fn source_hash(manifest: &Manifest, folder: &Path) -> Option<String> {
 async fn check_build_id(executable: &Path) -> Result<(), String> {
     let mut command = tokio::process::Command::new(executable);
     command.arg("--build-id").stdin(Stdio::null());
-    let tag = tool::mark("probe/installed-worker");
+    let tag = tool::process_tag("probe/installed-worker");
     let output = tool::output(tag, command).await.map_err(|e| e.to_string())?;
     if !output.status.success() {
         let stderr = String::from_utf8_lossy(&output.stderr);
@@ -76,7 +80,7 @@ mod tests {
 
     use super::*;
 
-    fn reference() -> Manifest {
+    fn reference() -> WorkerManifest {
         manifest::load(&Path::new(SOURCES).join("worker.yaml")).unwrap()
     }
 

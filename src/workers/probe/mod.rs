@@ -1,20 +1,20 @@
 //! Checks that a worker follows the protocol: it sends `hello`, rejects invalid input and exits
 //! when its stdin closes. Checks that need a server are scenarios in `fixtures/conformance`.
 
-mod lines;
-mod talk;
+mod probed_worker;
+mod start_message;
 
 use std::fmt::{self, Display};
 
+use probed_worker::{ProbedWorker, Termination, stderr_clause};
 use serde_json::json;
 
 use crate::env::EnvError;
-use crate::env::process::{Program, Spawner};
 use crate::evidence::event::Exit;
 use crate::names::BrokerKind;
-use crate::suite::manifest::Manifest;
+use crate::process::spawner::{ProcessSpec, Spawner};
+use crate::suite::manifest::WorkerManifest;
 use crate::workers::protocol::{FromWorker, LoadedClient, PROTOCOL_VERSION};
-use talk::{ProbedWorker, Termination, stderr_clause};
 
 /// The exit code for an invalid or unsupported request (section 1 of the protocol).
 const EXIT_INVALID_REQUEST: i32 = 64;
@@ -24,7 +24,7 @@ const BOGUS_NAME: &str = "xylophone";
 
 /// A test of one protocol rule that every worker must follow. See `description` for the rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Probe {
+pub enum ProtocolProbe {
     Hello,
     /// Closes stdin after `hello`.
     InputClosed,
@@ -41,7 +41,7 @@ pub enum Probe {
     InputClosedConnecting,
 }
 
-impl Probe {
+impl ProtocolProbe {
     /// In the order in which they run.
     pub const ALL: [Self; 10] = [
         Self::Hello,
@@ -57,7 +57,7 @@ impl Probe {
     ];
 
     /// The required behaviour, for display.
-    pub fn about(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::Hello => "sends `hello` first, matching its manifest",
             Self::InputClosed => "exits when its standard input is closed",
@@ -88,7 +88,7 @@ impl Probe {
 
     /// The line to send after `hello`, if any.
     fn input_line(self, broker: BrokerKind) -> Option<String> {
-        let mut start = lines::start(broker);
+        let mut start = start_message::start(broker);
         match self {
             Self::Hello | Self::InputClosed => return None,
             Self::Garbage => return Some(format!("{BOGUS_NAME} is not JSON")),
@@ -99,7 +99,7 @@ impl Probe {
             Self::UnknownBehaviour => {
                 start["behaviour"] = json!({"events": {"e-0001": [{"does": BOGUS_NAME}]}});
             }
-            Self::NeedlessSection => start["workload"] = lines::workload(),
+            Self::NeedlessSection => start["workload"] = start_message::workload(),
             Self::InputClosedConnecting => {}
         }
         Some(start.to_string())
@@ -121,17 +121,17 @@ impl Probe {
 
 /// The result of one probe for one broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
-    pub probe: Probe,
+pub struct ProbeResult {
+    pub probe: ProtocolProbe,
     pub broker: BrokerKind,
     /// How the worker violated the protocol. `None` if it passed.
     pub wrong: Option<String>,
 }
 
-impl Display for Answer {
+impl Display for ProbeResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let status = if self.wrong.is_none() { "ok  " } else { "FAIL" };
-        write!(f, "{status} {} on {}", self.probe.about(), self.broker)?;
+        write!(f, "{status} {} on {}", self.probe.description(), self.broker)?;
         if let Some(violation) = &self.wrong {
             let section = self.probe.section();
             write!(f, "\n     {violation}\n     see docs/worker-protocol.md, {section}")?;
@@ -141,13 +141,13 @@ impl Display for Answer {
 }
 
 /// Runs one probe on a new process with this tag. Fails only if the worker cannot be started.
-pub async fn probe(
+pub async fn run_probe(
     spawner: &Spawner,
-    program: &Program,
-    manifest: &Manifest,
-    (probe, broker): (Probe, BrokerKind),
+    program: &ProcessSpec,
+    manifest: &WorkerManifest,
+    (probe, broker): (ProtocolProbe, BrokerKind),
     tag: &str,
-) -> Result<Answer, EnvError> {
+) -> Result<ProbeResult, EnvError> {
     let mut worker = ProbedWorker::start(spawner, program.clone(), tag).await?;
     let violation = match worker.first_message().await {
         Err(error) => Some(error),
@@ -156,20 +156,20 @@ pub async fn probe(
             None => violation_after_hello(&mut worker, probe, broker).await,
         },
     };
-    Ok(Answer { probe, broker, wrong: violation })
+    Ok(ProbeResult { probe, broker, wrong: violation })
 }
 
 async fn violation_after_hello(
     worker: &mut ProbedWorker,
-    probe: Probe,
+    probe: ProtocolProbe,
     broker: BrokerKind,
 ) -> Option<String> {
     if let Some(line) = probe.input_line(broker) {
         worker.write_line(line);
     }
     let expected_code = match probe {
-        Probe::Hello => return None,
-        Probe::InputClosed | Probe::InputClosedConnecting => {
+        ProtocolProbe::Hello => return None,
+        ProtocolProbe::InputClosed | ProtocolProbe::InputClosedConnecting => {
             worker.close_input();
             EXIT_INPUT_CLOSED
         }
@@ -181,7 +181,11 @@ async fn violation_after_hello(
     }
 }
 
-fn exit_violation(termination: &Termination, expected_code: i32, probe: Probe) -> Option<String> {
+fn exit_violation(
+    termination: &Termination,
+    expected_code: i32,
+    probe: ProtocolProbe,
+) -> Option<String> {
     let Termination { exit, bye, log } = termination;
     if let Some(bye) = bye {
         return Some(format!("the worker sent `bye` ({bye}), which is only for a clean shutdown"));
@@ -195,7 +199,7 @@ fn exit_violation(termination: &Termination, expected_code: i32, probe: Probe) -
 }
 
 /// How a worker's first message differs from the `hello` that its manifest implies.
-fn hello_violation(first: &FromWorker, manifest: &Manifest) -> Option<String> {
+fn hello_violation(first: &FromWorker, manifest: &WorkerManifest) -> Option<String> {
     let FromWorker::Hello { protocol, language, clients, capabilities } = first else {
         return Some(format!("the first message is not `hello`: {first:?}"));
     };
@@ -240,3 +244,6 @@ fn hello_violation(first: &FromWorker, manifest: &Manifest) -> Option<String> {
 
 #[cfg(test)]
 mod tests;
+
+#[cfg(not(test))]
+pub use crate::compat::workers::probe::*;

@@ -6,8 +6,8 @@ use std::fs;
 use tempfile::TempDir;
 
 use super::*;
-use crate::workers::build::lock_hash;
-use crate::workers::cache::Cache;
+use crate::workers::build::lock_files_hash;
+use crate::workers::cache::BuildCache;
 use crate::workers::resolve::resolve_in;
 
 const MANIFEST: &str = r#"kind: worker
@@ -30,7 +30,7 @@ clients:
 "#;
 
 /// Each test needs its own name, because a tool's processes are killed by name.
-fn worker(name: &str) -> (TempDir, Manifest) {
+fn worker(name: &str) -> (TempDir, WorkerManifest) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("worker.yaml");
     let text = MANIFEST.replace("NAME", name).replace("REGISTRY", dir.path().to_str().unwrap());
@@ -40,32 +40,32 @@ fn worker(name: &str) -> (TempDir, Manifest) {
 }
 
 async fn resolved_lock_hash(
-    variant: &Manifest,
+    variant: &WorkerManifest,
     dir: &TempDir,
     cache: &str,
-) -> Result<String, Unobtainable> {
-    let cache = Cache::at(dir.path().join(cache));
+) -> Result<String, WorkerBuildError> {
+    let cache = BuildCache::at(dir.path().join(cache));
     let (resolved, source) = resolve_in(&cache, variant, dir.path()).await?;
-    Ok(lock_hash(&resolved, &source).unwrap())
+    Ok(lock_files_hash(&resolved, &source).unwrap())
 }
 
 #[tokio::test]
 async fn the_list_has_supported_releases_in_numeric_order() {
     let (dir, manifest) = worker("listed");
-    let error = published(&manifest, dir.path(), "listed").await.unwrap_err();
+    let error = list_versions(&manifest, dir.path(), "listed").await.unwrap_err();
     assert!(error.detail.contains("returned no list"), "{error}");
     let index = r#"listed (1.10.0) v1.10.0, "1.2.0", 1.1.9 2.0.0-rc1 2.0.0b1"#;
     fs::write(dir.path().join("index"), index).unwrap();
-    let versions = published(&manifest, dir.path(), "listed").await.unwrap();
+    let versions = list_versions(&manifest, dir.path(), "listed").await.unwrap();
     assert_eq!(versions, ["1.2.0", "1.9.0", "1.10.0"]);
 }
 
 #[tokio::test]
 async fn a_release_is_fetched_once_and_the_lock_covers_it() {
     let (dir, manifest) = worker("fetched");
-    let variant = manifest.pinned("fetched", "1.3.0", None).unwrap();
+    let variant = manifest.pinned_variant("fetched", "1.3.0", None).unwrap();
     let error = resolved_lock_hash(&variant, &dir, "cache").await.unwrap_err();
-    assert!(matches!(error, Unobtainable::Fetch(_)), "{error}");
+    assert!(matches!(error, WorkerBuildError::Fetch(_)), "{error}");
     assert!(error.to_string().starts_with("fetched 1.3.0 cannot be fetched"), "{error}");
     fs::write(dir.path().join("1.3.0"), "original").unwrap();
     let first = resolved_lock_hash(&variant, &dir, "cache").await.unwrap();
@@ -81,7 +81,7 @@ async fn a_changed_local_build_is_resolved_again() {
     let checkout = dir.path().join("checkout");
     fs::create_dir_all(checkout.join(".git")).unwrap();
     std::os::unix::fs::symlink(".", checkout.join("cycle")).unwrap();
-    let variant = manifest.pinned("edited", "1.9.0", Some(&checkout)).unwrap();
+    let variant = manifest.pinned_variant("edited", "1.9.0", Some(&checkout)).unwrap();
     let first = resolved_lock_hash(&variant, &dir, "cache").await.unwrap();
     fs::write(checkout.join(".git/HEAD"), "ignored").unwrap();
     assert_eq!(resolved_lock_hash(&variant, &dir, "cache").await.unwrap(), first);

@@ -70,7 +70,7 @@ fn a_cell_that_sets_a_newer_option_is_unsupported() {
 fn capabilities_follow_the_version() {
     let java = manifest::load(&Path::new(WORKERS_DIR).join("java/worker.yaml")).unwrap();
     for (version, expected) in [("4.0.2", false), ("4.1.0", true)] {
-        let variant = java.pinned("kafka-clients", version, None).unwrap();
+        let variant = java.pinned_variant("kafka-clients", version, None).unwrap();
         let client = &variant.clients[&BrokerKind::Kafka];
         assert_eq!(client.capabilities.iter().any(|name| name == "share_groups"), expected);
         assert_eq!(client.lacks.iter().all(|lack| lack.capability != "share_groups"), expected);

@@ -6,14 +6,14 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::effects::topics;
 use crate::env::EnvError;
-use crate::env::ports::Ports;
-use crate::env::process::Program;
+use crate::env::ports::PortAllocator;
 use crate::evidence::event::Process;
-use crate::evidence::secrets::resolve;
+use crate::evidence::secrets::resolve_references;
 use crate::names::Role;
+use crate::process::spawner::ProcessSpec;
 use crate::run::context::UnitContext;
 use crate::suite::model::WorkerSpec;
-use crate::suite::program::{PLACEHOLDERS, ProgramSpec, filled};
+use crate::suite::program::{COMMAND_PLACEHOLDERS, ProgramSpec, fill_placeholders};
 
 const IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 const VARIABLES: [(&str, &str); 12] = [
@@ -39,14 +39,14 @@ pub(super) async fn build(
     spec: &WorkerSpec,
     program: &ProgramSpec,
     process: &Process,
-) -> Result<Program, EnvError> {
+) -> Result<ProcessSpec, EnvError> {
     let unset = |e| EnvError::new("environment", e);
-    let login = context.postgres().login(process).await?;
+    let login = context.postgres().create_login(process).await?;
     if let Some(user) = &program.database_user {
         let password = program.env.get("PGPASSWORD").map_or(login.password, String::as_str);
-        context.postgres().admit(user, &resolve(password).map_err(unset)?).await?;
+        context.postgres().allow_login(user, &resolve_references(password).map_err(unset)?).await?;
     }
-    let (link, name) = (context.database.first().link.port(), context.postgres().database());
+    let (link, name) = (context.database.first().link.port(), context.postgres().database_name());
     let address = format!("127.0.0.1:{link}/{}", utf8_percent_encode(name, IN_URL));
     let (user, password) = (utf8_percent_encode(&login.user, IN_URL), login.password);
     let group = match spec.role {
@@ -54,7 +54,7 @@ pub(super) async fn build(
         _ => spec.destination.as_ref().and_then(|own| context.names.destinations.get(own)),
     };
     let output = context.unit.programs().find_map(|own| own.outputs.first());
-    let values: [String; PLACEHOLDERS.len()] = [
+    let values: [String; COMMAND_PLACEHOLDERS.len()] = [
         context.broker_url(),
         String::from("127.0.0.1"),
         context.server.first().link.port().to_string(),
@@ -63,7 +63,7 @@ pub(super) async fn build(
         context.names.dead_letter.clone(),
         output.map(|own| topics::resolve(&context.unit, &context.names, own)).unwrap_or_default(),
         process.worker.clone(),
-        Ports::new(None).free()?.to_string(),
+        PortAllocator::new(None).allocate()?.to_string(),
         format!("postgresql://{user}:{password}@{address}"),
         format!("jdbc:postgresql://{address}?user={user}&password={password}"),
         String::from("127.0.0.1"),
@@ -72,8 +72,9 @@ pub(super) async fn build(
         login.user.clone(),
         password.to_owned(),
     ];
-    let values: Vec<_> = PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
-    let fill = |text: &String| resolve(&filled(text, &values)).map_err(unset);
+    let values: Vec<_> =
+        COMMAND_PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
+    let fill = |text: &String| resolve_references(&fill_placeholders(text, &values)).map_err(unset);
     let mut env = BTreeMap::from(VARIABLES.map(|(name, value)| (name.into(), value.into())));
     env.extend(program.database_user.clone().map(|user| (String::from("PGUSER"), user)));
     env.extend(program.env.clone());
@@ -83,7 +84,7 @@ pub(super) async fn build(
     // The shell also runs a script that has no `#!` line.
     let shell = ["sh", "-c", "exec \"$@\"", "sh"].into_iter().filter(|_| program.image.is_none());
     let command = shell.map(|word| Ok(word.to_owned())).chain(program.command.iter().map(fill));
-    Ok(Program {
+    Ok(ProcessSpec {
         command: command.collect::<Result<_, _>>()?,
         folder: std::env::current_dir()
             .map_err(|e| EnvError::new("cannot read the current directory", e))?,

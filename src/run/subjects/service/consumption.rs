@@ -8,9 +8,9 @@ use std::time::Duration;
 use super::{consumers_of, starting};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
-use crate::names::{ACK, BrokerKind, Cause, goes_by};
+use crate::names::{ACK, BrokerKind, Cause, kind_matches};
 use crate::run::context::{UnitContext, abort};
-use crate::wait::Seen;
+use crate::wait::PollOutcome;
 use crate::wire::{self, Frame};
 
 /// How long a consumer may delay its first ACK. One that ignores the group's offsets gets twice the
@@ -68,7 +68,7 @@ impl Consumption {
 
 /// Whether [`observe`] needs broker frames of this kind.
 pub(super) fn wants(kind: &str) -> bool {
-    kind == OFFSET_FETCH || JOINED.contains(&kind) || goes_by(kind, ACK)
+    kind == OFFSET_FETCH || JOINED.contains(&kind) || kind_matches(kind, ACK)
 }
 
 pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
@@ -81,7 +81,7 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
             return;
         }
         OFFSET_FETCH => Activity::FetchesOffsets,
-        kind if goes_by(kind, ACK) => Activity::Acknowledges,
+        kind if kind_matches(kind, ACK) => Activity::Acknowledges,
         _ if wire::changes_schema(frame) && context.progress().events_received() == 0 => {
             Activity::MigratesAtStart
         }
@@ -93,7 +93,7 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
 
 /// Takes over what the fault-free runs have shown. Under a fault, a missing ACK proves nothing.
 pub(super) fn inherit(context: &UnitContext, references: &[History]) {
-    for destination in references.iter().flat_map(History::self_managed) {
+    for destination in references.iter().flat_map(History::self_managed_destinations) {
         note_self_managed(context, destination);
         let mut consumers = consumers_of(context, destination);
         let replicated = consumers.find(|name| context.unit.workers[*name].count > 1);
@@ -124,7 +124,8 @@ fn note_self_managed(context: &UnitContext, destination: &str) {
 
 /// In the first fault-free run, notices a service that has done its work without any ACK.
 pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
-    let is_first_reference = context.unit.state().is_some_and(|spec| spec.references.is_empty());
+    let is_first_reference =
+        context.unit.state_check().is_some_and(|spec| spec.references.is_empty());
     let counters = context.progress().counters();
     let has_worked = counters.received > 0 && counters.received >= counters.confirmed;
     let Some(worker) = consumers_of(context, destination).next() else { return };
@@ -149,15 +150,17 @@ pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
 
 /// Whether a self-managed service runs, has been sent every event, and has been idle for `pause`.
 /// An event that it never fetches is left for the checks.
-pub(super) fn caught_up(context: &UnitContext, pause: Duration) -> Seen<()> {
+pub(super) fn caught_up(context: &UnitContext, pause: Duration) -> PollOutcome<()> {
     if let Some(worker) = starting(context) {
-        return Seen::NotYet(format!("{worker} has not subscribed"));
+        return PollOutcome::NotYet(format!("{worker} has not subscribed"));
     }
     let counters = context.progress().counters();
     let undelivered = counters.confirmed.saturating_sub(counters.received);
     let needed = if undelivered > 0 { pause.max(DELIVERY_WITHIN) } else { pause };
     match context.progress().programs.idle_for() >= needed {
-        true => Seen::Done(()),
-        false => Seen::NotYet(format!("the service is active, with {undelivered} events to fetch")),
+        true => PollOutcome::Done(()),
+        false => PollOutcome::NotYet(format!(
+            "the service is active, with {undelivered} events to fetch"
+        )),
     }
 }

@@ -16,7 +16,7 @@ pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
     let all = context.started_processes();
     let has_subscribed = |name: &str| {
         all.iter()
-            .any(|live| live.process.is_of(name) && context.progress().is_ready(&live.process))
+            .any(|live| live.process.belongs_to(name) && context.progress().is_ready(&live.process))
     };
     for live in context.running_processes() {
         let name = context.worker_name(&live.process);

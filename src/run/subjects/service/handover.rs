@@ -11,9 +11,9 @@ use crate::names::{BrokerKind, TopicRole};
 use crate::run::context::UnitContext;
 use crate::run::subjects::start_process;
 use crate::spec::FaultSpec;
-use crate::spec::cut::{HowCut, Server};
+use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::frame::FrameAction;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How long a second instance may make no progress, for example behind a lock in another service.
@@ -44,8 +44,8 @@ pub(in crate::run) async fn evict_group(context: &UnitContext, group: String) {
 /// connection closes, and a Kafka member must not rejoin after its eviction.
 pub(in crate::run) fn disconnect(context: &UnitContext, process: &Process) {
     let has_groups = context.unit.broker.semantics().assigns_partitions;
-    let how = if has_groups { HowCut::Silent } else { HowCut::HalfOpen };
-    context.cut(Server::Broker, Some(process), how);
+    let how = if has_groups { NetworkFault::Silent } else { NetworkFault::HalfOpen };
+    context.cut(ServerRole::Broker, Some(process), how);
 }
 
 /// The worker whose messages this fault gives to a second instance.
@@ -67,10 +67,10 @@ pub(super) async fn start_standby(context: &UnitContext) -> Result<(), EnvError>
         }
         // Pulsar would divide the messages between both, or refuse a second exclusive consumer.
         if !context.unit.broker.semantics().assigns_partitions {
-            context.cut(Server::Broker, Some(first), HowCut::HalfOpen);
+            context.cut(ServerRole::Broker, Some(first), NetworkFault::HalfOpen);
         }
         let second = start_instance(context, worker).await?;
-        context.deadline.went_forward();
+        context.deadline.note_progress();
         // If it never starts, the handover reports that.
         let _ = wait::until("a second instance", context.deadline(), LOOK_EVERY, || async {
             let has_started =
@@ -82,12 +82,12 @@ pub(super) async fn start_standby(context: &UnitContext) -> Result<(), EnvError>
                     .or(context.progress().exit_status(first))
                     .is_some()
             {
-                true => Seen::Done(()),
-                false => Seen::NotYet(format!("{second} has not subscribed")),
+                true => PollOutcome::Done(()),
+                false => PollOutcome::NotYet(format!("{second} has not subscribed")),
             }
         })
         .await;
-        context.deadline.went_forward();
+        context.deadline.note_progress();
     }
     Ok(())
 }
@@ -115,7 +115,7 @@ pub(in crate::run) async fn hand_over(
     let mut standbys = context.running_instances(worker);
     standbys.retain(|process| process != slow);
     for standby in &standbys {
-        context.heal(Server::Broker, Some(standby));
+        context.heal(ServerRole::Broker, Some(standby));
     }
     if standbys.is_empty() {
         start_instance(context, worker).await?;
@@ -150,11 +150,11 @@ async fn takeover(
         let is_starting = receivers.is_empty()
             || runs_ddl && receivers.iter().all(|receiver| !standbys.contains(receiver));
         let received = |then| Ok(format!("a second instance received {event} and {then}"));
-        Seen::Done(if is_blocked && is_starting && is_idle {
+        PollOutcome::Done(if is_blocked && is_starting && is_idle {
             Err(String::from("the start-up of a second instance waited for the held transaction"))
         } else if receivers.is_empty() {
             if !is_acknowledged && context.progress().halt_reason().is_none() {
-                return Seen::NotYet(not_redelivered());
+                return PollOutcome::NotYet(not_redelivered());
             }
             Err(not_redelivered())
         } else if is_acknowledged {
@@ -164,7 +164,7 @@ async fn takeover(
         } else if is_idle || context.progress().halt_reason().is_some() {
             received("made no further progress")
         } else {
-            return Seen::NotYet(format!("a second instance was still handling {event}"));
+            return PollOutcome::NotYet(format!("a second instance was still handling {event}"));
         })
     });
     outcome.await.unwrap_or_else(|timeout| Err(timeout.last_seen))

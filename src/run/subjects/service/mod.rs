@@ -19,15 +19,15 @@ pub(in crate::run) use self::diagnosis::wrong_topic_or_group;
 use super::{Subject, register, spawn, start_worker};
 use crate::effects;
 use crate::env::EnvError;
-use crate::env::link::Link;
-use crate::evidence::event::{At, Event, Exit, Process};
+use crate::evidence::event::{Event, Exit, FailpointHit, Process};
 use crate::names::event_id::event_id;
 use crate::names::{Position, Role, TopicRole};
+use crate::proxy::TcpProxy;
 use crate::run::context::{UnitContext, count_delivery};
 use crate::run::feed;
 use crate::run::waiting::{self, all_processes_have, backlog_is_empty};
-use crate::suite::model::{Until, WorkerSpec};
-use crate::wait::{self, Seen};
+use crate::suite::model::{PhaseEndCondition, WorkerSpec};
+use crate::wait::{self, PollOutcome};
 use crate::wire::{self, Frame};
 
 const PUBLISH_TIMEOUT_S: u16 = 70;
@@ -35,7 +35,7 @@ const PUBLISH_TIMEOUT_S: u16 = 70;
 pub(super) struct Service<'a> {
     context: &'a UnitContext,
     /// Extra listeners of the proxies, on the ports that a service has hard-coded.
-    fixed_ports: Mutex<Vec<Link>>,
+    fixed_ports: Mutex<Vec<TcpProxy>>,
 }
 
 #[async_trait]
@@ -108,7 +108,7 @@ impl Subject for Service<'_> {
         // A killed instance would keep its partitions until its session expires.
         let running = context.running_processes();
         let is_alone = running.iter().all(|other| context.role(&other.process) != Some(spec.role));
-        if context.unit.state().is_some() && is_alone {
+        if context.unit.state_check().is_some() && is_alone {
             handover::evict(context, worker).await;
         }
         let command = command::build(context, spec, program, &process).await?;
@@ -116,7 +116,7 @@ impl Subject for Service<'_> {
         if spec.role == Role::Producer {
             for item in feed::all_items(context, spec) {
                 let payload = STANDARD.decode(item.payload).unwrap_or_default();
-                spawned.say(String::from_utf8_lossy(&payload).replace('\n', " "));
+                spawned.write_line(String::from_utf8_lossy(&payload).replace('\n', " "));
             }
             spawned.close_input();
         }
@@ -128,11 +128,11 @@ impl Subject for Service<'_> {
         false
     }
 
-    fn acknowledged_by(&self, process: &Process) -> Vec<At> {
+    fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
         self.context.progress().delivered_to(process)
     }
 
-    async fn position(&self, handling: &At) -> Option<Position> {
+    async fn position(&self, handling: &FailpointHit) -> Option<Position> {
         position(self.context, &handling.event).await
     }
 
@@ -159,7 +159,7 @@ impl Subject for Service<'_> {
         }
     }
 
-    fn is_assigned(&self, worker: &str) -> Seen<()> {
+    fn is_assigned(&self, worker: &str) -> PollOutcome<()> {
         let context = self.context;
         if effects::are_recorded_late(&context.unit) {
             return have_subscribed(context);
@@ -168,17 +168,17 @@ impl Subject for Service<'_> {
         all_processes_have(context, worker, "subscription", is_ready)
     }
 
-    fn has_published(&self) -> Seen<()> {
+    fn has_published(&self) -> PollOutcome<()> {
         match in_role(self.context, Role::Producer).find(|name| !has_finished(self.context, name)) {
-            Some(name) => Seen::NotYet(format!("{name} has not exited")),
-            None => Seen::Done(()),
+            Some(name) => PollOutcome::NotYet(format!("{name} has not exited")),
+            None => PollOutcome::Done(()),
         }
     }
 
-    async fn has_consumed(&self, destination: &str, group: &str) -> Seen<()> {
+    async fn has_consumed(&self, destination: &str, group: &str) -> PollOutcome<()> {
         let context = self.context;
         consumption::detect_self_managed(context, destination);
-        match context.unit.state() {
+        match context.unit.state_check() {
             Some(check) if context.progress().programs.consumption.is_self_managed(destination) => {
                 consumption::caught_up(context, quiescence::pause(check))
             }
@@ -188,11 +188,11 @@ impl Subject for Service<'_> {
         }
     }
 
-    async fn has_redriven(&self) -> Seen<()> {
+    async fn has_redriven(&self) -> PollOutcome<()> {
         let context = self.context;
         let redriver = in_role(context, Role::Redriver).next();
         if redriver.is_some_and(|name| has_finished(context, name)) {
-            return Seen::Done(());
+            return PollOutcome::Done(());
         }
         let joined = redriver.and_then(|name| context.progress().programs.groups(name).pop());
         let group = joined.as_ref().unwrap_or(&context.names.redriver);
@@ -206,7 +206,7 @@ impl Subject for Service<'_> {
     fn is_idle(&self) -> bool {
         let context = self.context;
         let idle_for = context.progress().programs.idle_for();
-        context.unit.state().is_some_and(|check| idle_for > quiescence::pause(check))
+        context.unit.state_check().is_some_and(|check| idle_for > quiescence::pause(check))
             && starting(context).is_none()
     }
 
@@ -244,7 +244,7 @@ impl<'a> Service<'a> {
             start_worker(context, consumer).await?;
         }
         if let Some(worker) = starting(context) {
-            let condition = Until::Assigned(worker.clone());
+            let condition = PhaseEndCondition::Assigned(worker.clone());
             let poll = || async { self.is_assigned(worker) };
             let explain = |waited| self.explain_timeout(waited);
             waiting::record_wait(context, phase, &condition, poll, explain).await;
@@ -253,10 +253,10 @@ impl<'a> Service<'a> {
     }
 }
 
-fn have_subscribed(context: &UnitContext) -> Seen<()> {
+fn have_subscribed(context: &UnitContext) -> PollOutcome<()> {
     match starting(context) {
-        Some(worker) => Seen::NotYet(format!("{worker} has not subscribed")),
-        None => Seen::Done(()),
+        Some(worker) => PollOutcome::NotYet(format!("{worker} has not subscribed")),
+        None => PollOutcome::Done(()),
     }
 }
 
@@ -269,7 +269,7 @@ pub(in crate::run) fn note_ready(context: &UnitContext, process: &Process) {
     if !context.progress().is_ready(process) {
         context.recorder.record(Event::Subscribed { process: process.clone() });
         context.progress().note_ready(process.clone());
-        context.deadline.went_forward();
+        context.deadline.note_progress();
     }
 }
 
@@ -293,7 +293,7 @@ pub(in crate::run) fn starting(context: &UnitContext) -> Option<&String> {
     let alive = context.running_processes();
     let programs = context.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
     programs.map(|(name, _)| name).find(|name| {
-        let mut own = alive.iter().filter(|own| own.process.is_of(name)).peekable();
+        let mut own = alive.iter().filter(|own| own.process.belongs_to(name)).peekable();
         // A standby instance never fetches.
         context.progress().programs.is_restarting(name)
             || own.peek().is_some() && !own.any(|own| context.progress().is_ready(&own.process))
@@ -303,7 +303,7 @@ pub(in crate::run) fn starting(context: &UnitContext) -> Option<&String> {
 /// Whether a worker has exited by itself with code 0.
 fn has_finished(context: &UnitContext, worker: &str) -> bool {
     context.started_processes().iter().map(|own| &own.process).any(|process| {
-        process.is_of(worker)
+        process.belongs_to(worker)
             && context.progress().exit_status(process) == Some(Exit::Code(0))
             && context.progress().signal_sent(process).is_none()
     })
@@ -330,8 +330,8 @@ async fn position(context: &UnitContext, event: &str) -> Option<Position> {
     let (deadline, every) = (Instant::now() + Duration::from_secs(10), Duration::from_millis(5));
     let confirmed = wait::until("the producer's result", deadline, every, || async {
         match context.progress().confirmations(event) {
-            0 => Seen::NotYet(format!("the publish of {event} is not acknowledged")),
-            _ => Seen::Done(context.progress().published_position(event)),
+            0 => PollOutcome::NotYet(format!("the publish of {event} is not acknowledged")),
+            _ => PollOutcome::Done(context.progress().published_position(event)),
         }
     });
     confirmed.await.ok().flatten()

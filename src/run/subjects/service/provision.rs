@@ -10,29 +10,29 @@ use crate::brokers::UnitNames;
 use crate::brokers::kafka::offsets;
 use crate::effects::{Migrator, topics};
 use crate::env::EnvError;
-use crate::env::link::Link;
 use crate::evidence::event::{Exit, Process};
 use crate::names::id_scope::IdScope;
 use crate::names::{BrokerKind, Role};
 use crate::plan::Unit;
+use crate::proxy::TcpProxy;
 use crate::run::context::UnitContext;
 use crate::spec::FaultSpec;
-use crate::spec::withhold::Piece;
+use crate::spec::withhold::WithheldResource;
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::ProgramSpec;
-use crate::workers::live::{Hearing, LiveWorker, Said};
+use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 
 /// Gives a unit event ids of its own.
 pub(in crate::run) fn scope_ids(unit: &mut Unit, run: &str, index: usize) {
-    let hash = crate::evidence::seal::sha256_of(run.as_bytes());
+    let hash = crate::evidence::hashing::sha256_of(run.as_bytes());
     let first = u32::from_str_radix(&hash[..7], 16).unwrap_or(0);
-    unit.change_state(|spec| spec.ids = Some(IdScope(first.wrapping_add(index as u32))));
+    unit.update_state_check(|spec| spec.ids = Some(IdScope(first.wrapping_add(index as u32))));
 }
 
 /// Replaces generated names by those that the unit's programs use.
 pub(in crate::run) fn names(unit: &Unit, mut names: UnitNames) -> UnitNames {
     let is_pulsar = unit.broker == BrokerKind::Pulsar;
-    if is_pulsar && unit.state().is_some() {
+    if is_pulsar && unit.state_check().is_some() {
         // The service may create a subscription of its own on the DLQ.
         names.redriver.insert_str(0, "ackproof-");
     }
@@ -70,14 +70,14 @@ pub(in crate::run) fn names(unit: &Unit, mut names: UnitNames) -> UnitNames {
 /// to whatever is there.
 pub(super) async fn open_ports(
     context: &UnitContext,
-    open: &mut Vec<Link>,
+    open: &mut Vec<TcpProxy>,
 ) -> Result<(), EnvError> {
     for own in context.unit.programs() {
         for (port, server) in
             [(own.broker_port, &context.server), (own.database_port, &context.database)]
         {
             if let Some(port) = port.filter(|port| open.iter().all(|link| link.port() != *port)) {
-                open.push(server.first().link.alias(port).await?);
+                open.push(server.first().link.listen_also_on(port).await?);
             }
         }
     }
@@ -98,7 +98,8 @@ pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), 
             continue;
         }
         let partitions = context.unit.topology.partitions;
-        let committed = offsets::commit_start(&bootstrap, group, &context.names.source, partitions);
+        let committed =
+            offsets::commit_initial(&bootstrap, group, &context.names.source, partitions);
         let what = format!("cannot commit the initial offsets of group {group}");
         committed.await.map_err(|error| EnvError::new(what, error))?;
     }
@@ -117,18 +118,18 @@ impl Migrator for UnitContext {
         let migration = ProgramSpec { command: own.migrate.clone(), ..own.clone() };
         let command = command::build(self, spec, &migration, &process).await?;
         let ((said, mut heard), log) = (unbounded_channel(), self.log_of(&process));
-        let hearing = Hearing { said, claims_max: None, log: &log };
-        let _guard = crate::env::family::EndOnDrop(format!("{}/{process}", self.mark));
+        let hearing = OutputConfig { said, claims_max: None, log: &log };
+        let _guard = crate::process::tree::KillTreeOnDrop(format!("{}/{process}", self.mark));
         let mut worker =
             LiveWorker::start(&self.spawner, command, process, &self.mark, hearing, drop).await?;
         worker.close_input();
         let limit = self.deadline.at().saturating_duration_since(Instant::now());
         let ending = match tokio::time::timeout(limit, heard.recv()).await {
-            Ok(Some(Said::Ended(_, Exit::Code(0)))) => {
-                self.deadline.went_forward();
+            Ok(Some(WorkerMessage::Ended(_, Exit::Code(0)))) => {
+                self.deadline.note_progress();
                 return Ok(());
             }
-            Ok(Some(Said::Ended(_, exit))) => format!("exited with {exit}"),
+            Ok(Some(WorkerMessage::Ended(_, exit))) => format!("exited with {exit}"),
             _ => String::from("did not exit before the deadline"),
         };
         let detail = format!("{ending}; its output ends with: {}", worker.log_tail());
@@ -139,6 +140,6 @@ impl Migrator for UnitContext {
 /// Whether the scenario tests a group or subscription that the broker has not seen before.
 pub(in crate::run) fn is_new_group(unit: &Unit) -> bool {
     unit.faults.iter().any(
-        |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == Piece::Subscription),
+        |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == WithheldResource::Subscription),
     )
 }

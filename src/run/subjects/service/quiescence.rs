@@ -5,14 +5,15 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::starting;
-use crate::checks::state::{StateSpec, tables};
+use crate::checks::state::{StateSpec, recorded_tables};
 use crate::effects;
-use crate::env::{EnvError, sockets};
+use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
+use crate::process::sockets;
 use crate::run::context::UnitContext;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 /// How long a program with unacknowledged messages may pause before the deadline stops moving.
 /// Its timers are unknown, and waiting tells a long one from a stall.
@@ -30,7 +31,7 @@ pub(super) fn pause(spec: &StateSpec) -> Duration {
 }
 
 fn writes<'a>(spec: &StateSpec, all: impl Iterator<Item = &'a Table>) -> Writes {
-    let judged = all.filter(|table| table.writes > 0 && spec.decides(table));
+    let judged = all.filter(|table| table.writes > 0 && spec.judges(table));
     judged.map(|table| (table.label(), table.writes)).collect()
 }
 
@@ -40,7 +41,7 @@ async fn current_writes(context: &UnitContext, spec: &StateSpec) -> Result<Write
 
 /// Whether the service has written as much as in its fault-free runs.
 pub(in crate::run) async fn has_written_all(context: &UnitContext, references: &[History]) -> bool {
-    let Some(spec) = context.unit.state() else { return false };
+    let Some(spec) = context.unit.state_check() else { return false };
     let Ok(tables) = effects::activity(&context.effect_sources()).await else { return false };
     !spec.lacks_writes(&tables, &Vec::from_iter(references))
 }
@@ -69,7 +70,7 @@ fn statements(context: &UnitContext) -> u64 {
 
 /// Waits until the service has finished. It may acknowledge a message long before that.
 pub(super) async fn until_finished(context: &UnitContext) -> Result<(), EnvError> {
-    let Some(spec) = context.unit.state() else { return Ok(()) };
+    let Some(spec) = context.unit.state_check() else { return Ok(()) };
     let references = context.fault_free_runs();
     loop {
         let quiet = until_quiet(context, spec, &references).await?;
@@ -90,7 +91,7 @@ pub(super) async fn until_finished(context: &UnitContext) -> Result<(), EnvError
     let pids = context.running_processes().into_iter().flat_map(|worker| worker.pids());
     context
         .recorder
-        .record(Event::Listening { ports: pids.flat_map(sockets::listening).collect() });
+        .record(Event::Listening { ports: pids.flat_map(sockets::listening_ports).collect() });
     Ok(())
 }
 
@@ -99,7 +100,7 @@ async fn until_quiet(
     spec: &StateSpec,
     references: &[History],
 ) -> Result<Quiet, EnvError> {
-    let usual = references.first().map(|reference| writes(spec, tables(reference)));
+    let usual = references.first().map(|reference| writes(spec, recorded_tables(reference)));
     // A duplicate that is processed in the background comes after all the usual writes.
     let usual = usual.filter(|_| spec.settle_s.is_none() && context.unit.workload.again.is_empty());
     let quiet = Mutex::new(Quiet::from_now(context, Writes::new()));
@@ -107,7 +108,7 @@ async fn until_quiet(
     let waited = wait::until("the service to stop writing", deadline, LOOK_EVERY, || async {
         let now = match current_writes(context, spec).await {
             Ok(writes) => writes,
-            Err(error) => return Seen::NotYet(error.to_string()),
+            Err(error) => return PollOutcome::NotYet(error.to_string()),
         };
         let needed = if usual.as_ref() == Some(&now) { BRIEF_PAUSE } else { pause(spec) };
         let mut quiet = quiet.lock().unwrap_or_else(PoisonError::into_inner);
@@ -115,8 +116,8 @@ async fn until_quiet(
             *quiet = Quiet::from_now(context, now);
         }
         match quiet.since.elapsed() >= needed || context.progress().halt_reason().is_some() {
-            true => Seen::Done(()),
-            false => Seen::NotYet(format!("writes by table: {:?}", quiet.writes)),
+            true => PollOutcome::Done(()),
+            false => PollOutcome::NotYet(format!("writes by table: {:?}", quiet.writes)),
         }
     });
     waited.await.map_err(|error| EnvError::new("settle", error))?;
@@ -137,13 +138,13 @@ async fn may_resume(
     // A job table is often ignored, because its attempt counters vary.
     let every_table = StateSpec { ignore: Vec::new(), ..spec.clone() };
     let found = effects::snapshot(&context.effect_sources(), &every_table).await?;
-    let Some(shortfall) = spec.shortfall(&found, [first, second]) else { return Ok(false) };
+    let Some(shortfall) = spec.missing_work(&found, [first, second]) else { return Ok(false) };
     // Without ACKs, nothing shows that the service has finished with a message.
     let consumption = &context.progress().programs.consumption;
     let mut destinations = context.names.destinations.keys();
     Ok(destinations.any(|destination| consumption.is_self_managed(destination))
         || shortfall.leasing_table.is_some()
-        || shortfall.holds_events && quiet.has_polled(context))
+        || shortfall.has_all_events && quiet.has_polled(context))
 }
 
 /// Whether the service writes again within the longest pause that it is allowed.
@@ -151,14 +152,14 @@ async fn resumes(context: &UnitContext, spec: &StateSpec, quiet: &Quiet) -> bool
     let deadline = quiet.since + PAUSE_MAX;
     let resumed = wait::until("pending work", deadline, LOOK_EVERY, || async {
         match current_writes(context, spec).await {
-            Ok(writes) if writes != quiet.writes => Seen::Done(true),
-            _ if context.progress().halt_reason().is_some() => Seen::Done(false),
-            _ => Seen::NotYet(String::from("no write")),
+            Ok(writes) if writes != quiet.writes => PollOutcome::Done(true),
+            _ if context.progress().halt_reason().is_some() => PollOutcome::Done(false),
+            _ => PollOutcome::NotYet(String::from("no write")),
         }
     });
     let has_resumed = resumed.await.unwrap_or(false);
     if has_resumed {
-        context.deadline.went_forward();
+        context.deadline.note_progress();
     }
     has_resumed
 }

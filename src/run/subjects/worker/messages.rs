@@ -5,30 +5,32 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use crate::evidence::event::{At, Attested, AttestedSubject, CallResult, Event, Exit, Process};
+use crate::evidence::event::{
+    AttestedComponent, AttestedVersion, CallResult, Event, Exit, FailpointHit, Process,
+};
 use crate::faults::target::Progress;
-use crate::names::{BrokerKind, CallOutcome, Cause, Grade, Operation, Point, Role};
+use crate::names::{BrokerKind, CallOutcome, Cause, EvidenceSource, Failpoint, Operation, Role};
 use crate::run::context::{UnitContext, abort, count_delivery};
 use crate::run::triggers::failpoint;
 use crate::run::{supervisor, workload};
-use crate::workers::live::Said;
+use crate::workers::live::WorkerMessage;
 use crate::workers::protocol::{FromWorker, LoadedClient, PROTOCOL_VERSION};
 
 /// Hears the workers of a unit until the channel closes.
-pub async fn dispatch(context: Arc<UnitContext>, mut said: UnboundedReceiver<Said>) {
+pub async fn dispatch(context: Arc<UnitContext>, mut said: UnboundedReceiver<WorkerMessage>) {
     while let Some(said) = said.recv().await {
         match said {
-            Said::Message(process, message) => message_came(&context, process, message),
-            Said::Garbage(process, _)
+            WorkerMessage::Message(process, message) => message_came(&context, process, message),
+            WorkerMessage::Garbage(process, _)
                 if context.progress().was_signalled_before_hello(&process) => {}
             // A kill at an arbitrary moment can cut the last line short.
-            Said::Garbage(process, _)
+            WorkerMessage::Garbage(process, _)
                 if context.progress().chaos.has_started()
                     && context.progress().signal_sent(&process) == Some(9) => {}
-            Said::Garbage(process, why) => garbage_came(&context, process, why),
-            Said::TooMuch(process, claims) => too_much_came(&context, process, claims),
-            Said::Credit(credit) => drop(credit),
-            Said::Ended(process, exit) => process_ended(&context, process, exit),
+            WorkerMessage::Garbage(process, why) => garbage_came(&context, process, why),
+            WorkerMessage::TooMuch(process, claims) => too_much_came(&context, process, claims),
+            WorkerMessage::Credit(credit) => drop(credit),
+            WorkerMessage::Ended(process, exit) => process_ended(&context, process, exit),
         }
     }
 }
@@ -65,7 +67,7 @@ fn process_ended(context: &Arc<UnitContext>, process: Process, exit: Exit) {
     context.recorder.record(event);
     context.progress().note_exited(process.clone(), exit);
     let worker = context.worker_name(&process);
-    let was_to_end = matches!(exit, Exit::Code(code) if context.unit.may_end(worker, code));
+    let was_to_end = matches!(exit, Exit::Code(code) if context.unit.may_exit_with(worker, code));
     let is_own = signalled_by_us.is_none() && exit != Exit::Signal(9);
     let is_casualty = context.progress().chaos.has_started()
         && exit != Exit::Code(0)
@@ -126,7 +128,7 @@ fn message_came(context: &Arc<UnitContext>, process: Process, message: FromWorke
         }
         FromWorker::Ready {} => {
             context.progress().note_ready(process.clone());
-            context.deadline.went_forward();
+            context.deadline.note_progress();
             context.recorder.record(Event::ClaimReady { process });
         }
         FromWorker::Rebalance { kind, partitions } => {
@@ -142,7 +144,7 @@ fn message_came(context: &Arc<UnitContext>, process: Process, message: FromWorke
             fingerprint,
             held,
         } => {
-            let at = At {
+            let at = FailpointHit {
                 process,
                 point,
                 event,
@@ -195,11 +197,11 @@ fn hello(
             format!("{process} loaded {} {}, but the pin is {pin}", client.library, client.version);
         abort(context, Cause::WrongVersion, "client", detail);
     }
-    context.recorder.record(Event::Attested(Attested {
-        subject: AttestedSubject::Client { process, library: client.library.clone() },
+    context.recorder.record(Event::Attested(AttestedVersion {
+        subject: AttestedComponent::Client { process, library: client.library.clone() },
         pin,
         version: client.version.clone(),
-        grade: Grade::Claimed,
+        grade: EvidenceSource::Claimed,
         artifact: None,
         plausibility: client.native.clone(),
     }));
@@ -241,7 +243,7 @@ fn result_came(context: &Arc<UnitContext>, result: CallResult) {
         }
         (Operation::Publish, CallOutcome::Ok) => {
             if context.progress().confirmations(&result.event) == 0 {
-                context.deadline.went_forward();
+                context.deadline.note_progress();
             }
             context.progress().note_confirmed(&result.event, result.position.as_ref());
         }
@@ -253,15 +255,15 @@ fn result_came(context: &Arc<UnitContext>, result: CallResult) {
     context.recorder.record(Event::ClaimResult(result));
 }
 
-fn point_reached(context: &Arc<UnitContext>, at: At) {
+fn point_reached(context: &Arc<UnitContext>, at: FailpointHit) {
     context.recorder.record(Event::ClaimAt(at.clone()));
     if context.progress().note_failpoint(&at) {
-        context.deadline.went_forward();
+        context.deadline.note_progress();
     }
-    if at.point == Point::Received {
+    if at.point == Failpoint::Received {
         count_delivery(context, at.process.clone(), &at.event);
     }
-    if at.point == Point::AckReturned {
+    if at.point == Failpoint::AckReturned {
         context.progress().note_ack_returned(&at);
     }
     if at.held {

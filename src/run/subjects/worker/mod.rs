@@ -10,8 +10,8 @@ use async_trait::async_trait;
 
 use super::{Subject, register, spawn};
 use crate::env::EnvError;
-use crate::evidence::event::{At, Process};
-use crate::evidence::secrets::resolve;
+use crate::evidence::event::{FailpointHit, Process};
+use crate::evidence::secrets::resolve_references;
 use crate::names::event_id::event_id;
 use crate::names::{Position, TopicRole};
 use crate::run::context::UnitContext;
@@ -19,9 +19,9 @@ use crate::run::feed;
 use crate::run::triggers::chaos;
 use crate::run::waiting::{all_processes_have, backlog_is_empty};
 use crate::suite::model::WorkerSpec;
-use crate::suite::share::has_copies;
-use crate::wait::Seen;
-use crate::workers::protocol::{ToWorker, claims_max};
+use crate::suite::workload_subset::includes_repeat_publishes;
+use crate::wait::PollOutcome;
+use crate::workers::protocol::{ToWorker, message_limit};
 
 pub(super) struct ProtocolWorker<'a>(pub &'a UnitContext);
 
@@ -36,11 +36,11 @@ impl Subject for ProtocolWorker<'_> {
         let context = self.0;
         let mut start = Box::new(start_message::build(context, worker, spec, &process));
         for value in start.options.values_mut() {
-            *value =
-                resolve(value).map_err(|why| EnvError::new(format!("worker {worker}"), why))?;
+            *value = resolve_references(value)
+                .map_err(|why| EnvError::new(format!("worker {worker}"), why))?;
         }
         let program = context.worker_build(spec).program.clone();
-        let message_limit = claims_max(&context.unit.limits);
+        let message_limit = message_limit(&context.unit.limits);
         let spawned = spawn(context, spec, &process, program, Some(message_limit)).await?;
         // It is registered before it gets its work, so that each of its messages can be answered.
         let started = register(context, spawned);
@@ -57,20 +57,20 @@ impl Subject for ProtocolWorker<'_> {
         true
     }
 
-    fn acknowledged_by(&self, process: &Process) -> Vec<At> {
+    fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
         self.0.progress().acknowledged_by(process)
     }
 
-    async fn position(&self, handling: &At) -> Option<Position> {
+    async fn position(&self, handling: &FailpointHit) -> Option<Position> {
         handling.position.clone()
     }
 
-    fn is_assigned(&self, worker: &str) -> Seen<()> {
+    fn is_assigned(&self, worker: &str) -> PollOutcome<()> {
         let context = self.0;
         let progress = context.progress();
         // Members of a share group have no partitions of their own.
         let spec = context.unit.workers.get(worker);
-        let is_share_group = spec.is_some_and(|spec| context.unit.topology.is_shared_out(spec));
+        let is_share_group = spec.is_some_and(|spec| context.unit.topology.uses_share_group(spec));
         if context.unit.broker.semantics().assigns_partitions && !is_share_group {
             all_processes_have(context, worker, "partitions", |process| {
                 progress.has_partitions(process)
@@ -82,41 +82,44 @@ impl Subject for ProtocolWorker<'_> {
         }
     }
 
-    fn has_published(&self) -> Seen<()> {
+    fn has_published(&self) -> PollOutcome<()> {
         let context = self.0;
-        let state_check = context.unit.state();
+        let state_check = context.unit.state_check();
         // Chaos may make publishes fail, which every check but `state` allows for.
         if state_check.is_none() && chaos::has_published(context) {
-            return Seen::Done(());
+            return PollOutcome::Done(());
         }
         let last = context.progress().feed.last(&context.unit);
         let withheld = state_check.and_then(|check| check.withheld);
         let planned = last as usize - usize::from(withheld.is_some_and(|event| event <= last));
         let confirmed = context.progress().confirmed_events();
         if confirmed < planned {
-            return Seen::NotYet(format!("{confirmed} of {planned} publishes are acknowledged"));
+            return PollOutcome::NotYet(format!(
+                "{confirmed} of {planned} publishes are acknowledged"
+            ));
         }
         match missing_copy(context) {
             Some(event) => {
-                Seen::NotYet(format!("the second publish of {event} is not acknowledged"))
+                PollOutcome::NotYet(format!("the second publish of {event} is not acknowledged"))
             }
-            None => Seen::Done(()),
+            None => PollOutcome::Done(()),
         }
     }
 
-    async fn has_consumed(&self, destination: &str, group: &str) -> Seen<()> {
+    async fn has_consumed(&self, destination: &str, group: &str) -> PollOutcome<()> {
         backlog_is_empty(self.0, TopicRole::Source, destination, group).await
     }
 
-    async fn has_redriven(&self) -> Seen<()> {
+    async fn has_redriven(&self) -> PollOutcome<()> {
         backlog_is_empty(self.0, TopicRole::DeadLetter, "redriver", &self.0.names.redriver).await
     }
 }
 
 /// An event of which a producer that was started still has to publish the copy.
 fn missing_copy(context: &UnitContext) -> Option<String> {
-    let is_publisher =
-        |spec: &WorkerSpec| spec.role.has_workload() && has_copies(spec.publishes.as_ref());
+    let is_publisher = |spec: &WorkerSpec| {
+        spec.role.has_workload() && includes_repeat_publishes(spec.publishes.as_ref())
+    };
     let mut workers = context.unit.workers.iter();
     if !workers.any(|(name, spec)| is_publisher(spec) && context.was_started(name)) {
         return None;

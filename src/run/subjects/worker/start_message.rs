@@ -3,18 +3,19 @@
 
 use std::collections::BTreeSet;
 
-use crate::env::ledger::outbox::table;
+use crate::effects::postgres::outbox::outbox_table_name;
 use crate::evidence::event::Process;
 use crate::names::{BrokerKind, Properties, Role};
 use crate::run::context::UnitContext;
 use crate::run::{feed, outbox, workload};
 use crate::spec::{EventRef, FaultSpec};
-use crate::suite::handler::rules_of;
+use crate::suite::handler::rules_matching_event;
 use crate::suite::model::{SubscriptionType, WorkerSpec};
-use crate::suite::vocabulary::WITHOUT_DATABASE;
+use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
 use crate::workers::protocol::{
-    Armed, BehaviourRule, BehaviourTable, BrokerAddress, DatabaseAddress, DeadLetter, Outbox,
-    ProviderAddress, Redrive, Source, Start, Target, WorkItem,
+    ArmedFailpoint, BehaviourRule, BehaviourTable, BrokerAddress, DatabaseAddress,
+    DeadLetterConfig, OutboxConfig, ProviderAddress, RedriveConfig, SourceConfig, StartMessage,
+    TargetConfig, WorkItem,
 };
 
 pub(super) fn build(
@@ -22,13 +23,13 @@ pub(super) fn build(
     name: &str,
     spec: &WorkerSpec,
     process: &Process,
-) -> Start {
+) -> StartMessage {
     let destination = spec
         .destination
         .clone()
         .or_else(|| context.unit.topology.destinations.keys().next().cloned())
         .unwrap_or_default();
-    Start {
+    StartMessage {
         // The database shows this name, so it says whose unit it is.
         worker: format!("{}.{}", context.short, process.worker),
         incarnation: process.incarnation,
@@ -42,7 +43,7 @@ pub(super) fn build(
         provider: provider(context, spec),
         source: source(context, spec, &destination),
         target: target(context, spec),
-        dead_letter: spec.dead_letter.as_ref().map(|letter| DeadLetter {
+        dead_letter: spec.dead_letter.as_ref().map(|letter| DeadLetterConfig {
             topic: context.names.dead_letter.clone(),
             mode: letter.mode,
             max_deliveries: letter.max_deliveries,
@@ -52,18 +53,18 @@ pub(super) fn build(
         behaviour: behaviour(context, spec),
         armed: armed(context, name),
         workload: workload(context, name, spec, process),
-        redrive: spec.redrive.as_ref().map(|redrive| Redrive {
+        redrive: spec.redrive.as_ref().map(|redrive| RedriveConfig {
             id: workload::REDRIVE_ID.to_owned(),
             pilot: redrive.pilot,
             rate_per_s: redrive.rate_per_s,
         }),
-        outbox: outbox::of(context, name).map(|of| Outbox { table: table(of) }),
+        outbox: outbox::of(context, name).map(|of| OutboxConfig { table: outbox_table_name(of) }),
     }
 }
 
 /// A worker that has no memory of its own counts failures in its process, which is wrong.
 fn needs_database(spec: &WorkerSpec) -> bool {
-    spec.role != Role::Producer && spec.pattern.as_deref() != Some(WITHOUT_DATABASE)
+    spec.role != Role::Producer && spec.pattern.as_deref() != Some(PATTERN_WITHOUT_DATABASE)
 }
 
 fn workload(
@@ -87,10 +88,10 @@ fn provider(context: &UnitContext, spec: &WorkerSpec) -> Option<ProviderAddress>
     Some(ProviderAddress { address: format!("127.0.0.1:{}", provider.port()) })
 }
 
-fn source(context: &UnitContext, spec: &WorkerSpec, destination: &str) -> Option<Source> {
+fn source(context: &UnitContext, spec: &WorkerSpec, destination: &str) -> Option<SourceConfig> {
     let declared = context.unit.topology.destinations.get(destination);
     let subscription_type = match (context.unit.broker, spec.role) {
-        (BrokerKind::Kafka, _) if context.unit.topology.is_shared_out(spec) => {
+        (BrokerKind::Kafka, _) if context.unit.topology.uses_share_group(spec) => {
             Some(SubscriptionType::ShareGroup)
         }
         (BrokerKind::Kafka, _) => None,
@@ -102,7 +103,7 @@ fn source(context: &UnitContext, spec: &WorkerSpec, destination: &str) -> Option
         Role::Consumer => (&context.names.source, context.names.destinations.get(destination)?),
         Role::Redriver => (&context.names.dead_letter, &context.names.redriver),
     };
-    Some(Source {
+    Some(SourceConfig {
         topic: topic.clone(),
         subscription: subscription.clone(),
         subscription_type,
@@ -110,11 +111,11 @@ fn source(context: &UnitContext, spec: &WorkerSpec, destination: &str) -> Option
     })
 }
 
-fn target(context: &UnitContext, spec: &WorkerSpec) -> Option<Target> {
+fn target(context: &UnitContext, spec: &WorkerSpec) -> Option<TargetConfig> {
     match spec.role {
         Role::Consumer | Role::Reconciler => None,
         Role::Producer | Role::Redriver | Role::Application | Role::Relay => {
-            Some(Target { topic: context.names.source.clone() })
+            Some(TargetConfig { topic: context.names.source.clone() })
         }
     }
 }
@@ -135,7 +136,9 @@ fn options(context: &UnitContext, spec: &WorkerSpec, process: &Process) -> Prope
 
 fn behaviour(context: &UnitContext, spec: &WorkerSpec) -> BehaviourTable {
     let workload = &context.unit.workload;
-    let rules = |ordinal| rules_of(&spec.handler, ordinal, workload).map(BehaviourRule::of);
+    let rules = |ordinal| {
+        rules_matching_event(&spec.handler, ordinal, workload).map(BehaviourRule::from_handler_rule)
+    };
     let selected: BTreeSet<u32> =
         spec.handler.iter().flat_map(|rule| rule.of.ordinals(workload, workload.events)).collect();
     let events = selected
@@ -150,7 +153,7 @@ fn behaviour(context: &UnitContext, spec: &WorkerSpec) -> BehaviourTable {
 }
 
 /// Points that faults still wait for at this worker.
-fn armed(context: &UnitContext, name: &str) -> Vec<Armed> {
+fn armed(context: &UnitContext, name: &str) -> Vec<ArmedFailpoint> {
     context
         .unit
         .faults
@@ -160,9 +163,9 @@ fn armed(context: &UnitContext, name: &str) -> Vec<Armed> {
             FaultSpec::Barrier(_) => !context.progress().is_fault_finished(fault.id()),
             _ => !context.progress().is_triggered(fault.id()),
         })
-        .filter_map(|fault| fault.hold_of(name))
-        .map(|trigger| Armed {
-            point: trigger.point.armed_as(),
+        .filter_map(|fault| fault.pause_for(name))
+        .map(|trigger| ArmedFailpoint {
+            point: trigger.point.worker_failpoint(),
             event: match trigger.event {
                 EventRef::Ordinal(ordinal) => Some(workload::event_id(ordinal)),
                 EventRef::Arrival(_) => None,

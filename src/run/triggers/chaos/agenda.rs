@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use super::length;
 use crate::evidence::event::Process;
-use crate::spec::chaos::{Aim, ChaosSpec, Kind, Step};
-use crate::spec::cut::Server;
+use crate::spec::chaos::{ChaosSpec, Step, StepFrame, StepKind};
+use crate::spec::cut::ServerRole;
 
 /// The frames that show progress. The values are bits of `Agenda::seen`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,8 +20,8 @@ pub(super) enum Sign {
 #[derive(Debug, PartialEq, Eq)]
 enum Resource {
     Instance(String),
-    Link(Server),
-    Server(Server),
+    Link(ServerRole),
+    Server(ServerRole),
 }
 
 #[derive(Debug, Clone)]
@@ -78,9 +78,9 @@ impl Agenda {
         for index in 0..self.due() {
             let entry = &mut self.pending[index];
             let awaited = entry.step.at.map(|at| match at {
-                Aim::BeforeCommit => Sign::Commit,
-                Aim::AfterCommit => Sign::Committed,
-                Aim::BeforeAck | Aim::AfterAck => Sign::Ack,
+                StepFrame::BeforeCommit => Sign::Commit,
+                StepFrame::AfterCommit => Sign::Committed,
+                StepFrame::BeforeAck | StepFrame::AfterAck => Sign::Ack,
             });
             if awaited != Some(sign) {
                 continue;
@@ -147,10 +147,10 @@ impl Agenda {
         let step = &self.pending[index].step;
         let instance = process.map(|own| Resource::Instance(own.worker.clone()));
         let shared = match step.fault {
-            Kind::Cut | Kind::Stall => Some(Resource::Link(step.link())),
+            StepKind::Cut | StepKind::Stall => Some(Resource::Link(step.link())),
             // Only one step at a time can wait for a request.
-            kind if kind.fails_request() => Some(Resource::Link(Server::Broker)),
-            Kind::Unload => Some(Resource::Server(Server::Broker)),
+            kind if kind.fails_request() => Some(Resource::Link(ServerRole::Broker)),
+            StepKind::Unload => Some(Resource::Server(ServerRole::Broker)),
             kind => kind.server().map(Resource::Server),
         };
         let mut busy = self.active.values().flatten();
@@ -193,9 +193,12 @@ impl Agenda {
     }
 }
 
-fn needs_process(kind: Kind) -> bool {
+fn needs_process(kind: StepKind) -> bool {
     kind.needs_frame()
-        || matches!(kind, Kind::Kill | Kind::Terminate | Kind::Freeze | Kind::ScaleDown)
+        || matches!(
+            kind,
+            StepKind::Kill | StepKind::Terminate | StepKind::Freeze | StepKind::ScaleDown
+        )
 }
 
 #[cfg(test)]
@@ -203,7 +206,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::spec::time::Time;
+    use crate::spec::duration::DurationSpec;
 
     fn agenda(steps: &[Step]) -> Agenda {
         Agenda::of(&ChaosSpec { steps: steps.to_vec(), ..ChaosSpec::default() })
@@ -215,8 +218,8 @@ mod tests {
 
     /// The index of the commit at which a kill from the second event starts.
     fn killed_at(skip: Option<u32>, commits: &[&[u32]]) -> Option<usize> {
-        let at = Some(Aim::BeforeCommit);
-        let mut agenda = agenda(&[Step { at, skip, ..Step::new(Kind::Kill, 2) }]);
+        let at = Some(StepFrame::BeforeCommit);
+        let mut agenda = agenda(&[Step { at, skip, ..Step::new(StepKind::Kill, 2) }]);
         commits
             .iter()
             .position(|own| agenda.at_frame(Sign::Commit, own, 9, &process("a")).is_some())
@@ -232,8 +235,8 @@ mod tests {
 
     #[test]
     fn other_processes_and_faults_do_not_shift_the_chosen_commit() {
-        let (at, skip) = (Some(Aim::BeforeCommit), Some(1));
-        let mut agenda = agenda(&[Step { at, skip, ..Step::new(Kind::Kill, 1) }]);
+        let (at, skip) = (Some(StepFrame::BeforeCommit), Some(1));
+        let mut agenda = agenda(&[Step { at, skip, ..Step::new(StepKind::Kill, 1) }]);
         let kills = |agenda: &mut Agenda, (name, event)| {
             agenda.at_frame(Sign::Commit, &[event], 9, &process(name)).is_some()
         };
@@ -246,7 +249,13 @@ mod tests {
 
     #[test]
     fn faults_overlap_unless_they_share_a_target() {
-        let kinds = [Kind::Freeze, Kind::Kill, Kind::BrokerRestart, Kind::Unload, Kind::Cut];
+        let kinds = [
+            StepKind::Freeze,
+            StepKind::Kill,
+            StepKind::BrokerRestart,
+            StepKind::Unload,
+            StepKind::Cut,
+        ];
         let mut agenda = agenda(&kinds.map(|kind| Step::new(kind, 1)));
         let started = |agenda: &mut Agenda| -> Vec<String> {
             let next = || agenda.at_time(Instant::now(), &[process("a")]);
@@ -261,14 +270,15 @@ mod tests {
 
     #[test]
     fn failed_publishes_do_not_postpone_a_step() {
-        let mut agenda = agenda(&[Step::new(Kind::Cut, 9)]);
+        let mut agenda = agenda(&[Step::new(StepKind::Cut, 9)]);
         (agenda.progress, agenda.unsent) = (4, 5);
         assert!(agenda.at_time(Instant::now(), &[]).is_some());
     }
 
     #[test]
     fn a_delay_starts_when_the_step_is_due() {
-        let mut agenda = agenda(&[Step { delay: Some(Time::Ms(500)), ..Step::new(Kind::Cut, 3) }]);
+        let mut agenda =
+            agenda(&[Step { delay: Some(DurationSpec::Ms(500)), ..Step::new(StepKind::Cut, 3) }]);
         let now = Instant::now();
         for (ms, progress, starts) in [(0, 2, false), (600, 3, false), (1100, 3, true)] {
             agenda.progress = progress;

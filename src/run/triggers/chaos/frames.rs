@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use super::agenda::Sign;
 use super::step;
-use crate::env::link::{Does, Strike};
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::event_id::{event_id, ordinal_of};
-use crate::names::{ServerKind, goes_by};
+use crate::names::{ServerKind, kind_matches};
+use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
-use crate::spec::chaos::{Aim, ChaosSpec, Kind, Step};
+use crate::spec::chaos::{ChaosSpec, Step, StepFrame, StepKind};
 use crate::spec::frame::FrameAction;
 use crate::wire::{self, Frame};
 
@@ -19,8 +19,8 @@ const NAMED_EVENTS: usize = 5;
 
 fn sign(server: ServerKind, kind: &str) -> Option<Sign> {
     match server {
-        ServerKind::Postgres if goes_by(kind, "Commit") => Some(Sign::Commit),
-        ServerKind::Postgres if goes_by(kind, "CommitComplete") => Some(Sign::Committed),
+        ServerKind::Postgres if kind_matches(kind, "Commit") => Some(Sign::Commit),
+        ServerKind::Postgres if kind_matches(kind, "CommitComplete") => Some(Sign::Committed),
         _ => wire::is_acknowledgment(server, kind).then_some(Sign::Ack),
     }
 }
@@ -51,13 +51,13 @@ pub(in crate::run) fn strike(
     server: ServerKind,
     from: &Process,
     frame: &Frame,
-) -> Option<Strike> {
+) -> Option<FrameInjection> {
     let (spec, chaos) = (context.unit.chaos()?, &context.progress().chaos);
     let fails_request = |(_, action): &mut (String, FrameAction)| {
         action.fails_requests(server, &frame.kind) && action.applies_to(frame)
     };
     if let Some((fault, action)) = chaos.lock().awaiting_request.take_if(fails_request) {
-        return Some(Strike { fault, does: Does::of(action, None) });
+        return Some(FrameInjection { fault, does: ProxyAction::from_frame_action(action, None) });
     }
     let sign = sign(server, &frame.kind)?;
     let is_target =
@@ -68,16 +68,16 @@ pub(in crate::run) fn strike(
     let (ordinals, received) = (ordinals(context, frame), context.progress().events_received());
     let entry = chaos.lock().agenda.at_frame(sign, &ordinals, received, from)?;
     let (does, passed) = match (entry.step.at, entry.step.fault) {
-        (Some(Aim::AfterAck), _) => (Does::Delay(Duration::ZERO), 1),
-        (_, Kind::Kill | Kind::DropFrame) => (Does::HoldAndSever, 0),
-        _ => (Does::Pause, 0),
+        (Some(StepFrame::AfterAck), _) => (ProxyAction::Delay(Duration::ZERO), 1),
+        (_, StepKind::Kill | StepKind::DropFrame) => (ProxyAction::HoldAndSever, 0),
+        _ => (ProxyAction::Pause, 0),
     };
-    let strike = Strike { fault: entry.id.clone(), does };
+    let strike = FrameInjection { fault: entry.id.clone(), does };
     step::start(context, entry, Some(from.clone()), Some(receipt(context, from, frame, passed)));
     Some(strike)
 }
 
-pub(in crate::run) async fn hold(context: &UnitContext, strike: &Strike) {
+pub(in crate::run) async fn hold(context: &UnitContext, strike: &FrameInjection) {
     let mut released = context.progress().chaos.released.subscribe();
     // The sender lives as long as the context.
     let _ = released.wait_for(|all| all.contains(&strike.fault)).await;
@@ -85,7 +85,7 @@ pub(in crate::run) async fn hold(context: &UnitContext, strike: &Strike) {
 
 pub(in crate::run) fn struck(
     context: &UnitContext,
-    strike: Strike,
+    strike: FrameInjection,
     process: &Process,
     frame: &Frame,
     passed: u32,
@@ -93,7 +93,9 @@ pub(in crate::run) fn struck(
     let receipt = receipt(context, process, frame, passed);
     let mut state = context.progress().chaos.lock();
     let receipts = match strike.does {
-        Does::Delay(_) | Does::HoldAndSever | Does::Pause => &mut state.trigger_receipts,
+        ProxyAction::Delay(_) | ProxyAction::HoldAndSever | ProxyAction::Pause => {
+            &mut state.trigger_receipts
+        }
         _ => &mut state.request_receipts,
     };
     receipts.insert(strike.fault, receipt);

@@ -21,10 +21,10 @@ use crate::plan::Unit;
 use crate::run::context::{LOOK_EVERY, UnitContext, WorkerBuild, abort};
 use crate::run::subjects::service::{self, quiescence};
 use crate::run::{feed, monitor, subjects};
-use crate::spec::chaos::{ChaosSpec, Kind, Step};
+use crate::spec::chaos::{ChaosSpec, Step, StepKind};
+use crate::spec::duration::DurationSpec;
 use crate::spec::frame::FrameAction;
-use crate::spec::time::Time;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 use crate::workers::protocol::STREAMED_WORKLOAD;
 
 const TICK: Duration = Duration::from_millis(10);
@@ -96,14 +96,18 @@ impl Chaos {
     }
 }
 
-fn length(time: Option<Time>) -> Option<Duration> {
-    time?.ms(None).map(Duration::from_millis)
+fn length(time: Option<DurationSpec>) -> Option<Duration> {
+    time?.to_millis(None).map(Duration::from_millis)
 }
 
 /// Waits for a condition. The caller or the verdict deals with one that stays unmet.
 async fn within(limit: Duration, is_met: impl Fn() -> bool) {
     let _ = wait::until("a chaos step", Instant::now() + limit, LOOK_EVERY, || {
-        std::future::ready(if is_met() { Seen::Done(()) } else { Seen::NotYet(String::new()) })
+        std::future::ready(if is_met() {
+            PollOutcome::Done(())
+        } else {
+            PollOutcome::NotYet(String::new())
+        })
     })
     .await;
 }
@@ -114,7 +118,7 @@ pub(in crate::run) fn paced(mut unit: Unit, hired: &BTreeMap<String, WorkerBuild
     let every_ms = (duration / unit.workload.events.max(1)).as_millis();
     let mut workers = unit.workers.clone();
     for spec in workers.values_mut().filter(|own| own.role == Role::Producer) {
-        let hired = hired.get(unit.manifest_of(spec));
+        let hired = hired.get(unit.manifest_name_for(spec));
         if every_ms > 0 && hired.is_some_and(|own| !own.capabilities.contains(STREAMED_WORKLOAD)) {
             let options = spec.options.entry(unit.broker).or_default();
             options.entry(String::from("publish_every_ms")).or_insert(every_ms.to_string());
@@ -138,7 +142,7 @@ pub(in crate::run) fn prepare(context: &Arc<UnitContext>, mut cancel: watch::Rec
         let _ = cancel.wait_for(|is_cancelled| *is_cancelled).await;
         context.recorder.record(Event::Interrupted {});
         // The fault-free runs of a `state` check had the whole workload.
-        if context.unit.state().is_none() {
+        if context.unit.state_check().is_none() {
             context.progress().feed.end();
         }
         context.progress().chaos.close();
@@ -212,7 +216,7 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
         let now = Some((progress, counters.effects, counters.acknowledged));
         if now != last || chaos.is_active() {
             (last, moved) = (now, Instant::now());
-            context.deadline.went_forward();
+            context.deadline.note_progress();
             board.programs.forgive_exits();
         }
         let limit = match chaos.has_ended() {
@@ -240,7 +244,7 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
                 && has_caught_up
                 && counters.effects >= owed * context.names.destinations.len() as u64;
             if !has_resent
-                && context.unit.state().is_some()
+                && context.unit.state_check().is_some()
                 && counters.confirmed < u64::from(events)
             {
                 has_resent = true;
@@ -254,7 +258,7 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
                 restart_idle(context, spec, ready);
             }
         }
-        wait::late(Instant::now() + TICK).await;
+        wait::sleep_until(Instant::now() + TICK).await;
     }
 }
 
@@ -322,7 +326,7 @@ pub(in crate::run) fn has_published(context: &UnitContext) -> bool {
 /// Publishes the events that a fault left unconfirmed, because the `state` check needs them all.
 async fn resend(context: Arc<UnitContext>) {
     // They arrive late, which would be blamed on the service where the order is guaranteed.
-    if crate::verdict::state::is_ordered(&context.unit) {
+    if crate::verdict::state::guarantees_order(&context.unit) {
         return context
             .progress()
             .halt("a fault made a publish fail, and `state` needs every event");
@@ -339,7 +343,7 @@ async fn resend(context: Arc<UnitContext>) {
 /// A lower bound on the effects that the checks require of each destination.
 fn effects_owed(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
     let owed = checks.iter().map(|check| match check {
-        CheckSpec::Effects(spec) if spec.count.needs_some() => match spec.of {
+        CheckSpec::Effects(spec) if spec.count.excludes_zero() => match spec.of {
             EventSet::All => confirmed,
             EventSet::Healthy => confirmed.saturating_sub(poison),
             _ => 0,
@@ -361,7 +365,12 @@ fn restart_idle(context: &Arc<UnitContext>, spec: &ChaosSpec, ready: Vec<Process
     for process in ready {
         let id = format!("{}-{}", spec.final_restart(), process.worker);
         context.progress().chaos.lock().agenda.reserve(&id, &process);
-        step::start(context, Entry::new(id, Step::new(Kind::Terminate, 1)), Some(process), None);
+        step::start(
+            context,
+            Entry::new(id, Step::new(StepKind::Terminate, 1)),
+            Some(process),
+            None,
+        );
     }
 }
 
@@ -377,7 +386,7 @@ async fn sample_sockets(context: &Arc<UnitContext>) {
             let context = Arc::clone(context);
             tokio::task::spawn_blocking(move || context.record_sockets_of(&new, "chaos"));
         }
-        wait::late(Instant::now() + SAMPLE_EVERY / 4).await;
+        wait::sleep_until(Instant::now() + SAMPLE_EVERY / 4).await;
     }
 }
 

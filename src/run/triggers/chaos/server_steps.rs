@@ -13,8 +13,8 @@ use crate::faults::target::ServerControl;
 use crate::names::TopicRole;
 use crate::run::node::Node;
 use crate::spec::admin::AdminAction;
-use crate::spec::chaos::Kind;
-use crate::wait::{self, Seen};
+use crate::spec::chaos::StepKind;
+use crate::wait::{self, PollOutcome};
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 const CLIENT_ACCESS_LIMIT: Duration = Duration::from_secs(15);
@@ -29,7 +29,7 @@ impl ActiveStep {
     pub async fn restart_broker(&self) -> Healing {
         let nodes = &self.context.server.nodes;
         let leader = match self.step.fault {
-            Kind::LeaderLoss => Some(self.leader(0, |own| own.is_replicated).await?),
+            StepKind::LeaderLoss => Some(self.leader(0, |own| own.is_replicated).await?),
             _ => None,
         };
         let index = leader.unwrap_or(self.step.event as usize % nodes.len());
@@ -50,10 +50,10 @@ impl ActiveStep {
             wait::until("the backlog", Instant::now() + READY_TIMEOUT, LOOK_EVERY, || async {
                 for group in names.destinations.values() {
                     if let Err(error) = broker.backlog(names, TopicRole::Source, group).await {
-                        return Seen::NotYet(error.to_string());
+                        return PollOutcome::NotYet(error.to_string());
                     }
                 }
-                Seen::Done(())
+                PollOutcome::Done(())
             });
         read.await.map_err(|e| EnvError::new("reconnect", e))
     }
@@ -85,12 +85,14 @@ impl ActiveStep {
             Instant::now() + READY_TIMEOUT,
             LOOK_EVERY,
             || async {
-                match leader::of(&address, &self.context.names.source).await {
+                match leader::fetch(&address, &self.context.names.source).await {
                     Ok(own) => match index_of(own) {
-                        Some(index) if index < nodes.len() && accepts(own) => Seen::Done(index),
-                        _ => Seen::NotYet(format!("{own:?}")),
+                        Some(index) if index < nodes.len() && accepts(own) => {
+                            PollOutcome::Done(index)
+                        }
+                        _ => PollOutcome::NotYet(format!("{own:?}")),
                     },
-                    Err(why) => Seen::NotYet(why),
+                    Err(why) => PollOutcome::NotYet(why),
                 }
             },
         );
@@ -120,7 +122,7 @@ impl ActiveStep {
     async fn check_client_access(&self, node: &Node) -> Result<(), String> {
         let address = format!("127.0.0.1:{}", node.link.port());
         let topic = &self.context.names.source;
-        leader::await_response(&address, topic, CLIENT_ACCESS_LIMIT).await.map_err(|why| {
+        leader::wait_for_response(&address, topic, CLIENT_ACCESS_LIMIT).await.map_err(|why| {
             format!(
                 "clients cannot reach the isolated broker, so the container engine may not move \
                  published ports between networks: {why}"

@@ -11,13 +11,13 @@ use crate::faults::injection::Injection;
 use crate::faults::target::{Progress, Proxy};
 use crate::faults::{cut, freeze, kill, terminate};
 use crate::names::event_id::event_id;
-use crate::names::{ServerKind, wire_name};
+use crate::names::{ServerKind, serialized_name};
 use crate::run::context::UnitContext;
 use crate::run::subjects;
 use crate::run::subjects::service::handover;
 use crate::run::triggers::announce;
-use crate::spec::chaos::{Aim, Kind, Step};
-use crate::spec::cut::{HowCut, Server};
+use crate::spec::chaos::{Step, StepFrame, StepKind};
+use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wait;
 
 const RECENT_EVENTS: usize = 200;
@@ -77,21 +77,23 @@ impl ActiveStep {
         if let Some(process) = process {
             self.context.wait_until_registered(process).await;
         }
-        if self.step.at == Some(Aim::AfterAck) && self.forwarded().await != Some(1) {
+        if self.step.at == Some(StepFrame::AfterAck) && self.forwarded().await != Some(1) {
             return self.missed("the connection closed before the ACK was forwarded");
         }
         let target = || process.ok_or_else(|| EnvError::new(&self.id, "no target process"));
         match self.step.fault {
-            Kind::Kill | Kind::Terminate | Kind::ScaleDown => self.replace(target()?).await,
-            Kind::Freeze => self.freeze(target()?).await,
-            Kind::Stall => self.stall(target()?).await,
-            Kind::DropFrame | Kind::DelayFrame => self.hold_frame(target()?).await,
-            Kind::ScaleUp => self.scale_up().await,
-            Kind::Cut => self.cut(process).await,
-            Kind::BrokerRestart | Kind::LeaderLoss => self.restart_broker().await,
-            Kind::DatabaseRestart => self.restart_database().await,
-            Kind::Unload => self.unload().await,
-            Kind::Partition => self.partition().await,
+            StepKind::Kill | StepKind::Terminate | StepKind::ScaleDown => {
+                self.replace(target()?).await
+            }
+            StepKind::Freeze => self.freeze(target()?).await,
+            StepKind::Stall => self.stall(target()?).await,
+            StepKind::DropFrame | StepKind::DelayFrame => self.hold_frame(target()?).await,
+            StepKind::ScaleUp => self.scale_up().await,
+            StepKind::Cut => self.cut(process).await,
+            StepKind::BrokerRestart | StepKind::LeaderLoss => self.restart_broker().await,
+            StepKind::DatabaseRestart => self.restart_database().await,
+            StepKind::Unload => self.unload().await,
+            StepKind::Partition => self.partition().await,
             // Every other kind is an action of the proxy on one request.
             _ => self.fail_request().await,
         }
@@ -114,11 +116,11 @@ impl ActiveStep {
 
     /// Keeps the fault active for its duration, or until the schedule ends.
     pub async fn last(&self) -> Duration {
-        let is_instant = matches!(self.step.fault, Kind::Kill | Kind::Terminate);
+        let is_instant = matches!(self.step.fault, StepKind::Kill | StepKind::Terminate);
         let usual = if is_instant { Duration::ZERO } else { LASTS };
         let began = Instant::now();
         tokio::select! {
-            () = wait::late(began + length(self.step.lasts).unwrap_or(usual)) => {}
+            () = wait::sleep_until(began + length(self.step.lasts).unwrap_or(usual)) => {}
             () = self.context.progress().chaos.ended() => {}
         }
         began.elapsed()
@@ -140,7 +142,7 @@ impl ActiveStep {
     }
 
     async fn stop(&self, process: &Process) -> Result<(), EnvError> {
-        if self.step.fault == Kind::Kill {
+        if self.step.fault == StepKind::Kill {
             kill::inject(self.injection(), process).await?;
         } else {
             terminate::signal(self.injection(), process)?;
@@ -235,7 +237,7 @@ impl ActiveStep {
         };
         self.last().await;
         self.injection().record_hold(slow, began.elapsed(), outcome);
-        context.heal(Server::Broker, Some(slow));
+        context.heal(ServerRole::Broker, Some(slow));
         self.release();
         self.forwarded().await;
         Ok(String::from("the frame was released"))
@@ -245,8 +247,8 @@ impl ActiveStep {
         let held = self.last().await;
         self.release();
         let outcome = match (self.step.fault, self.forwarded().await) {
-            (Kind::DropFrame, Some(0)) => Ok("it was discarded and its connection reset"),
-            (Kind::DelayFrame, Some(1)) => Ok("it was forwarded"),
+            (StepKind::DropFrame, Some(0)) => Ok("it was discarded and its connection reset"),
+            (StepKind::DelayFrame, Some(1)) => Ok("it was forwarded"),
             _ => Err("its connection was closed or blocked"),
         };
         self.injection().record_hold(
@@ -258,7 +260,7 @@ impl ActiveStep {
     }
 
     async fn cut(&self, process: Option<&Process>) -> Healing {
-        let how = self.step.cut.unwrap_or(HowCut::Refused);
+        let how = self.step.cut.unwrap_or(NetworkFault::Refused);
         let active = async {
             self.release();
             self.last().await;
@@ -276,13 +278,13 @@ impl ActiveStep {
         // Only a client that reconnects sends a lookup.
         let needs_reconnect = action.fails_requests(ServerKind::Pulsar, "LookupTopic");
         if needs_reconnect {
-            let disrupted = context.traffic(Server::Broker).met;
-            context.cut(Server::Broker, None, HowCut::Refused);
-            self.reaction(|| context.traffic(Server::Broker).met > disrupted).await;
+            let disrupted = context.traffic(ServerRole::Broker).met;
+            context.cut(ServerRole::Broker, None, NetworkFault::Refused);
+            self.reaction(|| context.traffic(ServerRole::Broker).met > disrupted).await;
         }
         chaos.lock().awaiting_request = Some((self.id.clone(), action));
         if needs_reconnect {
-            context.heal(Server::Broker, None);
+            context.heal(ServerRole::Broker, None);
         }
         self.release();
         let receipt = || chaos.lock().request_receipts.get(&self.id).cloned();
@@ -293,6 +295,6 @@ impl ActiveStep {
             return self.missed(&format!("no request could be answered with {error}"));
         };
         self.injection().record(receipt);
-        Ok(format!("later requests reach the {}", wire_name(&self.step.link())))
+        Ok(format!("later requests reach the {}", serialized_name(&self.step.link())))
     }
 }

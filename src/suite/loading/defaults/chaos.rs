@@ -7,8 +7,8 @@ use super::{
     items, merge, pattern_change, text,
 };
 use crate::spec::chaos::DEFAULT_STEPS;
-use crate::spec::time::Time;
-use crate::suite::vocabulary::WITHOUT_DATABASE;
+use crate::spec::duration::DurationSpec;
+use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
 
 pub(super) fn complete(scenario: &mut Value, events: u32) {
     let Some((_, spec)) = faults(scenario).find(|(kind, _)| *kind == "chaos") else { return };
@@ -38,9 +38,9 @@ pub(super) fn complete(scenario: &mut Value, events: u32) {
     if !has_check(scenario, "state")
         && let Some(check) = ["effects", "sums"].into_iter().find(|name| has_check(scenario, name))
     {
-        let change = pattern_change(scenario, WITHOUT_DATABASE);
+        let change = pattern_change(scenario, PATTERN_WITHOUT_DATABASE);
         let control = json!({
-            "id": WITHOUT_DATABASE, "defect": "wrong_worker",
+            "id": PATTERN_WITHOUT_DATABASE, "defect": "wrong_worker",
             "change": change, "caught_by": check, "strikes": processed,
         });
         insert(scenario, "controls", &json!([control]));
@@ -62,7 +62,7 @@ fn keeps_order(scenario: &Value, events: u32) -> bool {
 
 fn limits(spec: &Value, events: u64) -> Value {
     let seconds = |time: &Value| match text(time).parse() {
-        Ok(Time::Ms(ms)) => ms / 1000,
+        Ok(DurationSpec::Ms(ms)) => ms / 1000,
         _ => 0,
     };
     let steps = match items(&spec["steps"]).len() {

@@ -7,7 +7,7 @@ use super::{
     consumers, entries, faults, faults_mut, has_check, has_service, has_share_group, insert, items,
     merge_into_consumers, pattern_change, starts_midway, text,
 };
-use crate::suite::vocabulary::{PATTERNS, WITHOUT_DATABASE};
+use crate::suite::vocabulary::{PATTERN_WITHOUT_DATABASE, PATTERNS};
 
 const BEFORE_COMMIT: [&str; 3] = ["received", "before_effect", "in_transaction"];
 const BEFORE_ACK: [&str; 2] = ["effect_committed", "before_ack"];
@@ -101,7 +101,7 @@ fn point(spec: &Value) -> &str {
 type Defect = (&'static str, &'static str, Option<&'static str>);
 
 const NO_INBOX: Defect = ("no-inbox", "effects", None);
-const NO_EFFECT: Defect = (WITHOUT_DATABASE, "effects", None);
+const NO_EFFECT: Defect = (PATTERN_WITHOUT_DATABASE, "effects", None);
 
 fn defects(kind: &str, spec: &Value) -> Vec<Defect> {
     // The consumer of `NO_EFFECT` has no database connection that could trigger such a fault.
@@ -122,7 +122,7 @@ fn defects(kind: &str, spec: &Value) -> Vec<Defect> {
         "withhold" | "admin" | "skew" => Vec::new(),
         _ if needs_database => Vec::new(),
         _ if point(spec).is_empty() => vec![NO_EFFECT],
-        _ => vec![(WITHOUT_DATABASE, "effects", Some("received"))],
+        _ => vec![(PATTERN_WITHOUT_DATABASE, "effects", Some("received"))],
     }
 }
 
@@ -139,7 +139,7 @@ fn controls(scenario: &Value) -> Vec<Value> {
         for (_, spec) in faults(scenario).filter(|_| failpoint.is_some()) {
             change["faults"][text(&spec["id"])] = json!({"at": failpoint});
         }
-        let affected = if pattern == WITHOUT_DATABASE { "all" } else { "struck" };
+        let affected = if pattern == PATTERN_WITHOUT_DATABASE { "all" } else { "struck" };
         json!({
             "id": pattern, "defect": "wrong_worker",
             "change": change, "caught_by": check, "strikes": affected,

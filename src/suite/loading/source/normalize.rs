@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use serde_saphyr::Spanned;
 
-use super::{Node, Route, Shape, Source, alias_offset, span, spelling};
+use super::{Node, Shape, SourceFile, YamlPath, alias_offset, span, spelling};
 use crate::suite::loading::defaults;
 use crate::suite::parse::MAX_NODES;
 use crate::suite::schema::FileKind;
 
-impl Source {
+impl SourceFile {
     pub(in crate::suite) fn normalized(mut self) -> Self {
-        let name = self.scalar(&Route::default().key("kind")).unwrap_or_default();
+        let name = self.scalar(&YamlPath::default().key("kind")).unwrap_or_default();
         let kind = FileKind::ALL.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name));
         let Some(kind) = kind else { return self };
         self.is_rewritten = spelling::respell(&mut self.tree, self.mapped.text(), kind);
@@ -38,7 +38,7 @@ impl Source {
 
     /// The keys that a scenario omits, as paths, with their default values in flow style.
     #[cfg(feature = "servers")]
-    pub(crate) fn defaults(&self, scenario_index: usize) -> Vec<(String, String)> {
+    pub(crate) fn applied_defaults(&self, scenario_index: usize) -> Vec<(String, String)> {
         use super::Step;
 
         let mut defaults = Vec::new();
@@ -52,7 +52,7 @@ impl Source {
     }
 
     /// Explains a problem in a value that the author did not write.
-    pub(super) fn default_note(&self, path: &Route) -> Option<String> {
+    pub(super) fn default_note(&self, path: &YamlPath) -> Option<String> {
         let mut node = &self.tree;
         for step in &path.0 {
             let (key, child) = node.child(step)?;

@@ -4,23 +4,24 @@
 use std::fmt::Write as _;
 use std::ops::Range;
 
-use super::{Node, Route, Shape, Source, alias_offset, span, trim_range};
-use crate::suite::compose::{MAX_EXPANDED_BYTES, TokenMapping};
+use super::{Node, Shape, SourceFile, YamlPath, alias_offset, span, trim_range};
+use crate::suite::expand::{MAX_EXPANDED_BYTES, TokenMapping};
 use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
 
-impl Source {
+impl SourceFile {
     /// The source to parse instead of this one, if normalisation changed the tree.
     pub(in crate::suite) fn rendered(&self) -> Result<Option<Self>, Problem> {
         if !self.is_rewritten {
             return Ok(None);
         }
-        let mut writer = Writer { base: self.filled(), text: String::new(), tokens: Vec::new() };
+        let mut writer =
+            Writer { base: self.expanded_text(), text: String::new(), tokens: Vec::new() };
         writer.write_node(&self.tree);
         if writer.text.len() > MAX_EXPANDED_BYTES {
             let message =
                 format!("the expanded document is larger than {MAX_EXPANDED_BYTES} bytes");
-            return Err(self.problem(Rule::TooLarge, &Route::default(), message));
+            return Err(self.problem(Rule::TooLarge, &YamlPath::default(), message));
         }
         let mapped = self.mapped.rewritten(writer.text, writer.tokens);
         let display = self.display.clone();

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Node, Shape};
 use crate::suite::loading::notation;
-use crate::suite::schema::{FileKind, filled, free_key_schemas, resolve_ref};
+use crate::suite::schema::{FileKind, expanded_schema, free_key_schemas, resolve_ref};
 
 /// These are read before this pass. Respelling one would make it valid but ignored.
 const EXACT_KEYS: [&str; 6] = ["kind", "include", "vars", "matrix", "scenarios", "fragments"];
@@ -16,7 +16,7 @@ const EXACT_KEYS: [&str; 6] = ["kind", "include", "vars", "matrix", "scenarios",
 pub(super) fn respell(tree: &mut Node, text: &str, kind: FileKind) -> bool {
     static SCHEMAS: [OnceLock<Value>; FileKind::ALL.len()] =
         [const { OnceLock::new() }; FileKind::ALL.len()];
-    let root = SCHEMAS[kind as usize].get_or_init(|| filled(kind));
+    let root = SCHEMAS[kind as usize].get_or_init(|| expanded_schema(kind));
     let mut changed = Speller { root, text }.respell_node(tree, root, None);
     // At this point `include` holds the included files instead of their names.
     for file in tree.items_mut("include") {
@@ -75,7 +75,7 @@ fn canonical(value: &str, schema: &Value, unit_ms: Option<u64>) -> Option<String
         Some("boolean") => notation::boolean(value),
         Some("integer") => notation::duration(value, unit_ms),
         _ if schema["title"].as_str().is_some_and(|title| title.starts_with("version,")) => {
-            notation::version(value).map(str::to_owned)
+            notation::strip_version_prefix(value).map(str::to_owned)
         }
         _ => {
             let mut keywords = variants(schema).filter_map(|variant| variant["const"].as_str());

@@ -1,14 +1,15 @@
 //! The contract lint: finds scenarios that are well formed but would prove nothing. It does not
 //! repeat problems that `validate` reports.
 
-mod handling;
-mod letters;
-mod reach;
+mod coverage;
+mod dead_letters;
+mod handler_outcomes;
 mod redelivery;
-mod waits;
+mod termination;
 
-use crate::suite::scene::Validator;
-pub(in crate::suite) use handling::{MOST_RULES, taken};
+pub(in crate::suite) use handler_outcomes::{MAX_HANDLER_RULES, selection_mask};
+
+use crate::suite::validator::Validator;
 
 /// Clauses that the lint cites, each with the scenario under `suites/` that tests it, if any.
 const CLAUSE_SCENARIOS: &[(&str, Option<&str>)] = &[
@@ -31,9 +32,9 @@ const CLAUSE_SCENARIOS: &[(&str, Option<&str>)] = &[
 
 pub(super) fn lint(validator: &mut Validator) {
     redelivery::lint(validator);
-    letters::lint(validator);
-    reach::lint(validator);
-    waits::lint(validator);
+    dead_letters::lint(validator);
+    coverage::lint(validator);
+    termination::lint(validator);
 }
 
 /// The note that refers a problem to a contract clause and to the scenario that tests it.

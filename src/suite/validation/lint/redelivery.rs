@@ -1,16 +1,16 @@
 //! Lints redeliveries after an ack timeout: a check has to cover them, and the inbox has to retain
 //! its rows until they arrive. Negative controls are exempt, as each names its own check.
 
-use super::handling::{MOST_RULES, ack_timeout_ms, exceeds_timeout, sampled_mask};
-use super::reach::trigger_can_match;
+use super::coverage::trigger_can_match;
+use super::handler_outcomes::{MAX_HANDLER_RULES, ack_timeout_ms, exceeds_timeout, sampled_mask};
 use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, EventSet, Role};
 use crate::spec::FaultSpec;
 use crate::spec::stall::StallEnd;
-use crate::suite::handler::Selection;
+use crate::suite::handler::EventSelector;
 use crate::suite::model::WorkerSpec;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
+use crate::suite::validator::Validator;
 use crate::suite::vocabulary::ack_timeout_option;
 
 /// The worker option for how long an inbox row is kept (`docs/worker-protocol.md`, section 9).
@@ -60,13 +60,15 @@ fn reaches_ack_timeout(validator: &Validator, worker: &str, stall_ms: u32) -> bo
 fn lint_slow_handlers(validator: &mut Validator) {
     let workload = &validator.scenario.workload;
     for (name, spec) in validator.consumers() {
-        for (index, rule) in spec.handler.iter().take(MOST_RULES).enumerate() {
+        for (index, rule) in spec.handler.iter().take(MAX_HANDLER_RULES).enumerate() {
             if !exceeds_timeout(validator, spec, rule.does) {
                 continue;
             }
             let late_events = sampled_mask(&rule.of, workload);
             let has_late_event = |set: EventSet| {
-                let Some(selection) = Selection::of(set) else { return set == EventSet::Unstruck };
+                let Some(selection) = EventSelector::from_event_set(set) else {
+                    return set == EventSet::Unstruck;
+                };
                 let members = sampled_mask(&selection, workload);
                 late_events.iter().zip(members).any(|(is_late, is_member)| *is_late && is_member)
             };
@@ -89,7 +91,7 @@ fn checks_redelivery(validator: &Validator, is_affected: impl Fn(EventSet) -> bo
         CheckSpec::Overlap(spec) => is_affected(spec.of),
         CheckSpec::RedeliveryCounts(spec) => is_affected(spec.of),
         CheckSpec::Gaps(spec) => is_affected(spec.of),
-        CheckSpec::Deliveries(spec) => is_affected(spec.of) && !spec.count.admits(1),
+        CheckSpec::Deliveries(spec) => is_affected(spec.of) && !spec.count.allows(1),
         _ => false,
     })
 }
@@ -108,7 +110,7 @@ fn lint_inbox_retention(validator: &mut Validator) {
                  can cause a redelivery after {timeout_ms} ms"
             );
             let options = validator.route_to("workers").key(name).key("options");
-            let route = options.name(&broker.to_string()).key(INBOX_KEEP_MS);
+            let route = options.key_itself(&broker.to_string()).key(INBOX_KEEP_MS);
             validator.report_with_clause(Rule::DedupWindow, &route, message, "INB-1");
         }
     }

@@ -2,10 +2,10 @@
 
 use super::bounds::Bounds;
 use crate::names::{BrokerKind, Role};
-use crate::suite::handler::MOST_EVENTS;
+use crate::suite::handler::MAX_WORKLOAD_EVENTS;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::workload::{AgainPayload, Attribute, AttributeRule};
+use crate::suite::validator::Validator;
+use crate::suite::workload::{AttributeRule, PublishAttribute, RepeatPayload};
 
 /// The most bytes that size attributes may add to a workload.
 const MAX_TOTAL_BYTES: u64 = 50_000_000;
@@ -15,16 +15,16 @@ pub(super) fn validate(validator: &mut Validator) {
     let mut total_bytes = 0;
     for (index, rule) in workload.attributes.iter().enumerate() {
         let route = validator.route_to("workload").key("attributes").item(index);
-        if !rule.of.takes_any(workload) {
+        if !rule.of.matches_any_event(workload) {
             validator.report(Rule::UnknownEvent, &route.key("of"), "the rule matches no event");
         }
         let route = route.key("has");
         let help = "use a value in that range";
         match rule.has {
-            Attribute::PayloadBytes(bytes) => {
+            PublishAttribute::PayloadBytes(bytes) => {
                 let bounds = Bounds { label: "payload bytes", min: 0, max: 900_000, help };
                 bounds.enforce(validator, &route, bytes.into());
-                let events = rule.of.ordinals(workload, MOST_EVENTS).count();
+                let events = rule.of.ordinals(workload, MAX_WORKLOAD_EVENTS).count();
                 total_bytes += events as u64 * u64::from(bytes);
                 if total_bytes > MAX_TOTAL_BYTES {
                     let message =
@@ -32,11 +32,11 @@ pub(super) fn validate(validator: &mut Validator) {
                     return validator.report(Rule::OutOfBounds, &route, message);
                 }
             }
-            Attribute::DeliverAfterMs(ms) => {
+            PublishAttribute::DeliverAfterMs(ms) => {
                 let bounds = Bounds { label: "milliseconds", min: 1, max: 3_600_000, help };
                 bounds.enforce(validator, &route, ms.into());
             }
-            Attribute::NullValue | Attribute::AbortedCopy => {}
+            PublishAttribute::NullValue | PublishAttribute::AbortedCopy => {}
         }
         if let Some((violated, message)) = find_conflict(validator, rule) {
             validator.report(violated, &route, message);
@@ -47,28 +47,28 @@ pub(super) fn validate(validator: &mut Validator) {
 /// Why the attribute cannot take effect in this scenario.
 fn find_conflict(validator: &Validator, rule: &AttributeRule) -> Option<(Rule, &'static str)> {
     let workload = &validator.scenario.workload;
-    let has_raw_payload = workload.bytes.iter().any(|raw| rule.of.takes(raw.event, workload));
-    let mut conflicts = workload.again.iter().filter(|again| again.payload == AgainPayload::Other);
-    let has_conflicting_copy = conflicts.any(|again| rule.of.takes(again.event, workload));
+    let has_raw_payload = workload.bytes.iter().any(|raw| rule.of.matches(raw.event, workload));
+    let mut conflicts = workload.again.iter().filter(|again| again.payload == RepeatPayload::Other);
+    let has_conflicting_copy = conflicts.any(|again| rule.of.matches(again.event, workload));
     let mut programs = validator.workers().filter_map(|(_, spec)| spec.program.as_ref());
     let has_template = programs.any(|program| program.message.is_some());
     let has_application = validator.workers().any(|(_, spec)| spec.role == Role::Application);
     let lacks_coordinator = validator.runs_on(BrokerKind::Pulsar)
-        && !validator.scenario.topology.coordinates_transactions();
+        && !validator.scenario.topology.has_transaction_coordinator();
     Some(match rule.has {
-        Attribute::DeliverAfterMs(_) if validator.runs_on(BrokerKind::Kafka) => {
+        PublishAttribute::DeliverAfterMs(_) if validator.runs_on(BrokerKind::Kafka) => {
             (Rule::BrokerCannot, "Kafka has no delayed delivery: remove kafka from `brokers`")
         }
-        Attribute::AbortedCopy if lacks_coordinator => {
+        PublishAttribute::AbortedCopy if lacks_coordinator => {
             (Rule::BrokerCannot, "Pulsar needs the server setting `transactionCoordinatorEnabled`")
         }
-        Attribute::NullValue if has_raw_payload || has_conflicting_copy => {
+        PublishAttribute::NullValue if has_raw_payload || has_conflicting_copy => {
             (Rule::Contradiction, "`bytes` or `again` gives this event a payload: remove one")
         }
-        Attribute::PayloadBytes(_) if has_raw_payload || has_template => {
+        PublishAttribute::PayloadBytes(_) if has_raw_payload || has_template => {
             (Rule::Contradiction, "a payload from `bytes` or `message` cannot be padded")
         }
-        attribute if attribute.needs().is_some() && has_application => {
+        attribute if attribute.required_capability().is_some() && has_application => {
             (Rule::WrongForRole, "an application cannot publish this attribute: use a producer")
         }
         _ => return None,

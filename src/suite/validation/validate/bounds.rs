@@ -7,10 +7,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::names::BrokerKind;
-use crate::suite::handler::MOST_EVENTS;
+use crate::suite::handler::MAX_WORKLOAD_EVENTS;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
 
 /// The limit on keys, redrive sizes and lists of events.
 pub(super) const MAX_COUNT: u64 = 100_000;
@@ -39,7 +39,7 @@ pub(super) struct Bounds {
 }
 
 impl Bounds {
-    pub(super) fn enforce(&self, validator: &mut Validator, route: &Route, value: u64) {
+    pub(super) fn enforce(&self, validator: &mut Validator, route: &YamlPath, value: u64) {
         let Self { label, min, max, help } = *self;
         if !(min..=max).contains(&value) {
             let message = format!("{label}: {value} is out of range ({min} to {max})");
@@ -52,7 +52,7 @@ impl Bounds {
 pub(super) fn validate_list_lengths(validator: &mut Validator) {
     let scenario = validator.scenario;
     let root = validator.route.clone();
-    let mut limit_length = |label: &'static str, route: Route, length: usize| {
+    let mut limit_length = |label: &'static str, route: YamlPath, length: usize| {
         let bounds = Bounds { label, min: 0, max: MAX_LIST_LENGTH, help: NOT_LOAD_HELP };
         bounds.enforce(validator, &route, length as u64);
     };
@@ -94,7 +94,7 @@ fn validate_workload(validator: &mut Validator) {
     let workload = &validator.scenario.workload;
     let route = validator.route_to("workload");
     let help = "use fewer events: an event id has at most seven digits";
-    let events = Bounds { label: "events", min: 1, max: MOST_EVENTS.into(), help };
+    let events = Bounds { label: "events", min: 1, max: MAX_WORKLOAD_EVENTS.into(), help };
     events.enforce(validator, &route.key("events"), workload.events.into());
     let max = u64::from(workload.events).clamp(1, MAX_COUNT);
     let help = "use fewer keys or more events: each key needs at least one event";
@@ -109,7 +109,7 @@ fn validate_workload(validator: &mut Validator) {
     validate_repeat_publishes(validator, &route.key("again"));
 }
 
-fn validate_ordinals(validator: &mut Validator, route: &Route, ordinals: &[u32]) {
+fn validate_ordinals(validator: &mut Validator, route: &YamlPath, ordinals: &[u32]) {
     let mut seen = BTreeSet::new();
     for (index, ordinal) in ordinals.iter().enumerate() {
         require_unique_event(validator, &route.item(index), *ordinal, &mut seen);
@@ -118,7 +118,7 @@ fn validate_ordinals(validator: &mut Validator, route: &Route, ordinals: &[u32])
 
 fn require_unique_event(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     ordinal: u32,
     seen: &mut BTreeSet<u32>,
 ) {
@@ -127,7 +127,7 @@ fn require_unique_event(
     }
 }
 
-fn validate_raw_payloads(validator: &mut Validator, route: &Route) {
+fn validate_raw_payloads(validator: &mut Validator, route: &YamlPath) {
     let raw_payloads = &validator.scenario.workload.bytes;
     let mut seen = BTreeSet::new();
     for (index, raw) in raw_payloads.iter().enumerate() {
@@ -144,7 +144,7 @@ fn validate_raw_payloads(validator: &mut Validator, route: &Route) {
     length.enforce(validator, route, raw_payloads.len() as u64);
 }
 
-fn validate_repeat_publishes(validator: &mut Validator, route: &Route) {
+fn validate_repeat_publishes(validator: &mut Validator, route: &YamlPath) {
     let workload = &validator.scenario.workload;
     for (index, publish) in workload.again.iter().enumerate() {
         validator.require_event(&route.item(index).key("event"), publish.event);
@@ -181,14 +181,14 @@ fn validate_topology(validator: &mut Validator) {
 
 pub(super) fn validate_broker_settings(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     settings: &BTreeMap<BrokerKind, BTreeMap<String, String>>,
 ) {
     for broker in settings.keys() {
         if !validator.runs_on(*broker) {
             let message =
                 format!("settings for {broker}, which is not in the scenario's `brokers`");
-            validator.report(Rule::OtherBroker, &route.name(&broker.to_string()), message);
+            validator.report(Rule::OtherBroker, &route.key_itself(&broker.to_string()), message);
         }
     }
 }

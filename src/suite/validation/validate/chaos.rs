@@ -1,17 +1,23 @@
 //! Validates a `chaos` fault and its steps.
 
 use super::bounds::Bounds;
-use crate::names::{BrokerKind, Role, ServerKind, wire_name};
-use crate::spec::chaos::{Aim, ChaosSpec, DEFAULT_STEPS, Kind, MOST_STEPS, Setting, Step};
-use crate::spec::cut::HowCut;
-use crate::spec::time::Time;
+use crate::names::{BrokerKind, Role, ServerKind, serialized_name};
+use crate::spec::chaos::{
+    ChaosSpec, DEFAULT_STEPS, Environment, MAX_STEPS, Step, StepFrame, StepKind,
+};
+use crate::spec::cut::NetworkFault;
+use crate::spec::duration::DurationSpec;
 use crate::suite::model::{SubscriptionType, Topology, WorkerSpec};
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
 
-impl Setting {
-    pub(crate) fn of(broker: BrokerKind, topology: &Topology, consumer: &WorkerSpec) -> Self {
+impl Environment {
+    pub(crate) fn for_consumer(
+        broker: BrokerKind,
+        topology: &Topology,
+        consumer: &WorkerSpec,
+    ) -> Self {
         let group = consumer.destination.as_ref().and_then(|name| topology.destinations.get(name));
         let can_scale = group.is_none_or(|group| group.subscription != SubscriptionType::Exclusive)
             && consumer.program.as_ref().is_none_or(|program| !program.single_instance);
@@ -19,7 +25,7 @@ impl Setting {
     }
 }
 
-pub(super) fn validate(validator: &mut Validator, route: &Route, spec: &ChaosSpec) {
+pub(super) fn validate(validator: &mut Validator, route: &YamlPath, spec: &ChaosSpec) {
     validator.require_phase(&route.key("in_phase"), &spec.in_phase);
     validate_schedule(validator, route, spec);
     let Some(worker) = validator.require_worker(&route.key("worker"), &spec.worker) else { return };
@@ -28,12 +34,18 @@ pub(super) fn validate(validator: &mut Validator, route: &Route, spec: &ChaosSpe
         return validator.report(Rule::WrongForRole, &route.key("worker"), message);
     }
     let topology = &validator.scenario.topology;
-    let setups: Vec<Setting> =
-        validator.brokers().iter().map(|broker| Setting::of(*broker, topology, worker)).collect();
+    let setups: Vec<Environment> = validator
+        .brokers()
+        .iter()
+        .map(|broker| Environment::for_consumer(*broker, topology, worker))
+        .collect();
     // A broker may skip a kind of fault, unless that leaves it without any.
-    let skips_all = |setup: &Setting| spec.faults.iter().all(|kind| kind.lacks(*setup).is_some());
+    let skips_all = |setup: &Environment| {
+        spec.faults.iter().all(|kind| kind.missing_requirement(*setup).is_some())
+    };
     for (index, kind) in spec.faults.iter().enumerate() {
-        let is_always_skipped = setups.iter().all(|setup| kind.lacks(*setup).is_some());
+        let is_always_skipped =
+            setups.iter().all(|setup| kind.missing_requirement(*setup).is_some());
         if is_always_skipped || setups.iter().any(skips_all) {
             validate_supported(validator, &route.key("faults").item(index), *kind, &setups);
         }
@@ -46,7 +58,7 @@ pub(super) fn validate(validator: &mut Validator, route: &Route, spec: &ChaosSpe
     }
 }
 
-fn validate_schedule(validator: &mut Validator, route: &Route, spec: &ChaosSpec) {
+fn validate_schedule(validator: &mut Validator, route: &YamlPath, spec: &ChaosSpec) {
     if validator.scenario.faults.len() > 1 {
         let message = "`chaos` must be the only fault";
         let help = "list the others under its `steps`";
@@ -65,11 +77,11 @@ fn validate_schedule(validator: &mut Validator, route: &Route, spec: &ChaosSpec)
         listed => ("steps", listed as u64),
     };
     let help = "spread the faults over several seeds";
-    let bounds = Bounds { label: key, min: 1, max: MOST_STEPS.into(), help };
+    let bounds = Bounds { label: key, min: 1, max: MAX_STEPS.into(), help };
     bounds.enforce(validator, &route.key(key), step_count);
     require_absolute_time(validator, &route.key("duration"), spec.duration);
     let deadline_s = validator.scenario.limits.deadline_s;
-    if let Some(Time::Ms(ms)) = spec.duration
+    if let Some(DurationSpec::Ms(ms)) = spec.duration
         && ms / 1000 >= u64::from(deadline_s)
     {
         let message = format!("{ms} ms leaves no time: raise `limits.deadline_s` ({deadline_s})");
@@ -77,73 +89,84 @@ fn validate_schedule(validator: &mut Validator, route: &Route, spec: &ChaosSpec)
     }
 }
 
-fn validate_supported(validator: &mut Validator, route: &Route, kind: Kind, setups: &[Setting]) {
-    let Some(requirement) = setups.iter().find_map(|setup| kind.lacks(*setup)) else { return };
+fn validate_supported(
+    validator: &mut Validator,
+    route: &YamlPath,
+    kind: StepKind,
+    setups: &[Environment],
+) {
+    let Some(requirement) = setups.iter().find_map(|setup| kind.missing_requirement(*setup)) else {
+        return;
+    };
     let fix = match kind {
-        Kind::LeaderLoss | Kind::Partition => {
+        StepKind::LeaderLoss | StepKind::Partition => {
             "use Kafka with `nodes: 3` in `topology` (`chaos --nodes 3`)"
         }
-        Kind::Stall | Kind::ScaleDown => "set `count: 2` (`chaos --consumers 2`)",
-        Kind::Unload => "use only Pulsar",
+        StepKind::Stall | StepKind::ScaleDown => "set `count: 2` (`chaos --consumers 2`)",
+        StepKind::Unload => "use only Pulsar",
         _ => "change the consumer or its subscription",
     };
-    let message = format!("`{}` requires {requirement}", wire_name(&kind));
+    let message = format!("`{}` requires {requirement}", serialized_name(&kind));
     let help = format!("{fix}, or remove this fault");
     validator.report_with_help(Rule::BrokerCannot, route, message, help);
 }
 
-fn require_absolute_time(validator: &mut Validator, route: &Route, time: Option<Time>) {
+fn require_absolute_time(validator: &mut Validator, route: &YamlPath, time: Option<DurationSpec>) {
     if let Some(time) = time.filter(|time| time.needs_ack_timeout()) {
         let message = format!("`{time}` is not supported in `chaos`: use a time such as `2 s`");
         validator.report(Rule::OutOfBounds, route, message);
     }
 }
 
-fn validate_step_keys(validator: &mut Validator, route: &Route, step: &Step) {
+fn validate_step_keys(validator: &mut Validator, route: &YamlPath, step: &Step) {
     let kind = step.fault;
-    let name = wire_name(&kind);
-    let stops_server = kind.server().is_some() && kind != Kind::Partition;
-    let is_instant = kind == Kind::Unload || kind.fails_request();
+    let name = serialized_name(&kind);
+    let stops_server = kind.server().is_some() && kind != StepKind::Partition;
+    let is_instant = kind == StepKind::Unload || kind.fails_request();
     for (key, is_unused, condition) in [
         ("skip", step.skip.is_some() && step.at.is_none(), " without `at`"),
         ("delay", step.delay.is_some() && step.at.is_some(), " with `at`"),
         ("lasts", step.lasts.is_some() && is_instant, ""),
-        ("link", step.link.is_some() && kind != Kind::Cut, ""),
-        ("cut", step.cut.is_some() && kind != Kind::Cut, ""),
+        ("link", step.link.is_some() && kind != StepKind::Cut, ""),
+        ("cut", step.cut.is_some() && kind != StepKind::Cut, ""),
         ("down", step.down.is_some() && !stops_server, ""),
-        ("error", step.error.is_some() && kind != Kind::ErrorResponse, ""),
+        ("error", step.error.is_some() && kind != StepKind::ErrorResponse, ""),
     ] {
         if is_unused {
             let message = format!("`{key}` has no effect on `{name}`{condition}: remove it");
             validator.report(Rule::OutOfBounds, &route.key(key), message);
         }
     }
-    if kind.needs_frame() && step.at.is_none_or(|at| at == Aim::AfterAck) {
+    if kind.needs_frame() && step.at.is_none_or(|at| at == StepFrame::AfterAck) {
         let message =
             format!("`{name}` requires `at`: `before_commit`, `after_commit` or `before_ack`");
         validator.report(Rule::OutOfBounds, route, message);
     }
-    if kind == Kind::ErrorResponse && step.error.is_none() {
+    if kind == StepKind::ErrorResponse && step.error.is_none() {
         validator.report(Rule::OutOfBounds, route, "`error_response` requires `error`");
     }
 }
 
-fn validate_step_values(validator: &mut Validator, route: &Route, step: &Step) {
+fn validate_step_values(validator: &mut Validator, route: &YamlPath, step: &Step) {
     validator.require_event(&route.key("event"), step.event);
     require_absolute_time(validator, &route.key("delay"), step.delay);
     require_absolute_time(validator, &route.key("lasts"), step.lasts);
-    if step.lasts == Some(Time::Ms(0)) && !matches!(step.fault, Kind::Kill | Kind::Terminate) {
+    if step.lasts == Some(DurationSpec::Ms(0))
+        && !matches!(step.fault, StepKind::Kill | StepKind::Terminate)
+    {
         let message = "`lasts` must be greater than zero";
         validator.report(Rule::OutOfBounds, &route.key("lasts"), message);
     }
-    if matches!(step.cut, Some(HowCut::Slow(pace)) if pace.bytes_per_s.min(pace.piece_bytes) == 0) {
+    if matches!(step.cut, Some(NetworkFault::Slow(pace)) if pace.bytes_per_s.min(pace.piece_bytes) == 0)
+    {
         let message = "`bytes_per_s` and `piece_bytes` must be positive";
         validator.report(Rule::OutOfBounds, &route.key("cut"), message);
     }
     if let Some(error) = step.error
         && validator.brokers().iter().any(|broker| ServerKind::from(*broker) != error.server())
     {
-        let message = format!("`{}` requires `brokers: [{}]`", wire_name(&error), error.server());
+        let message =
+            format!("`{}` requires `brokers: [{}]`", serialized_name(&error), error.server());
         validator.report(Rule::BrokerCannot, &route.key("error"), message);
     }
 }

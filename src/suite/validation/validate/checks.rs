@@ -1,7 +1,7 @@
 //! Validates a scenario's `checks`: each needs something to examine, and has to be able to fail.
 
 use super::bounds::Bounds;
-use super::{exclusions, program};
+use super::{contradictions, program};
 use crate::checks::dead_letters::DeadLettersSpec;
 use crate::checks::gaps::GapsSpec;
 use crate::checks::not_redelivered::Since;
@@ -10,13 +10,13 @@ use crate::checks::redelivery_counts::RedeliveryCountsSpec;
 use crate::checks::{Bound, CheckSpec};
 use crate::names::{EventSet, Role, TopicRole};
 use crate::spec::FaultSpec;
-use crate::suite::handler::Selection;
-use crate::suite::model::Until;
+use crate::suite::handler::EventSelector;
+use crate::suite::model::PhaseEndCondition;
 use crate::suite::outbox::applications;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
-use crate::suite::vocabulary::{ack_timeout_option, check_events};
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
+use crate::suite::vocabulary::{ack_timeout_option, event_set_of_check};
 
 pub(super) fn validate(validator: &mut Validator) {
     let route = validator.route_to("checks");
@@ -39,7 +39,7 @@ pub(super) fn expects_loss(check: &CheckSpec) -> bool {
     matches!(check, CheckSpec::Unretained(_) | CheckSpec::Lost(_))
 }
 
-pub(super) fn require_hazard(validator: &mut Validator, route: &Route) {
+pub(super) fn require_hazard(validator: &mut Validator, route: &YamlPath) {
     if !validator.scenario.hazard {
         let message = "a check expects data loss, but `hazard` is not set";
         validator.report_with_help(Rule::HazardMismatch, route, message, "add `hazard: true`");
@@ -47,15 +47,15 @@ pub(super) fn require_hazard(validator: &mut Validator, route: &Route) {
 }
 
 /// Validates the scenario's checks, or the ones that a negative control substitutes.
-pub(super) fn validate_list(validator: &mut Validator, route: &Route, checks: &[&CheckSpec]) {
+pub(super) fn validate_list(validator: &mut Validator, route: &YamlPath, checks: &[&CheckSpec]) {
     for (index, check) in checks.iter().enumerate() {
         validate_check(validator, &route.item(index).key(check.name()), check);
     }
-    exclusions::validate(validator, route, checks);
+    contradictions::validate(validator, route, checks);
 }
 
-pub(super) fn validate_check(validator: &mut Validator, route: &Route, check: &CheckSpec) {
-    if let Some(set) = check_events(check) {
+pub(super) fn validate_check(validator: &mut Validator, route: &YamlPath, check: &CheckSpec) {
+    if let Some(set) = event_set_of_check(check) {
         validate_event_set(validator, &route.key("of"), set);
     }
     if let Some(reason) = why_nothing_to_examine(validator, check) {
@@ -102,13 +102,15 @@ pub(super) fn validate_check(validator: &mut Validator, route: &Route, check: &C
 }
 
 /// The set must not be empty in this scenario.
-pub(super) fn validate_event_set(validator: &mut Validator, route: &Route, set: EventSet) {
+pub(super) fn validate_event_set(validator: &mut Validator, route: &YamlPath, set: EventSet) {
     let workload = &validator.scenario.workload;
-    let has_affected_events = validator.faults().any(FaultSpec::names_events);
-    let has_members = |selection: Selection| selection.takes_any(workload);
+    let has_affected_events = validator.faults().any(FaultSpec::lists_affected_events);
+    let has_members = |selection: EventSelector| selection.matches_any_event(workload);
     let reason = match set {
         EventSet::Struck if !has_affected_events => "no fault targets an event",
-        _ if workload.events == 0 || Selection::of(set).is_none_or(has_members) => return,
+        _ if workload.events == 0 || EventSelector::from_event_set(set).is_none_or(has_members) => {
+            return;
+        }
         EventSet::Healthy => "every event is in `workload.poison`",
         EventSet::Marked => "`workload.marked` lists no events",
         EventSet::Unmarked => "every event is in `workload.marked`",
@@ -172,7 +174,10 @@ fn why_nothing_to_examine(validator: &Validator, check: &CheckSpec) -> Option<&'
         }
         CheckSpec::Drained(_) => {
             let last_condition = validator.scenario.phases.last().map(|phase| &phase.value.until);
-            let drains = matches!(last_condition, Some(Until::Drained | Until::Redriven));
+            let drains = matches!(
+                last_condition,
+                Some(PhaseEndCondition::Drained | PhaseEndCondition::Redriven)
+            );
             (!drains).then_some("the last phase does not wait for `drained` or `redriven`")
         }
         _ => None,
@@ -185,13 +190,13 @@ fn why_no_redrive_is_interrupted(validator: &Validator) -> Option<&'static str> 
     if !redrivers.any(|(name, _)| validator.is_started(name)) {
         return Some("no redriver is started");
     }
-    let mut targets = validator.faults().filter_map(FaultSpec::awaited);
+    let mut targets = validator.faults().filter_map(FaultSpec::triggering_worker);
     let is_interrupted = targets.any(|name| validator.role_of(name) == Some(Role::Redriver));
     (!is_interrupted).then_some("no fault, such as `kill`, interrupts the redriver")
 }
 
 /// A check's `during` has to name a single fault that has a duration.
-fn validate_during(validator: &mut Validator, check_route: &Route, id: &str) {
+fn validate_during(validator: &mut Validator, check_route: &YamlPath, id: &str) {
     let route = check_route.key("during");
     let Some(fault) = validator.require_fault(&route, id) else { return };
     let message = match fault {
@@ -209,7 +214,7 @@ fn validate_during(validator: &mut Validator, check_route: &Route, id: &str) {
     validator.report(Rule::NothingToExamine, &route, message);
 }
 
-fn validate_within_limit(validator: &mut Validator, route: &Route) {
+fn validate_within_limit(validator: &mut Validator, route: &YamlPath) {
     for broker in validator.brokers() {
         if !validator.consumers().any(|(_, spec)| validator.has_ack_timeout(spec, *broker)) {
             let option = ack_timeout_option(*broker);
@@ -221,7 +226,7 @@ fn validate_within_limit(validator: &mut Validator, route: &Route) {
 }
 
 /// Rejects a bound that no count can violate.
-fn validate_bound(validator: &mut Validator, route: &Route, bound: Bound) {
+fn validate_bound(validator: &mut Validator, route: &YamlPath, bound: Bound) {
     let limit = validator.scenario.limits.deliveries;
     match bound {
         Bound::AtLeast(0) => {
@@ -239,7 +244,7 @@ fn validate_bound(validator: &mut Validator, route: &Route, bound: Bound) {
 
 fn validate_redelivery_counts(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     spec: &RedeliveryCountsSpec,
 ) {
     if spec.sequence.is_none() && spec.resets.is_none() {
@@ -256,7 +261,7 @@ fn validate_redelivery_counts(
     }
     // In a share group, the broker counts the deliveries.
     let topology = &validator.scenario.topology;
-    let broker_counts = validator.consumers().all(|(_, worker)| topology.is_shared_out(worker));
+    let broker_counts = validator.consumers().all(|(_, worker)| topology.uses_share_group(worker));
     if !broker_counts && !validator.declares_need("redelivery_count") {
         let message = "this check requires a client that exposes the redelivery count";
         let help = "add `redelivery_count` to `needs`";
@@ -264,7 +269,7 @@ fn validate_redelivery_counts(
     }
 }
 
-fn validate_gaps(validator: &mut Validator, route: &Route, spec: &GapsSpec) {
+fn validate_gaps(validator: &mut Validator, route: &YamlPath, spec: &GapsSpec) {
     if spec.at_least_ms.is_none() && spec.at_most_ms.is_none() {
         let help = "add `at_least_ms`, `at_most_ms` or both";
         validator.report_with_help(Rule::VacuousCheck, route, "the check sets no bounds", help);
@@ -284,10 +289,10 @@ fn validate_gaps(validator: &mut Validator, route: &Route, spec: &GapsSpec) {
     }
 }
 
-fn validate_dead_letters(validator: &mut Validator, route: &Route, spec: &DeadLettersSpec) {
+fn validate_dead_letters(validator: &mut Validator, route: &YamlPath, spec: &DeadLettersSpec) {
     validate_bound(validator, &route.key("copies"), spec.copies);
     let route = route.key("carries");
-    let expects_none = spec.copies.admits(0) && !spec.copies.admits(1);
+    let expects_none = spec.copies.allows(0) && !spec.copies.allows(1);
     if expects_none && !spec.carries.is_empty() {
         let message = "`carries` is set, but no DLQ message is expected";
         validator.report(Rule::VacuousCheck, &route, message);

@@ -8,13 +8,15 @@ use super::{bounds, checks, faults, handler, outbox, program, stalls, workers};
 use crate::checks::{CHECKS, CheckSpec};
 use crate::spec::frame::FrameSpec;
 use crate::spec::{EventRef, FaultSpec};
-use crate::suite::change::{Change, ControlSpec, Defect, FaultChange, WorkerChange};
-use crate::suite::control::Story;
+use crate::suite::control_spec::{
+    ControlOverrides, ControlSpec, Defect, FaultOverrides, WorkerOverrides,
+};
+use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::model::WorkerSpec;
 use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator) {
     let controls = &validator.scenario.controls;
@@ -30,14 +32,14 @@ pub(super) fn validate(validator: &mut Validator) {
         validate_control(validator, &route, control);
     }
     for broker in validator.brokers() {
-        if !controls.iter().any(|control| control.value.concerns(*broker)) {
+        if !controls.iter().any(|control| control.value.applies_to(*broker)) {
             let message = format!("no negative control for {broker}: a pass would prove nothing");
             validator.report(Rule::NoControl, &list_route, message);
         }
     }
 }
 
-fn validate_control(validator: &mut Validator, route: &Route, control: &ControlSpec) {
+fn validate_control(validator: &mut Validator, route: &YamlPath, control: &ControlSpec) {
     for (index, broker) in control.brokers.iter().enumerate() {
         if !validator.runs_on(*broker) {
             let message = format!("the scenario does not run on {broker}");
@@ -59,8 +61,8 @@ fn validate_control(validator: &mut Validator, route: &Route, control: &ControlS
     let earlier_problems = validator.problems.len();
     validate_change(validator, &change_route, control);
     let is_valid_change = validator.problems.len() == earlier_problems;
-    let original = Story::of(validator.scenario);
-    let changed = original.clone().with(&control.change);
+    let original = EffectiveScenario::from_scenario(validator.scenario);
+    let changed = original.clone().with_overrides(&control.change);
     // A change with an unknown target also changes nothing, but has just been reported.
     if is_valid_change && original == changed {
         let message = format!("negative control `{}` changes nothing", control.id);
@@ -76,8 +78,8 @@ fn validate_control(validator: &mut Validator, route: &Route, control: &ControlS
 /// Why the control's `defect` does not describe its `change`.
 fn defect_mismatch(
     control: &ControlSpec,
-    original: &Story,
-    changed: &Story,
+    original: &EffectiveScenario,
+    changed: &EffectiveScenario,
 ) -> Option<&'static str> {
     let changes_only_checks = original.workers == changed.workers
         && control.change.withhold_event.is_none()
@@ -102,7 +104,7 @@ fn defect_mismatch(
 /// the control runs proves nothing about the scenario.
 fn validate_caught_by(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     name: &str,
     check_lists: [&[CheckSpec]; 2],
 ) {
@@ -125,14 +127,14 @@ fn validate_caught_by(
     }
 }
 
-fn validate_change(validator: &mut Validator, route: &Route, control: &ControlSpec) {
+fn validate_change(validator: &mut Validator, route: &YamlPath, control: &ControlSpec) {
     let change = &control.change;
     for (name, worker_change) in &change.workers {
         validate_worker_change(validator, &route.key("workers"), name, worker_change);
     }
     for (id, fault_change) in &change.faults {
         let route = route.key("faults");
-        let Some(fault) = validator.require_fault(&route.name(id), id) else { continue };
+        let Some(fault) = validator.require_fault(&route.key_itself(id), id) else { continue };
         validate_trigger_change(validator, &route.key(id), fault, fault_change);
         validate_proxy_fault_change(validator, &route.key(id), fault, fault_change);
     }
@@ -144,11 +146,13 @@ fn validate_change(validator: &mut Validator, route: &Route, control: &ControlSp
 
 fn validate_worker_change(
     validator: &mut Validator,
-    workers_route: &Route,
+    workers_route: &YamlPath,
     name: &str,
-    change: &WorkerChange,
+    change: &WorkerOverrides,
 ) {
-    let Some(spec) = validator.require_worker(&workers_route.name(name), name) else { return };
+    let Some(spec) = validator.require_worker(&workers_route.key_itself(name), name) else {
+        return;
+    };
     let route = workers_route.key(name);
     if let Some(pattern) = change.pattern.as_deref() {
         workers::validate_pattern(validator, &route.key("pattern"), spec.role, Some(pattern));
@@ -187,12 +191,12 @@ fn validate_worker_change(
 /// Validates the overrides of a fault's failpoint, event and end condition.
 fn validate_trigger_change(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     fault: &FaultSpec,
-    change: &FaultChange,
+    change: &FaultOverrides,
 ) {
     let id = fault.id();
-    let trigger = fault.trigger();
+    let trigger = fault.failpoint();
     let target = trigger.and_then(|trigger| validator.worker(&trigger.worker));
     if let Some(point) = change.at {
         if let Some(target) = target {
@@ -224,9 +228,9 @@ fn validate_trigger_change(
 /// Validates the overrides that apply only to `cut` and `frame` faults.
 fn validate_proxy_fault_change(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     fault: &FaultSpec,
-    change: &FaultChange,
+    change: &FaultOverrides,
 ) {
     let is_cut = matches!(fault, FaultSpec::Cut(_));
     let is_frame = matches!(fault, FaultSpec::Frame(_));
@@ -252,7 +256,7 @@ fn validate_proxy_fault_change(
 }
 
 /// `lies` are ordinary frame faults, so their ids must differ from those of the scenario's faults.
-fn validate_lies(validator: &mut Validator, route: &Route, control: &ControlSpec) {
+fn validate_lies(validator: &mut Validator, route: &YamlPath, control: &ControlSpec) {
     let lies = &control.change.lies;
     let brokers = if control.brokers.is_empty() { validator.brokers() } else { &control.brokers };
     for (index, lie) in lies.iter().enumerate() {
@@ -267,9 +271,13 @@ fn validate_lies(validator: &mut Validator, route: &Route, control: &ControlSpec
     }
 }
 
-fn validate_topology_change(validator: &mut Validator, route: &Route, change: &Change) {
+fn validate_topology_change(
+    validator: &mut Validator,
+    route: &YamlPath,
+    change: &ControlOverrides,
+) {
     bounds::validate_broker_settings(validator, &route.key("settings"), &change.settings);
     for name in change.subscriptions.keys() {
-        validator.require_destination(&route.key("subscriptions").name(name), name);
+        validator.require_destination(&route.key("subscriptions").key_itself(name), name);
     }
 }

@@ -6,17 +6,17 @@ use jiff::civil::Date;
 
 use crate::checks::{CHECKS, CheckSpec, PinSubject, check_names};
 use crate::names::ServerKind;
-use crate::suite::deviations::{DeviationSpec, KnownSpec};
+use crate::suite::deviations::{DeviationSpec, ScenarioDeviationSpec};
 use crate::suite::model::Scenario;
-use crate::suite::pins::glob;
+use crate::suite::pins::compile_glob;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
 use crate::suite::server_pin::coverage;
 use crate::suite::validation::location::Location;
-use crate::suite::versions::{BadRange, Coverage, RANGE_HELP, VersionRange};
+use crate::suite::validator::Validator;
+use crate::suite::version_range::{ParseRangeError, RANGE_HELP, RangeCoverage, VersionRange};
 use crate::suite::vocabulary::is_url;
-use crate::suite::{Loaded, scenario_id};
+use crate::suite::{LoadedFiles, scenario_id};
 
 /// A failure of this check invalidates the evidence, and does not concern any guarantee.
 const EVIDENCE_CHECK: &str = "links_only";
@@ -52,7 +52,7 @@ pub(super) fn validate_known(validator: &mut Validator) {
 }
 
 /// Validates the deviations files against the scenarios that were loaded with them.
-pub(super) fn validate_files(loaded: &Loaded, problems: &mut Vec<Problem>) {
+pub(super) fn validate_files(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
     for yaml in &loaded.deviations {
         let list = Location::root(&yaml.source).key("deviations");
         let length = yaml.file.deviations.len();
@@ -63,7 +63,7 @@ pub(super) fn validate_files(loaded: &Loaded, problems: &mut Vec<Problem>) {
         }
         for (index, deviation) in yaml.file.deviations.iter().take(MAX_DEVIATIONS).enumerate() {
             let location = list.item(index);
-            validate_entry(&location, &KnownSpec::from(deviation), problems);
+            validate_entry(&location, &ScenarioDeviationSpec::from(deviation), problems);
             validate_scenarios(&location, deviation, loaded, problems);
         }
     }
@@ -73,7 +73,7 @@ pub(super) fn validate_files(loaded: &Loaded, problems: &mut Vec<Problem>) {
 fn validate_scenarios(
     location: &Location,
     deviation: &DeviationSpec,
-    loaded: &Loaded,
+    loaded: &LoadedFiles,
     problems: &mut Vec<Problem>,
 ) {
     let list = location.key("scenarios");
@@ -89,7 +89,7 @@ fn validate_scenarios(
         loaded.scenarios().map(|(suite, _, scenario)| scenario_id(&suite.file, scenario)).collect();
     for (index, pattern) in deviation.scenarios.iter().enumerate() {
         let item = list.item(index);
-        match glob(pattern) {
+        match compile_glob(pattern) {
             Err(why) => problems.push(item.problem(Rule::BadGlob, format!("invalid glob: {why}"))),
             // A deviations file that is validated alone has nothing to match.
             Ok(matcher) if !ids.is_empty() && !ids.iter().any(|id| matcher.is_match(id)) => {
@@ -103,7 +103,7 @@ fn validate_scenarios(
     let globs = deviation.globs();
     let matched: Vec<&Scenario> = loaded
         .scenarios()
-        .filter(|(suite, _, scenario)| globs.take(&scenario_id(&suite.file, scenario)))
+        .filter(|(suite, _, scenario)| globs.is_match(&scenario_id(&suite.file, scenario)))
         .map(|(_, _, scenario)| scenario)
         .collect();
     if matched.is_empty() {
@@ -123,7 +123,7 @@ fn validate_scenarios(
 }
 
 /// Validates the fields that do not depend on a scenario.
-fn validate_entry(location: &Location, known: &KnownSpec, problems: &mut Vec<Problem>) {
+fn validate_entry(location: &Location, known: &ScenarioDeviationSpec, problems: &mut Vec<Problem>) {
     let check = location.key("check");
     if known.check == EVIDENCE_CHECK {
         let message =
@@ -164,15 +164,15 @@ pub(super) fn validate_versions(
     }
     let message = match versions.parse::<VersionRange>() {
         Ok(_) => return,
-        Err(BadRange::NoBound(bound)) => format!("invalid version bound `{bound}`"),
-        Err(BadRange::Empty) => "the version range is empty".to_owned(),
+        Err(ParseRangeError::NoBound(bound)) => format!("invalid version bound `{bound}`"),
+        Err(ParseRangeError::Empty) => "the version range is empty".to_owned(),
     };
     problems.push(location.key("versions").problem_with_help(Rule::BadRange, message, RANGE_HELP));
 }
 
 /// Returns a problem for each known deviation that expires more than two years after `today`,
 /// because it would never be reviewed.
-pub fn endless(loaded: &Loaded, today: Date) -> Vec<Problem> {
+pub fn validate_expiry_dates(loaded: &LoadedFiles, today: Date) -> Vec<Problem> {
     let latest = today.saturating_add(MAX_EXPIRY_YEARS.years());
     let mut problems = Vec::new();
     let mut validate_expiry = |location: Location, expires: &str| {
@@ -198,7 +198,7 @@ pub fn endless(loaded: &Loaded, today: Date) -> Vec<Problem> {
 }
 
 /// A range of server versions that matches no pin could never apply.
-pub(super) fn validate_ranges_are_pinned(loaded: &Loaded, problems: &mut Vec<Problem>) {
+pub(super) fn validate_ranges_are_pinned(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
     for (location, subject, versions) in version_ranges(loaded) {
         // The built-in suites also describe server versions that the user does not pin.
         if location.source.is_built_in {
@@ -210,7 +210,7 @@ pub(super) fn validate_ranges_are_pinned(loaded: &Loaded, problems: &mut Vec<Pro
         let sets = user_files.flat_map(|yaml| yaml.file.sets.values());
         let mut pins: Vec<&str> =
             sets.filter_map(|set| set.get(&server)).map(|pin| pin.value.as_str()).collect();
-        let is_outside = |pin: &&str| coverage(&range, server, pin) == Coverage::Nothing;
+        let is_outside = |pin: &&str| coverage(&range, server, pin) == RangeCoverage::Nothing;
         if !pins.is_empty() && pins.iter().all(is_outside) {
             pins.sort_unstable();
             pins.dedup();
@@ -223,7 +223,7 @@ pub(super) fn validate_ranges_are_pinned(loaded: &Loaded, problems: &mut Vec<Pro
 }
 
 /// The version ranges of all deviations and `expect_for` entries, with their client or server.
-fn version_ranges(loaded: &Loaded) -> Vec<(Location<'_>, Option<PinSubject>, &str)> {
+fn version_ranges(loaded: &LoadedFiles) -> Vec<(Location<'_>, Option<PinSubject>, &str)> {
     let mut ranges = Vec::new();
     for (suite, scenario_index, scenario) in loaded.scenarios() {
         let root = Location::root(&suite.source).key("scenarios").item(scenario_index);
@@ -248,7 +248,7 @@ fn version_ranges(loaded: &Loaded) -> Vec<(Location<'_>, Option<PinSubject>, &st
 }
 
 /// Reports deviations that apply to the same scenario, check and versions.
-pub(super) fn validate_no_duplicates(loaded: &Loaded, problems: &mut Vec<Problem>) {
+pub(super) fn validate_no_duplicates(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
     let mut file_deviations = Vec::new();
     for yaml in &loaded.deviations {
         let list = Location::root(&yaml.source).key("deviations");
@@ -262,13 +262,13 @@ pub(super) fn validate_no_duplicates(loaded: &Loaded, problems: &mut Vec<Problem
     for (suite, scenario_index, scenario) in loaded.scenarios() {
         let id = scenario_id(&suite.file, scenario);
         let list = Location::root(&suite.source).key("scenarios").item(scenario_index).key("known");
-        let mut entries: Vec<(Location, KnownSpec)> = Vec::new();
+        let mut entries: Vec<(Location, ScenarioDeviationSpec)> = Vec::new();
         for (index, known) in scenario.known.iter().take(MAX_KNOWN).enumerate() {
             entries.push((list.item(index), known.clone()));
         }
         for (globs, location, deviation) in &file_deviations {
-            if globs.take(&id) {
-                entries.push((location.clone(), KnownSpec::from(*deviation)));
+            if globs.is_match(&id) {
+                entries.push((location.clone(), ScenarioDeviationSpec::from(*deviation)));
             }
         }
         for (index, (location, known)) in entries.iter().enumerate() {
@@ -282,7 +282,7 @@ pub(super) fn validate_no_duplicates(loaded: &Loaded, problems: &mut Vec<Problem
     }
 }
 
-fn is_duplicate(a: &KnownSpec, b: &KnownSpec) -> bool {
+fn is_duplicate(a: &ScenarioDeviationSpec, b: &ScenarioDeviationSpec) -> bool {
     let Ok(a_range) = a.versions_of.versions.parse::<VersionRange>() else { return false };
     let Ok(b_range) = b.versions_of.versions.parse::<VersionRange>() else { return false };
     let subject = a.versions_of.subject();

@@ -1,13 +1,13 @@
 //! Validates `expect_for`, which replaces a scenario's checks for some client or server versions.
 
-use super::{checks, deviations, exclusions};
+use super::{checks, contradictions, deviations};
 use crate::checks::CheckSpec;
-use crate::suite::control::Story;
-use crate::suite::deviations::ExpectFor;
+use crate::suite::deviations::VersionSpecificChecks;
+use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
-use crate::suite::versions::VersionRange;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
+use crate::suite::version_range::VersionRange;
 
 pub(super) fn validate(validator: &mut Validator) {
     for (index, entry) in validator.scenario.expect_for.iter().enumerate() {
@@ -30,25 +30,25 @@ pub(super) fn validate(validator: &mut Validator) {
             }
         }
         let new_checks: Vec<&CheckSpec> = entry.checks.iter().collect();
-        exclusions::validate(validator, &checks_route, &new_checks);
+        contradictions::validate(validator, &checks_route, &new_checks);
         validate_has_effect(validator, &checks_route, entry);
         validate_no_overlap(validator, index, entry);
     }
 }
 
 /// The entry has to change the scenario, and each negative control still has to change the result.
-fn validate_has_effect(validator: &mut Validator, route: &Route, entry: &ExpectFor) {
+fn validate_has_effect(validator: &mut Validator, route: &YamlPath, entry: &VersionSpecificChecks) {
     if entry.checks.is_empty() {
         return validator.report(Rule::ChangesNothing, route, "`checks` is empty");
     }
-    let original = Story::of(validator.scenario);
-    let replaced = original.clone().expecting(&entry.checks);
+    let original = EffectiveScenario::from_scenario(validator.scenario);
+    let replaced = original.clone().with_checks(&entry.checks);
     if have_same_checks(&original, &replaced) {
         let message = "these checks already apply to all versions";
         return validator.report(Rule::ChangesNothing, route, message);
     }
     for control in validator.scenario.controls.iter().map(|control| &control.value) {
-        let faulty = replaced.clone().with(&control.change);
+        let faulty = replaced.clone().with_overrides(&control.change);
         let changes_nothing = have_same_checks(&replaced, &faulty)
             && faulty.workers == replaced.workers
             && faulty.faults == replaced.faults
@@ -63,12 +63,12 @@ fn validate_has_effect(validator: &mut Validator, route: &Route, entry: &ExpectF
 }
 
 /// Ignores the order of the checks.
-fn have_same_checks(a: &Story, b: &Story) -> bool {
+fn have_same_checks(a: &EffectiveScenario, b: &EffectiveScenario) -> bool {
     a.checks.len() == b.checks.len() && a.checks.iter().all(|check| b.checks.contains(check))
 }
 
 /// If two entries set the same check for one version, their order would decide which one applies.
-fn validate_no_overlap(validator: &mut Validator, index: usize, entry: &ExpectFor) {
+fn validate_no_overlap(validator: &mut Validator, index: usize, entry: &VersionSpecificChecks) {
     let list_route = validator.route_to("expect_for");
     let Ok(range) = entry.versions.parse::<VersionRange>() else { return };
     for (earlier_index, earlier) in validator.scenario.expect_for[..index].iter().enumerate() {

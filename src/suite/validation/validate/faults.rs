@@ -5,24 +5,24 @@ use std::collections::BTreeSet;
 
 use super::bounds::Bounds;
 use super::{chaos, stalls};
-use crate::names::{BrokerKind, Point, Role, ServerKind, TopicRole, wire_name};
+use crate::names::{BrokerKind, Failpoint, Role, ServerKind, TopicRole, serialized_name};
 use crate::spec::admin::{AdminAction, AdminSpec};
 use crate::spec::barrier::BarrierSpec;
-use crate::spec::cut::{Begin, CutSpec, HowCut, Pace, Server};
-use crate::spec::frame::{AfterFrame, FrameAction, FrameSpec, Since, Which};
+use crate::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRole};
+use crate::spec::duration::DurationSpec;
+use crate::spec::frame::{AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec};
 use crate::spec::freeze::FreezeSpec;
 use crate::spec::kill::AfterKill;
-use crate::spec::restart::{HowDown, RestartSpec};
+use crate::spec::restart::{RestartSpec, ShutdownMode};
 use crate::spec::stall::StallSpec;
-use crate::spec::swap::{End, SwapSpec};
-use crate::spec::time::Time;
-use crate::spec::withhold::{Piece, WithholdSpec};
-use crate::spec::{EventRef, FaultSpec, PointTrigger};
-use crate::suite::model::{Presence, WorkerSpec};
+use crate::spec::swap::{SwapSpec, UpgradeSide};
+use crate::spec::withhold::{WithheldResource, WithholdSpec};
+use crate::spec::{EventRef, FailpointTrigger, FaultSpec};
+use crate::suite::model::{ResourcePresence, WorkerSpec};
 use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator) {
     let mut ids = BTreeSet::new();
@@ -59,8 +59,8 @@ pub(super) fn validate(validator: &mut Validator) {
 /// Returns the trigger's worker, if it exists.
 fn validate_trigger<'a>(
     validator: &mut Validator<'a>,
-    route: &Route,
-    trigger: &PointTrigger,
+    route: &YamlPath,
+    trigger: &FailpointTrigger,
 ) -> Option<&'a WorkerSpec> {
     validate_event(validator, &route.key("event"), trigger.event);
     if let Some(times) = trigger.times {
@@ -79,7 +79,7 @@ fn validate_trigger<'a>(
 }
 
 /// An `arrival` can exceed the number of events, because events can be redelivered.
-pub(super) fn validate_event(validator: &mut Validator, route: &Route, event: EventRef) {
+pub(super) fn validate_event(validator: &mut Validator, route: &YamlPath, event: EventRef) {
     let events = validator.scenario.workload.events;
     let deliveries = validator.scenario.limits.deliveries;
     let (key, message) = match event {
@@ -97,12 +97,14 @@ pub(super) fn validate_event(validator: &mut Validator, route: &Route, event: Ev
 
 pub(super) fn validate_failpoint(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     role: Role,
-    point: Point,
+    point: Failpoint,
 ) {
-    use Point::{AckReturned, AckVisible, BeforeAck, OutboxPublished, Received, Redriven};
-    use Point::{BeforeEffect, EffectCommitted, InTransaction};
+    use Failpoint::{
+        AckReturned, AckVisible, BeforeAck, BeforeEffect, EffectCommitted, InTransaction,
+        OutboxPublished, Received, Redriven,
+    };
     let is_reached = match role {
         Role::Producer | Role::Reconciler => false,
         Role::Application => matches!(point, BeforeEffect | InTransaction | EffectCommitted),
@@ -119,7 +121,12 @@ pub(super) fn validate_failpoint(
 }
 
 /// Unless the worker restarts, another consumer has to take over.
-fn validate_kill(validator: &mut Validator, route: &Route, when: &PointTrigger, then: AfterKill) {
+fn validate_kill(
+    validator: &mut Validator,
+    route: &YamlPath,
+    when: &FailpointTrigger,
+    then: AfterKill,
+) {
     let Some(target) = validate_trigger(validator, &route.key("when"), when) else { return };
     let crashes = when.times.unwrap_or(1);
     let processes = validator.consumer_processes(target.destination.as_deref());
@@ -133,7 +140,7 @@ fn validate_kill(validator: &mut Validator, route: &Route, when: &PointTrigger, 
 }
 
 /// A barrier needs at least two processes, and all of them have to reach it with the same event.
-fn validate_barrier(validator: &mut Validator, route: &Route, spec: &BarrierSpec) {
+fn validate_barrier(validator: &mut Validator, route: &YamlPath, spec: &BarrierSpec) {
     let when = route.key("when");
     let first_worker = validate_trigger(validator, &when, &spec.when);
     let mut processes = first_worker.map_or(0, |worker| worker.count);
@@ -166,23 +173,23 @@ fn validate_barrier(validator: &mut Validator, route: &Route, spec: &BarrierSpec
         let help = "add a separate barrier for each event";
         validator.report_with_help(Rule::BarrierNeverMeets, &when.key("times"), message, help);
     }
-    if spec.when.point == Point::AckVisible {
+    if spec.when.point == Failpoint::AckVisible {
         let message = "only one process can reach `ack_visible` for an event";
         let help = "use a failpoint before the ACK";
         validator.report_with_help(Rule::BarrierNeverMeets, &when.key("point"), message, help);
     }
 }
 
-fn validate_cut(validator: &mut Validator, route: &Route, spec: &CutSpec) {
+fn validate_cut(validator: &mut Validator, route: &YamlPath, spec: &CutSpec) {
     let begins = route.key("begins");
     match &spec.begins {
-        Begin::At(trigger) => {
+        CutTrigger::At(trigger) => {
             validate_trigger(validator, &begins.key("at"), trigger);
         }
-        Begin::InPhase(name) => validator.require_phase(&begins.key("in_phase"), name),
+        CutTrigger::InPhase(name) => validator.require_phase(&begins.key("in_phase"), name),
     }
     require_nonzero_time(validator, route, "lasts", spec.lasts);
-    if let HowCut::Slow(Pace { bytes_per_s, piece_bytes }) = spec.how
+    if let NetworkFault::Slow(Bandwidth { bytes_per_s, piece_bytes }) = spec.how
         && (bytes_per_s == 0 || piece_bytes == 0)
     {
         let message = "`bytes_per_s` and `piece_bytes` must be positive; use `silent` to block all";
@@ -190,17 +197,27 @@ fn validate_cut(validator: &mut Validator, route: &Route, spec: &CutSpec) {
     }
 }
 
-fn require_nonzero_time(validator: &mut Validator, route: &Route, key: &str, time: Time) {
-    if time == Time::Ms(0) {
+fn require_nonzero_time(
+    validator: &mut Validator,
+    route: &YamlPath,
+    key: &str,
+    time: DurationSpec,
+) {
+    if time == DurationSpec::Ms(0) {
         let message = format!("`{key}` must be greater than zero");
         validator.report(Rule::OutOfBounds, &route.key(key), message);
     }
 }
 
-fn validate_restart(validator: &mut Validator, route: &Route, spec: &RestartSpec) {
+fn validate_restart(validator: &mut Validator, route: &YamlPath, spec: &RestartSpec) {
     validator.require_phase(&route.key("in_phase"), &spec.in_phase);
     if let Some(trigger) = &spec.at {
-        validate_outage_frame(validator, &route.key("at"), spec.target, &trigger.severed(&spec.id));
+        validate_outage_frame(
+            validator,
+            &route.key("at"),
+            spec.target,
+            &trigger.as_sever_fault(&spec.id),
+        );
         if spec.alone_for.is_some() {
             let message = "`at` and `alone_for` both set when the server goes down";
             let help = "remove `at` or `alone_for`";
@@ -209,20 +226,25 @@ fn validate_restart(validator: &mut Validator, route: &Route, spec: &RestartSpec
     }
     require_nonzero_time(validator, route, "down_for", spec.down_for);
     let is_single_node =
-        spec.target.is(ServerKind::Postgres) || validator.scenario.topology.nodes == 1;
+        spec.target.matches(ServerKind::Postgres) || validator.scenario.topology.nodes == 1;
     if spec.alone_for.is_some() && is_single_node {
-        let target = wire_name(&spec.target);
+        let target = serialized_name(&spec.target);
         let message = format!("`alone_for` requires more than one {target} node");
         let help = "add `nodes: 3` to the topology, or remove `alone_for`";
         validator.report_with_help(Rule::NobodyLeft, &route.key("alone_for"), message, help);
     }
 }
 
-fn validate_swap(validator: &mut Validator, route: &Route, spec: &SwapSpec) {
+fn validate_swap(validator: &mut Validator, route: &YamlPath, spec: &SwapSpec) {
     validator.require_phase(&route.key("in_phase"), &spec.in_phase);
-    let is_database = spec.target.is(ServerKind::Postgres);
+    let is_database = spec.target.matches(ServerKind::Postgres);
     if let Some(trigger) = &spec.at {
-        validate_outage_frame(validator, &route.key("at"), spec.target, &trigger.severed(&spec.id));
+        validate_outage_frame(
+            validator,
+            &route.key("at"),
+            spec.target,
+            &trigger.as_sever_fault(&spec.id),
+        );
         if is_database {
             let message =
                 "a database `swap` does not support `at`: no worker is connected during it";
@@ -230,13 +252,13 @@ fn validate_swap(validator: &mut Validator, route: &Route, spec: &SwapSpec) {
             validator.report_with_help(Rule::OutOfBounds, &route.key("at"), message, help);
         }
     }
-    if is_database && spec.to == End::Old {
+    if is_database && spec.to == UpgradeSide::Old {
         let message =
             "`to: old` is not supported for the database: PostgreSQL can only be upgraded";
         validator.report_with_help(Rule::OutOfBounds, &route.key("to"), message, "use `to: new`");
     }
     require_nonzero_time(validator, route, "down_for", spec.down_for);
-    if spec.how == HowDown::Paused {
+    if spec.how == ShutdownMode::Paused {
         let message = "`swap` does not support `how: paused`: the old server must exit before the \
                        new version can open its data";
         let help = "use `stopped` or `killed`";
@@ -247,16 +269,16 @@ fn validate_swap(validator: &mut Validator, route: &Route, spec: &SwapSpec) {
 /// The frame at which a server goes down has to be a single frame of that server's protocol.
 fn validate_outage_frame(
     validator: &mut Validator,
-    route: &Route,
-    target: Server,
+    route: &YamlPath,
+    target: ServerRole,
     spec: &FrameSpec,
 ) {
     validate_frame(validator, route, spec, validator.brokers());
-    for server in spec.frame.keys().filter(|server| !target.is(**server)) {
+    for server in spec.frame.keys().filter(|server| !target.matches(**server)) {
         let message = format!("{server} is not the target of this fault");
         validator.report(Rule::UnknownFrame, &route.key("frame").key(&server.to_string()), message);
     }
-    if spec.which == Which::Every {
+    if spec.which == FrameSelector::Every {
         let message = "`at` must select a single frame";
         let help = "use `event` or `nth`";
         validator.report_with_help(Rule::OutOfBounds, &route.key("which"), message, help);
@@ -266,7 +288,7 @@ fn validate_outage_frame(
 /// The fault has to name a frame for each of `brokers`, or one for the database.
 pub(super) fn validate_frame(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     spec: &FrameSpec,
     brokers: &[BrokerKind],
 ) {
@@ -302,31 +324,31 @@ pub(super) fn validate_frame(
     }
     let restarts_at_failpoint = spec.then == Some(AfterFrame::Restart)
         && worker.program.is_none()
-        && !spec.action.parts()
+        && !spec.action.disconnects()
         && spec.action != FrameAction::Terminate;
     if restarts_at_failpoint {
-        validate_failpoint(validator, &route.key("then"), worker.role, Point::AckReturned);
+        validate_failpoint(validator, &route.key("then"), worker.role, Failpoint::AckReturned);
     }
 }
 
 /// Each frame has to exist in its server's protocol, and has to support the fault's action.
-fn validate_frame_names(validator: &mut Validator, route: &Route, spec: &FrameSpec) {
+fn validate_frame_names(validator: &mut Validator, route: &YamlPath, spec: &FrameSpec) {
     for (server, name) in &spec.frame {
         let name_route = route.key("frame").key(&server.to_string());
-        let frame_names = crate::wire::kinds(*server);
+        let frame_names = crate::wire::frame_kinds(*server);
         if !frame_names.contains(name) {
             let message = format!("unknown {server} frame `{name}`");
             let help = suggest(name, frame_names.iter().map(String::as_str));
             validator.report_with_suggestion(Rule::UnknownFrame, &name_route, message, help);
         } else if let FrameAction::Error(error) = spec.action
-            && (error.server() != *server || !error.requests().contains(&name.as_str()))
+            && (error.server() != *server || !error.request_kinds().contains(&name.as_str()))
         {
             let message = format!("{server} does not respond to `{name}` with {error}");
             let help =
-                format!("use the {} frame {}", error.server(), error.requests().join(" or "));
+                format!("use the {} frame {}", error.server(), error.request_kinds().join(" or "));
             validator.report_with_help(Rule::UnknownFrame, &route.key("action"), message, help);
         } else if spec.action == FrameAction::Forget
-            && !crate::wire::answered(*server).contains(name)
+            && !crate::wire::fakeable_kinds(*server).contains(name)
         {
             let message = format!("the proxy cannot simulate a {server} response to `{name}`");
             validator.report(Rule::UnknownFrame, &name_route, message);
@@ -338,24 +360,24 @@ fn validate_frame_names(validator: &mut Validator, route: &Route, spec: &FrameSp
 fn frame_conflict(spec: &FrameSpec) -> Option<(&'static str, &'static str)> {
     match (spec.which, spec.action) {
         (
-            Which::Nth(0)
-            | Which::Since(Since { nth: 0, .. })
-            | Which::During(Since { nth: 0, .. }),
+            FrameSelector::Nth(0)
+            | FrameSelector::Since(FramePosition { nth: 0, .. })
+            | FrameSelector::During(FramePosition { nth: 0, .. }),
             _,
         ) => Some(("which", "`nth` must be at least 1")),
-        (_, FrameAction::Delay(Time::Ms(0))) => {
+        (_, FrameAction::Delay(DurationSpec::Ms(0))) => {
             Some(("action", "`delay` must be greater than zero"))
         }
-        (_, action) if action.holds() && spec.then.is_none() => {
+        (_, action) if action.holds_until_kill() && spec.then.is_none() => {
             Some(("action", "this action lasts until the worker exits: add `then: restart`"))
         }
-        (_, action) if !action.holds() && spec.held_for.is_some() => {
+        (_, action) if !action.holds_until_kill() && spec.held_for.is_some() => {
             Some(("held_for", "`held_for` requires `action: hold` or `action: swallow`"))
         }
-        (_, action) if action.parts() && spec.then.is_none() => {
+        (_, action) if action.disconnects() && spec.then.is_none() => {
             Some(("action", "this action only disconnects the worker: add `then: restart`"))
         }
-        (Which::Every, FrameAction::Terminate) => {
+        (FrameSelector::Every, FrameAction::Terminate) => {
             Some(("which", "`terminate` needs a single frame: use `event` or `nth`"))
         }
         (_, FrameAction::Terminate) if spec.then.is_none() => {
@@ -366,7 +388,7 @@ fn frame_conflict(spec: &FrameSpec) -> Option<(&'static str, &'static str)> {
 }
 
 /// Every broker has to support the action, and its topic has to exist.
-fn validate_admin(validator: &mut Validator, route: &Route, spec: &AdminSpec) {
+fn validate_admin(validator: &mut Validator, route: &YamlPath, spec: &AdminSpec) {
     validator.require_phase(&route.key("after"), &spec.after);
     let topology = &validator.scenario.topology;
     let partitions = match spec.topic {
@@ -406,36 +428,36 @@ fn validate_admin(validator: &mut Validator, route: &Route, spec: &AdminSpec) {
     }
 }
 
-fn validate_withhold(validator: &mut Validator, route: &Route, spec: &WithholdSpec) {
+fn validate_withhold(validator: &mut Validator, route: &YamlPath, spec: &WithholdSpec) {
     if let Some(name) = &spec.heal_in {
         validator.require_phase(&route.key("heal_in"), name);
     }
     let piece_route = route.key("piece");
     let dlq = &validator.scenario.topology.dead_letter;
     let (presence, key, unsupported_broker, reason) = match (spec.piece, dlq) {
-        (Piece::Subscription, _) if spec.heal_in.is_some() => {
+        (WithheldResource::Subscription, _) if spec.heal_in.is_some() => {
             let message = "`heal_in` does not apply: the first consumer creates the subscription";
             let help = "remove `heal_in`";
             let route = route.key("heal_in");
             return validator.report_with_help(Rule::WithheldButCreated, &route, message, help);
         }
-        (Piece::Subscription, _) => return,
+        (WithheldResource::Subscription, _) => return,
         (_, None) => {
             let message = "`withhold` requires a DLQ topic in the topology";
             return validator.report(Rule::NoDeadLetterTopic, &piece_route, message);
         }
-        (Piece::DeadLetterSubscription, Some(dlq)) => {
+        (WithheldResource::DeadLetterSubscription, Some(dlq)) => {
             let reason =
                 "cannot withhold a Kafka group: messages are retained whether or not it exists";
             (dlq.subscription, "subscription", BrokerKind::Kafka, reason)
         }
-        (Piece::DeadLetterTopic, Some(dlq)) => {
+        (WithheldResource::DeadLetterTopic, Some(dlq)) => {
             let reason =
                 "cannot withhold a Pulsar topic: it is auto-created for its first producer";
             (dlq.topic, "topic", BrokerKind::Pulsar, reason)
         }
     };
-    if presence == Presence::Created {
+    if presence == ResourcePresence::Created {
         let message = "the topology creates the resource that this fault withholds";
         let help = format!("set `{key}: absent` under `topology.dead_letter`");
         validator.report_with_help(Rule::WithheldButCreated, &piece_route, message, help);
@@ -444,7 +466,7 @@ fn validate_withhold(validator: &mut Validator, route: &Route, spec: &WithholdSp
 }
 
 /// Reports a problem if the scenario runs on a broker that does not support the fault.
-fn reject_broker(validator: &mut Validator, route: &Route, broker: BrokerKind, reason: &str) {
+fn reject_broker(validator: &mut Validator, route: &YamlPath, broker: BrokerKind, reason: &str) {
     if validator.runs_on(broker) {
         let help = format!("remove {broker} from `brokers`");
         validator.report_with_help(Rule::BrokerCannot, route, reason, help);

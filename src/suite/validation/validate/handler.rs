@@ -3,18 +3,18 @@
 
 use super::bounds::{Bounds, NOT_LOAD_HELP};
 use crate::names::{BrokerKind, Role};
-use crate::suite::handler::{Behaviour, HandlerRule, Selection};
-use crate::suite::lint::{MOST_RULES, taken};
+use crate::suite::handler::{EventSelector, HandlerAction, HandlerRule};
+use crate::suite::lint::{MAX_HANDLER_RULES, selection_mask};
 use crate::suite::model::WorkerSpec;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
 use crate::suite::vocabulary::ack_timeout_option;
 
 /// `rules` are the worker's own, or the ones that a negative control substitutes.
 pub(super) fn validate(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     spec: &WorkerSpec,
     rules: &[HandlerRule],
 ) {
@@ -23,13 +23,13 @@ pub(super) fn validate(
         let message = format!("role `{}` has no handler", spec.role);
         return validator.report(Rule::WrongForRole, route, message);
     }
-    let max = MOST_RULES as u64;
+    let max = MAX_HANDLER_RULES as u64;
     let length = Bounds { label: "handler rules", min: 0, max, help: NOT_LOAD_HELP };
     length.enforce(validator, route, rules.len() as u64);
     let workload = &validator.scenario.workload;
     // For each event, whether it gets past the earlier rules. Only those without `times` stop it.
-    let mut remaining = taken(&Selection::All, workload);
-    for (index, rule) in rules.iter().take(MOST_RULES).enumerate() {
+    let mut remaining = selection_mask(&EventSelector::All, workload);
+    for (index, rule) in rules.iter().take(MAX_HANDLER_RULES).enumerate() {
         let route = route.item(index);
         validate_selection(validator, &route.key("of"), &rule.of);
         if let Some(times) = rule.times {
@@ -37,7 +37,7 @@ pub(super) fn validate(
             bounds.enforce(validator, &route.key("times"), times.into());
         }
         validate_action(validator, &route.key("does"), spec, rule.does);
-        let matched = taken(&rule.of, workload);
+        let matched = selection_mask(&rule.of, workload);
         let is_reached = matched.iter().zip(&remaining).any(|(is_match, left)| *is_match && *left);
         if matched.contains(&true) && !is_reached {
             let message = "unreachable rule: earlier rules match all of its events";
@@ -51,24 +51,29 @@ pub(super) fn validate(
     }
 }
 
-fn validate_action(validator: &mut Validator, route: &Route, spec: &WorkerSpec, action: Behaviour) {
-    if action.time().is_some_and(|time| time.needs_ack_timeout()) {
+fn validate_action(
+    validator: &mut Validator,
+    route: &YamlPath,
+    spec: &WorkerSpec,
+    action: HandlerAction,
+) {
+    if action.duration().is_some_and(|time| time.needs_ack_timeout()) {
         require_ack_timeout(validator, route, spec);
     }
-    if spec.role != Role::Consumer && !matches!(action, Behaviour::Ok | Behaviour::Fail) {
+    if spec.role != Role::Consumer && !matches!(action, HandlerAction::Ok | HandlerAction::Fail) {
         let message = format!("role `{}` supports only the actions `ok` and `fail`", spec.role);
         validator.report(Rule::WrongForRole, route, message);
     }
-    let uses_retry_topic = matches!(action, Behaviour::ReconsumeLater(_));
+    let uses_retry_topic = matches!(action, HandlerAction::ReconsumeLater(_));
     if uses_retry_topic && validator.runs_on(BrokerKind::Kafka) {
         validator.report(Rule::BrokerCannot, route, "Kafka clients have no built-in retry topic");
     }
-    if action == Behaviour::AckCumulative && validator.runs_on(BrokerKind::Kafka) {
+    if action == HandlerAction::AckCumulative && validator.runs_on(BrokerKind::Kafka) {
         let message = "`ack_cumulative` is Pulsar-only: a Kafka offset commit is always cumulative";
         validator.report(Rule::BrokerCannot, route, message);
     }
     // Comparing with `<` reports a conflict on only one of the two subscriptions.
-    let mut retrying = validator.consumers().filter(|(_, consumer)| consumer.puts_off());
+    let mut retrying = validator.consumers().filter(|(_, consumer)| consumer.uses_retry_topic());
     if uses_retry_topic && retrying.any(|(_, consumer)| consumer.destination < spec.destination) {
         let message = "consumers of another subscription also use `reconsume_later`";
         let help = "use a separate scenario for each: the runner observes only one retry topic";
@@ -77,7 +82,7 @@ fn validate_action(validator: &mut Validator, route: &Route, spec: &WorkerSpec, 
 }
 
 /// A time that is relative to the ack timeout needs that timeout on every broker.
-fn require_ack_timeout(validator: &mut Validator, route: &Route, spec: &WorkerSpec) {
+fn require_ack_timeout(validator: &mut Validator, route: &YamlPath, spec: &WorkerSpec) {
     for broker in validator.brokers() {
         if !validator.has_ack_timeout(spec, *broker) {
             let option = ack_timeout_option(*broker);
@@ -89,12 +94,16 @@ fn require_ack_timeout(validator: &mut Validator, route: &Route, spec: &WorkerSp
 }
 
 /// A selection has to match at least one event, and may list only events that exist.
-pub(super) fn validate_selection(validator: &mut Validator, route: &Route, selection: &Selection) {
-    if let Selection::Every(step) = selection {
+pub(super) fn validate_selection(
+    validator: &mut Validator,
+    route: &YamlPath,
+    selection: &EventSelector,
+) {
+    if let EventSelector::Every(step) = selection {
         let bounds = Bounds { label: "step", min: 1, max: u32::MAX.into(), help: NOT_LOAD_HELP };
         bounds.enforce(validator, &route.key("every"), (*step).into());
     }
-    if let Selection::Events(ordinals) = selection {
+    if let EventSelector::Events(ordinals) = selection {
         for ordinal in ordinals {
             if !validator.require_event(route, *ordinal) {
                 return;
@@ -103,7 +112,7 @@ pub(super) fn validate_selection(validator: &mut Validator, route: &Route, selec
     }
     // An empty workload is reported separately.
     let workload = &validator.scenario.workload;
-    if workload.events > 0 && !selection.takes_any(workload) {
+    if workload.events > 0 && !selection.matches_any_event(workload) {
         validator.report(Rule::NoEvent, route, "the selection matches no events in the workload");
     }
 }

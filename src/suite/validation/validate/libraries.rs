@@ -1,13 +1,13 @@
 //! Validates the client library names in suites, deviations and pins against the worker manifests.
 //! Settings under a misspelt name would otherwise be ignored silently.
 
-use crate::suite::Loaded;
-use crate::suite::pins::ClientPath;
-use crate::suite::problem::{Problem, is_slip, suggest};
+use crate::suite::LoadedFiles;
+use crate::suite::pins::ClientUpgradePath;
+use crate::suite::problem::{Problem, is_typo, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::validation::location::Location;
 
-pub(super) fn validate(loaded: &Loaded, problems: &mut Vec<Problem>) {
+pub(super) fn validate(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
     let libraries = &loaded.libraries;
     // A suite can be validated on a machine that has no workers.
     if libraries.names().next().is_none() {
@@ -16,7 +16,7 @@ pub(super) fn validate(loaded: &Loaded, problems: &mut Vec<Problem>) {
     for (location, path) in client_paths(loaded) {
         let Some(library) = libraries.get(&path.library) else { continue };
         for (key, version) in [("from", &path.from), ("to", &path.to)] {
-            if !library.supports(version) {
+            if !library.supports_version(version) {
                 let message = format!("no worker can be built with {} {version}", path.library);
                 let help = suggest(version, library.versions.iter().map(String::as_str));
                 let field = location.key(key);
@@ -26,7 +26,7 @@ pub(super) fn validate(loaded: &Loaded, problems: &mut Vec<Problem>) {
     }
     // A pins file can also cover workers that are not installed, so only likely typos count there.
     let mut likely_typos = references_in_pins(loaded);
-    likely_typos.retain(|(_, name)| is_slip(name, libraries.names()));
+    likely_typos.retain(|(_, name)| is_typo(name, libraries.names()));
     for (location, name) in references_in_suites(loaded).into_iter().chain(likely_typos) {
         if libraries.get(name).is_none() {
             let message = format!("no worker provides the client library `{name}`");
@@ -37,7 +37,7 @@ pub(super) fn validate(loaded: &Loaded, problems: &mut Vec<Problem>) {
 }
 
 /// The client upgrade paths of all pins files.
-fn client_paths(loaded: &Loaded) -> Vec<(Location<'_>, &ClientPath)> {
+fn client_paths(loaded: &LoadedFiles) -> Vec<(Location<'_>, &ClientUpgradePath)> {
     let mut paths = Vec::new();
     for pins in &loaded.pins {
         let list = Location::root(&pins.source).key("client_paths");
@@ -49,7 +49,7 @@ fn client_paths(loaded: &Loaded) -> Vec<(Location<'_>, &ClientPath)> {
 }
 
 /// The library names in client version sets and upgrade paths.
-fn references_in_pins(loaded: &Loaded) -> Vec<(Location<'_>, &str)> {
+fn references_in_pins(loaded: &LoadedFiles) -> Vec<(Location<'_>, &str)> {
     let mut references = Vec::new();
     for pins in &loaded.pins {
         for (set_name, versions) in &pins.file.clients {
@@ -64,7 +64,7 @@ fn references_in_pins(loaded: &Loaded) -> Vec<(Location<'_>, &str)> {
 }
 
 /// The library names in scenarios and in deviations files.
-fn references_in_suites(loaded: &Loaded) -> Vec<(Location<'_>, &str)> {
+fn references_in_suites(loaded: &LoadedFiles) -> Vec<(Location<'_>, &str)> {
     let mut references = Vec::new();
     for (suite, scenario_index, scenario) in loaded.scenarios() {
         let root = Location::root(&suite.source).key("scenarios").item(scenario_index);

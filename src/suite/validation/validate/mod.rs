@@ -5,15 +5,15 @@ mod attributes;
 mod bounds;
 mod chaos;
 mod checks;
-mod combinations;
-mod consequences;
+mod contradictions;
 mod controls;
 mod deviations;
-mod exclusions;
 mod expectations;
 mod faults;
+mod follow_on_errors;
 mod handler;
 mod libraries;
+mod matrix;
 mod options;
 mod outbox;
 mod phases;
@@ -23,20 +23,20 @@ mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use deviations::validate_expiry_dates;
+
 use super::location::Location;
 use crate::names::ServerKind;
-use crate::suite::library::Libraries;
+use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::model::SuiteFile;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
+use crate::suite::validator::Validator;
 use crate::suite::vocabulary::{CAPABILITIES, CLAUSES};
-use crate::suite::{Loaded, Read, lint, manifest, pins, scenario_id};
-
-pub use deviations::endless;
+use crate::suite::{LoadedFiles, ParsedFile, lint, manifest, pins, scenario_id};
 
 /// Returns the problems of all files, including those found while loading, sorted by position.
-pub fn validate(loaded: &Loaded) -> Vec<Problem> {
+pub fn validate(loaded: &LoadedFiles) -> Vec<Problem> {
     let mut problems = loaded.problems.clone();
     for suite in &loaded.suites {
         validate_suite(suite, &loaded.libraries, &mut problems);
@@ -57,7 +57,7 @@ pub fn validate(loaded: &Loaded) -> Vec<Problem> {
     deviations::validate_ranges_are_pinned(loaded, &mut problems);
     libraries::validate(loaded, &mut problems);
     for source in loaded.sources() {
-        problems.extend(source.unprintable());
+        problems.extend(source.unprintable_problems());
     }
     validate_global_names(loaded, &mut problems);
     deviations::validate_no_duplicates(loaded, &mut problems);
@@ -66,7 +66,11 @@ pub fn validate(loaded: &Loaded) -> Vec<Problem> {
     problems
 }
 
-fn validate_suite(suite: &Read<SuiteFile>, libraries: &Libraries, problems: &mut Vec<Problem>) {
+fn validate_suite(
+    suite: &ParsedFile<SuiteFile>,
+    libraries: &ClientLibraries,
+    problems: &mut Vec<Problem>,
+) {
     let root = Location::root(&suite.source);
     root.key("property").validate_name(&suite.file.property.value, problems);
     let scenarios = root.key("scenarios");
@@ -85,7 +89,7 @@ fn validate_suite(suite: &Read<SuiteFile>, libraries: &Libraries, problems: &mut
         validate_scenario(&mut validator);
         problems_by_scenario.push((scenario.value.combination.as_ref(), validator.problems));
     }
-    problems.extend(combinations::merge_problems(problems_by_scenario));
+    problems.extend(matrix::merge_problems(problems_by_scenario));
 }
 
 fn validate_scenario(validator: &mut Validator) {
@@ -104,11 +108,12 @@ fn validate_scenario(validator: &mut Validator) {
     controls::validate(validator);
     expectations::validate(validator);
     deviations::validate_known(validator);
-    combinations::validate_variables(validator);
-    let follow_on_rules = consequences::follow_on_rules(validator.scenario);
+    matrix::validate_variables(validator);
+    let follow_on_rules = follow_on_errors::follow_on_rules(validator.scenario);
     validator.problems.retain(|problem| !follow_on_rules.contains(&problem.rule));
     // After an empty section or a misspelt name, the lint would report problems that do not exist.
-    let has_unknown_name = validator.problems.iter().any(|problem| problem.rule.is_of_a_name());
+    let has_unknown_name =
+        validator.problems.iter().any(|problem| problem.rule.is_unknown_reference());
     if follow_on_rules.is_empty() && !has_unknown_name {
         lint::lint(validator);
     }
@@ -161,7 +166,7 @@ fn validate_metadata(validator: &mut Validator) {
 
 /// These names are unique across all files. Those of pin sets and profiles become part of ids, so
 /// they follow the same syntax as scenario names.
-fn validate_global_names(loaded: &Loaded, problems: &mut Vec<Problem>) {
+fn validate_global_names(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
     let mut names = DefinedNames::default();
     for (suite, index, scenario) in loaded.scenarios() {
         let location = Location::root(&suite.source).key("scenarios").item(index).key("id");

@@ -6,10 +6,10 @@ use crate::suite::model::WorkerSpec;
 use crate::suite::outbox::applications;
 use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
 
-pub(super) fn validate(validator: &mut Validator, worker_route: &Route, spec: &WorkerSpec) {
+pub(super) fn validate(validator: &mut Validator, worker_route: &YamlPath, spec: &WorkerSpec) {
     let application_count = applications(validator.workers()).count();
     match (spec.role, &spec.outbox) {
         (Role::Application | Role::Relay, Some(application)) => {
@@ -30,7 +30,7 @@ pub(super) fn validate(validator: &mut Validator, worker_route: &Route, spec: &W
     }
 }
 
-pub(super) fn require_application(validator: &mut Validator, route: &Route, name: &str) {
+pub(super) fn require_application(validator: &mut Validator, route: &YamlPath, name: &str) {
     let names: Vec<&str> = applications(validator.workers()).collect();
     if !names.contains(&name) {
         let message = format!("unknown application `{name}`");

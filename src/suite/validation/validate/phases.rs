@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::suite::model::Until;
+use crate::suite::model::PhaseEndCondition;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
 
 pub(super) fn validate(validator: &mut Validator) {
     let list_route = validator.route_to("phases");
@@ -40,7 +40,12 @@ pub(super) fn validate(validator: &mut Validator) {
     }
 }
 
-fn validate_until(validator: &mut Validator, route: &Route, until: &Until, phase_index: usize) {
+fn validate_until(
+    validator: &mut Validator,
+    route: &YamlPath,
+    until: &PhaseEndCondition,
+    phase_index: usize,
+) {
     let deadline_ms = u64::from(validator.scenario.limits.deadline_s) * 1000;
     let mut require_started = |key: &str, name: &str| {
         let route = route.key(key);
@@ -51,14 +56,16 @@ fn validate_until(validator: &mut Validator, route: &Route, until: &Until, phase
         }
     };
     match until {
-        Until::Exited(worker) => require_started("exited", worker),
-        Until::Assigned(worker) => require_started("assigned", worker),
-        Until::Relayed(worker) => require_started("relayed", worker),
-        Until::Forgotten(group) => validator.require_destination(&route.key("forgotten"), group),
-        Until::Triggered(fault) => {
+        PhaseEndCondition::Exited(worker) => require_started("exited", worker),
+        PhaseEndCondition::Assigned(worker) => require_started("assigned", worker),
+        PhaseEndCondition::Relayed(worker) => require_started("relayed", worker),
+        PhaseEndCondition::Forgotten(group) => {
+            validator.require_destination(&route.key("forgotten"), group)
+        }
+        PhaseEndCondition::Triggered(fault) => {
             validator.require_fault(&route.key("triggered"), fault);
         }
-        Until::AfterMs(ms) if !(1..deadline_ms).contains(&u64::from(*ms)) => {
+        PhaseEndCondition::AfterMs(ms) if !(1..deadline_ms).contains(&u64::from(*ms)) => {
             let message = format!("`after_ms` is {ms}: use a positive time below the deadline");
             validator.report(Rule::OutOfBounds, &route.key("after_ms"), message);
         }

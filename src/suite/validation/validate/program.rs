@@ -7,12 +7,12 @@ use crate::names::Role;
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::ProgramSpec;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
 
 pub(super) fn validate(
     validator: &mut Validator,
-    worker_route: &Route,
+    worker_route: &YamlPath,
     worker: &WorkerSpec,
     program: &ProgramSpec,
 ) {
@@ -47,7 +47,7 @@ pub(super) fn validate(
     if lacks_command && program.image.is_none() {
         validator.report(Rule::EmptyCommand, &route.key("command"), "the command is empty");
     }
-    if let Some(message) = program.problem(has_state_check) {
+    if let Some(message) = program.validation_error(has_state_check) {
         validator.report(Rule::OutOfBounds, &route, message);
     }
     if program.effects.is_empty() && worker.role == Role::Consumer && !has_state_check {
@@ -56,7 +56,7 @@ pub(super) fn validate(
     }
 }
 
-pub(super) fn validate_state_check(validator: &mut Validator, route: &Route, spec: &StateSpec) {
+pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, spec: &StateSpec) {
     let check_names = || validator.checks().map(CheckSpec::name);
     let programs = || validator.consumers().filter_map(|(_, consumer)| consumer.program.as_ref());
     let counts_effects = check_names().any(|name| matches!(name, "effects" | "conserved" | "lost"));

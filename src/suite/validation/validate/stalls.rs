@@ -3,11 +3,11 @@
 
 use crate::spec::EventRef;
 use crate::spec::stall::StallEnd;
-use crate::suite::handler::{Behaviour, rules_of};
+use crate::suite::handler::{HandlerAction, rules_matching_event};
 use crate::suite::model::WorkerSpec;
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
 use crate::suite::vocabulary::ack_timeout_option;
 
 // A stall beyond either of these limits is taken to be a mistake.
@@ -17,7 +17,7 @@ const MAX_MS: u32 = 120_000;
 /// `target` is the paused worker, or `None` if it is unknown. `event` triggers the stall.
 pub(super) fn validate_end(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     end: &StallEnd,
     target: Option<&WorkerSpec>,
     event: EventRef,
@@ -48,7 +48,7 @@ pub(super) fn validate_end(
     }
 }
 
-fn require_second_consumer(validator: &mut Validator, route: &Route, target: &WorkerSpec) {
+fn require_second_consumer(validator: &mut Validator, route: &YamlPath, target: &WorkerSpec) {
     if consumers_during_stall(validator, target) < 2 {
         let message = "no other consumer starts in time to receive the event";
         validator.report_with_clause(Rule::StallNeverEnds, route, message, "LIFE-2");
@@ -89,11 +89,11 @@ fn is_redelivered_without_timeout(
     let EventRef::Ordinal(ordinal) = event else { return false };
     let workload = &validator.scenario.workload;
     let has_copy = workload.again.iter().any(|copy| copy.key.is_some() && copy.event == ordinal);
-    let mut rules = rules_of(&target.handler, ordinal, workload);
-    has_copy || rules.any(|rule| rule.does == Behaviour::NackFirst)
+    let mut rules = rules_matching_event(&target.handler, ordinal, workload);
+    has_copy || rules.any(|rule| rule.does == HandlerAction::NackFirst)
 }
 
-fn require_ack_timeout(validator: &mut Validator, route: &Route, target: &WorkerSpec) {
+fn require_ack_timeout(validator: &mut Validator, route: &YamlPath, target: &WorkerSpec) {
     for broker in validator.brokers() {
         if !validator.has_ack_timeout(target, *broker) {
             let option = ack_timeout_option(*broker);
@@ -105,7 +105,12 @@ fn require_ack_timeout(validator: &mut Validator, route: &Route, target: &Worker
 }
 
 /// The phase that ends the stall has to be able to begin while the worker is paused.
-fn validate_end_phase(validator: &mut Validator, route: &Route, name: &str, target: &WorkerSpec) {
+fn validate_end_phase(
+    validator: &mut Validator,
+    route: &YamlPath,
+    name: &str,
+    target: &WorkerSpec,
+) {
     validator.require_phase(route, name);
     let Some(end_index) = validator.phase_index(name) else { return };
     let start_index = start_phase_index(validator, target);

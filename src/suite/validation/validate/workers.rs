@@ -6,14 +6,14 @@ use super::options::{self, WorkerOptions};
 use super::{handler, outbox, program};
 use crate::names::{BrokerKind, Role};
 use crate::suite::model::{
-    DeadLetterMode, Destination, OnDeadLetterFailure, Share, SubscriptionType, WorkerSpec,
+    DeadLetterMode, Destination, OnDeadLetterFailure, SubscriptionType, WorkerSpec, WorkloadSubset,
 };
-use crate::suite::problem::{Words, suggest};
+use crate::suite::problem::{ProblemDetails, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::scene::Validator;
-use crate::suite::share::{has_copies, left_out};
-use crate::suite::source::Route;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
 use crate::suite::vocabulary::patterns;
+use crate::suite::workload_subset::{first_unpublished_event, includes_repeat_publishes};
 
 pub(super) const PROCESS_COUNT: Bounds =
     Bounds { label: "worker processes", min: 1, max: 64, help: ONE_MACHINE_HELP };
@@ -42,7 +42,7 @@ pub(super) fn validate(validator: &mut Validator) {
 }
 
 fn validate_worker(validator: &mut Validator, name: &str, spec: &WorkerSpec) {
-    let name_route = validator.route_to("workers").name(name);
+    let name_route = validator.route_to("workers").key_itself(name);
     validator.validate_name(&name_route, name);
     if !validator.is_started(name) {
         let message = format!("no phase starts worker `{name}`");
@@ -71,7 +71,7 @@ fn validate_worker(validator: &mut Validator, name: &str, spec: &WorkerSpec) {
 
 /// Only a consumer can use the old client, and only beside one that uses the new client. Its
 /// processes are identified by name, so no other worker may be called `name-N`.
-fn validate_old_client(validator: &mut Validator, route: &Route, name: &str, role: Role) {
+fn validate_old_client(validator: &mut Validator, route: &YamlPath, name: &str, role: Role) {
     if role != Role::Consumer {
         let message = format!("`client: old` requires role `consumer`, found `{role}`");
         validator.report(Rule::WrongForRole, route, message);
@@ -88,12 +88,16 @@ fn validate_old_client(validator: &mut Validator, route: &Route, name: &str, rol
     if let Some(worker) = validator.scenario.workers.keys().find(|key| is_process_name(key)) {
         let message =
             format!("`{worker}` clashes with the process names of old-client worker `{name}`");
-        validator.report(Rule::DuplicateName, &validator.route_to("workers").name(worker), message);
+        validator.report(
+            Rule::DuplicateName,
+            &validator.route_to("workers").key_itself(worker),
+            message,
+        );
     }
 }
 
 /// Validates `pattern`, `destination` and `publishes`, which depend on the worker's role.
-fn validate_role_settings(validator: &mut Validator, route: &Route, spec: &WorkerSpec) {
+fn validate_role_settings(validator: &mut Validator, route: &YamlPath, spec: &WorkerSpec) {
     let role = spec.role;
     if spec.program.is_none() {
         validate_pattern(validator, &route.key("pattern"), role, spec.pattern.as_deref());
@@ -119,7 +123,7 @@ fn validate_role_settings(validator: &mut Validator, route: &Route, spec: &Worke
         let message = format!("role `{role}` does not support `publishes`");
         validator.report(Rule::WrongForRole, &route, message);
     }
-    if let Some(selection) = share.firsts() {
+    if let Some(selection) = share.first_publishes() {
         handler::validate_selection(validator, &route, &selection);
     } else if validator.scenario.workload.again.is_empty() {
         validator.report(Rule::NoEvent, &route, "`workload.again` is empty");
@@ -128,7 +132,7 @@ fn validate_role_settings(validator: &mut Validator, route: &Route, spec: &Worke
 
 pub(super) fn validate_pattern(
     validator: &mut Validator,
-    route: &Route,
+    route: &YamlPath,
     role: Role,
     pattern: Option<&str>,
 ) {
@@ -149,7 +153,7 @@ pub(super) fn validate_pattern(
     }
 }
 
-fn validate_redrive(validator: &mut Validator, route: &Route, spec: &WorkerSpec) {
+fn validate_redrive(validator: &mut Validator, route: &YamlPath, spec: &WorkerSpec) {
     if spec.role != Role::Redriver {
         if spec.redrive.is_some() {
             let message = format!("role `{}` does not support `redrive`", spec.role);
@@ -174,7 +178,7 @@ fn validate_redrive(validator: &mut Validator, route: &Route, spec: &WorkerSpec)
     }
 }
 
-fn validate_dlq_policy(validator: &mut Validator, route: &Route, spec: &WorkerSpec) {
+fn validate_dlq_policy(validator: &mut Validator, route: &YamlPath, spec: &WorkerSpec) {
     let Some(policy) = &spec.dead_letter else { return };
     if spec.role != Role::Consumer {
         let message = format!("role `{}` cannot use a DLQ", spec.role);
@@ -190,14 +194,14 @@ fn validate_dlq_policy(validator: &mut Validator, route: &Route, spec: &WorkerSp
     if policy.mode == DeadLetterMode::Client && policy.on_failure != OnDeadLetterFailure::Retry {
         let message = "`on_failure` has no effect with `mode: client`: the client library retries";
         let help = String::from("set `on_failure: retry`, or use `mode: application`");
-        let warning = Words::new(message).help(help).warning();
+        let warning = ProblemDetails::new(message).help(help).warning();
         validator.report_diagnostic(Rule::WrongForRole, &route.key("on_failure"), warning);
     }
     validate_dlq_mode(validator, &route.key("mode"), policy.mode);
 }
 
 /// The modes other than `application` need support from the client and the broker.
-fn validate_dlq_mode(validator: &mut Validator, route: &Route, mode: DeadLetterMode) {
+fn validate_dlq_mode(validator: &mut Validator, route: &YamlPath, mode: DeadLetterMode) {
     let (capability, setting) = match mode {
         DeadLetterMode::Client => ("dead_letter_policy", "`mode: client`"),
         DeadLetterMode::Transaction => ("transactions", "`mode: transaction`"),
@@ -210,7 +214,7 @@ fn validate_dlq_mode(validator: &mut Validator, route: &Route, mode: DeadLetterM
     }
     if mode == DeadLetterMode::Transaction
         && validator.runs_on(BrokerKind::Pulsar)
-        && !validator.scenario.topology.coordinates_transactions()
+        && !validator.scenario.topology.has_transaction_coordinator()
     {
         let message = "Pulsar transactions require the transaction coordinator";
         let help = "add `server: {pulsar: {transactionCoordinatorEnabled: true}}` to the topology";
@@ -229,14 +233,15 @@ fn validate_publishers(validator: &mut Validator) {
         validator.report(Rule::NoProducer, &route, "no worker publishes the workload");
     }
     let producers = validator.workers().filter(|(_, spec)| spec.role.has_workload());
-    let shares: Vec<Option<&Share>> = producers.map(|(_, spec)| spec.publishes.as_ref()).collect();
+    let shares: Vec<Option<&WorkloadSubset>> =
+        producers.map(|(_, spec)| spec.publishes.as_ref()).collect();
     if shares.is_empty() {
         return;
     }
     let workload = &validator.scenario.workload;
-    let message = if let Some(event) = left_out(shares.iter().copied(), workload) {
+    let message = if let Some(event) = first_unpublished_event(shares.iter().copied(), workload) {
         format!("no worker makes the initial publish of event {event}")
-    } else if !workload.again.is_empty() && !shares.iter().copied().any(has_copies) {
+    } else if !workload.again.is_empty() && !shares.iter().copied().any(includes_repeat_publishes) {
         "no worker publishes the events in `workload.again`".to_owned()
     } else {
         return;
@@ -247,7 +252,7 @@ fn validate_publishers(validator: &mut Validator) {
 
 fn validate_destination(validator: &mut Validator, name: &str, destination: &Destination) {
     let destinations = validator.route_to("topology").key("destinations");
-    validator.validate_name(&destinations.name(name), name);
+    validator.validate_name(&destinations.key_itself(name), name);
     let type_route = destinations.key(name).key("subscription");
     match destination.subscription {
         SubscriptionType::ShareGroup if validator.runs_on(BrokerKind::Pulsar) => {
@@ -270,6 +275,6 @@ fn validate_destination(validator: &mut Validator, name: &str, destination: &Des
     }
     if validator.consumer_processes(Some(name)) == 0 {
         let message = format!("consumer group or subscription `{name}` has no consumer");
-        validator.report(Rule::Unserved, &destinations.name(name), message);
+        validator.report(Rule::Unserved, &destinations.key_itself(name), message);
     }
 }

@@ -1,0 +1,166 @@
+//! Reads the file given to `--cluster`, and the credentials and certificates that it names.
+
+use std::num::NonZeroU8;
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use tokio_rustls::TlsConnector;
+
+use super::scram::KeyCache;
+use super::transport::{self, Address};
+use crate::evidence::secrets;
+use crate::names::BrokerKind;
+use crate::plan::external::BrokerSettings;
+use crate::suite::parse::parse_document_with_line;
+use crate::suite::pins::is_pin;
+
+/// The keys are described in `docs/external-clusters.md`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ClusterFile {
+    pub(crate) broker: BrokerKind,
+    pub(crate) vendor: String,
+    pub(crate) version: String,
+    address: String,
+    tls: Option<bool>,
+    ca_file: Option<PathBuf>,
+    pub(super) sasl: Option<Sasl>,
+    pub(crate) replication_factor: Option<NonZeroU8>,
+    admin_address: Option<String>,
+    pub(crate) tenant: Option<String>,
+    token_env: Option<String>,
+    token_file: Option<PathBuf>,
+    #[serde(default)]
+    pub(crate) settings: BrokerSettings,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Sasl {
+    pub(super) mechanism: Mechanism,
+    pub(super) username: String,
+    password_env: Option<String>,
+    password_file: Option<PathBuf>,
+}
+
+#[derive(Debug, Clone, Copy, Deserialize, serde::Serialize)]
+pub(super) enum Mechanism {
+    #[serde(rename = "PLAIN")]
+    Plain,
+    #[serde(rename = "SCRAM-SHA-256")]
+    ScramSha256,
+    #[serde(rename = "SCRAM-SHA-512")]
+    ScramSha512,
+}
+
+/// Everything needed to connect. It has no `Debug`, which would print the secret.
+pub(crate) struct Cluster {
+    pub(crate) file: ClusterFile,
+    pub(super) bootstrap: Vec<Address>,
+    pub(crate) tls: Option<TlsConnector>,
+    /// The SASL password or the Pulsar token.
+    pub(crate) secret: Option<String>,
+    pub(super) scram_key: KeyCache,
+}
+
+impl ClusterFile {
+    /// Reads no credentials, so that `plan` works without them.
+    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+        Self::parse(&std::fs::read_to_string(path).map_err(|error| error.to_string())?)
+    }
+
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let file: Self = parse_document_with_line(text)?;
+        file.parse_bootstrap_addresses()?;
+        file.check_broker_keys()?;
+        if !is_pin(&file.version) {
+            let version = &file.version;
+            return Err(format!("invalid version `{version}`: expected a release, such as 4.3.1"));
+        }
+        if file.vendor.trim().is_empty() {
+            return Err("`vendor` is empty; name the product, such as Apache Kafka".into());
+        }
+        if file.tls == Some(false) && file.ca_file.is_some() {
+            return Err("`ca_file` has no effect with `tls: false`; remove one of them".into());
+        }
+        if let Some(sasl) = &file.sasl
+            && sasl.password_env.is_some() == sasl.password_file.is_some()
+        {
+            return Err("`sasl` needs exactly one of `password_env` and `password_file`".into());
+        }
+        if file.token_env.is_some() && file.token_file.is_some() {
+            return Err("set only one of `token_env` and `token_file`".into());
+        }
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_=:.".contains(c);
+        if let Some(tenant) = &file.tenant
+            && (tenant.trim_matches('.').is_empty() || !tenant.chars().all(is_allowed))
+        {
+            return Err(format!("invalid tenant `{tenant}`: use letters, digits and -_=:."));
+        }
+        if file.broker == BrokerKind::Pulsar {
+            file.parse_admin_address()?;
+        }
+        Ok(file)
+    }
+
+    fn check_broker_keys(&self) -> Result<(), String> {
+        let keys = [
+            ("sasl", BrokerKind::Kafka, self.sasl.is_some()),
+            ("replication_factor", BrokerKind::Kafka, self.replication_factor.is_some()),
+            ("admin_address", BrokerKind::Pulsar, self.admin_address.is_some()),
+            ("tenant", BrokerKind::Pulsar, self.tenant.is_some()),
+            ("token_env", BrokerKind::Pulsar, self.token_env.is_some()),
+            ("token_file", BrokerKind::Pulsar, self.token_file.is_some()),
+        ];
+        match keys.into_iter().find(|(_, broker, is_set)| *is_set && *broker != self.broker) {
+            Some((key, broker, _)) => Err(format!("`{key}` applies only to {broker}; remove it")),
+            None => Ok(()),
+        }
+    }
+
+    fn parse_bootstrap_addresses(&self) -> Result<Vec<Address>, String> {
+        self.address.split(',').map(|address| Address::parse(address.trim())).collect()
+    }
+
+    pub(crate) fn parse_admin_address(&self) -> Result<Address, String> {
+        let missing = "`admin_address` is missing; set it to HOST:PORT of the admin REST API";
+        Address::parse(self.admin_address.as_deref().ok_or(missing)?)
+    }
+
+    /// Loads the files, relative to `directory`, and registers the secret for redaction.
+    pub(crate) fn load(self, directory: &Path) -> Result<Cluster, String> {
+        let source = match &self.sasl {
+            Some(sasl) => (&sasl.password_env, &sasl.password_file),
+            None => (&self.token_env, &self.token_file),
+        };
+        let secret = match source {
+            // The error of `var` can contain the value.
+            (Some(name), _) => Some(credential(name, std::env::var(name).unwrap_or_default())?),
+            (None, Some(path)) => {
+                let path = directory.join(path);
+                let text = std::fs::read_to_string(&path)
+                    .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+                Some(credential(&path.to_string_lossy(), text)?)
+            }
+            (None, None) => None,
+        };
+        let ca_file = self.ca_file.as_ref().map(|path| directory.join(path));
+        let tls = self.tls.unwrap_or(true).then(|| transport::tls_connector(ca_file.as_deref()));
+        Ok(Cluster {
+            bootstrap: self.parse_bootstrap_addresses()?,
+            tls: tls.transpose()?,
+            secret,
+            scram_key: KeyCache::default(),
+            file: self,
+        })
+    }
+}
+
+fn credential(source: &str, text: String) -> Result<String, String> {
+    let secret = text.trim_end_matches(['\r', '\n']);
+    if secret.is_empty() || secret.contains(char::is_control) {
+        return Err(format!("no valid credential in {source}; set it to one line of text"));
+    }
+    secrets::register(secret);
+    Ok(secret.to_owned())
+}

@@ -1,0 +1,255 @@
+//! Configures groups, and reads from the share coordinator which records a share group has
+//! completed. A record is completed once it is acknowledged or archived.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+use kafka_protocol::messages::read_share_group_state_request::{PartitionData, ReadStateData};
+use kafka_protocol::messages::{
+    FindCoordinatorRequest, MetadataRequest, ReadShareGroupStateRequest,
+    ReadShareGroupStateResponse, TopicName,
+};
+use rdkafka::admin::{AlterConfig, ResourceSpecifier};
+
+use super::client::{OffsetRanges, REQUEST_TIMEOUT};
+use super::request::send_request;
+use super::{KafkaObserver, POLL_INTERVAL, admin_options, broker_error};
+use crate::brokers::BrokerError;
+use crate::evidence::cursor::SharePartitionState;
+use crate::suite::model::{Destination, SubscriptionType};
+use crate::wait::{self, PollOutcome};
+
+/// A share group must receive the records published before its first member joined. Heartbeats are
+/// frequent because members learn their assignments from them.
+const SHARE_GROUP_DEFAULTS: [(&str, &str); 2] =
+    [("share.auto.offset.reset", "earliest"), ("share.heartbeat.interval.ms", "200")];
+
+/// The `key_type` of a share coordinator in FindCoordinator.
+const SHARE_KEY_TYPE: i8 = 2;
+/// The coordinator would take any other leader epoch for a new leader. With this one it returns
+/// the same state and writes nothing.
+const NO_EPOCH: i32 = -1;
+/// The coordinator's error for a partition that has not been assigned to a member yet.
+const INVALID_REQUEST: i16 = 42;
+// Delivery states of records that are not redelivered.
+const ACKNOWLEDGED: i8 = 2;
+const ARCHIVED: i8 = 4;
+
+impl KafkaObserver {
+    /// Stores the settings of a destination's group. They apply once its first member joins.
+    pub(super) async fn configure_group(
+        &self,
+        group: &str,
+        destination: &Destination,
+    ) -> Result<(), BrokerError> {
+        let mut settings: BTreeMap<&str, &str> = BTreeMap::new();
+        if destination.subscription == SubscriptionType::ShareGroup {
+            settings.extend(SHARE_GROUP_DEFAULTS);
+        }
+        settings.extend(destination.group.iter().map(|(name, value)| (&**name, &**value)));
+        if settings.is_empty() {
+            return Ok(());
+        }
+        let mut request = AlterConfig::new(ResourceSpecifier::Group(group));
+        for (name, value) in &settings {
+            request = request.set(name, value);
+        }
+        let operation = "set up a group";
+        let results = self.clients.admin()?.alter_configs([&request], &admin_options()).await;
+        for result in results.map_err(|error| broker_error(operation, &error))? {
+            result
+                .map_err(|(_, code)| broker_error(operation, &format!("{settings:?}: {code}")))?;
+        }
+        Ok(())
+    }
+
+    /// The records of each partition that a share group has completed.
+    pub(super) async fn share_group_state(
+        &self,
+        topic: &str,
+        group: &str,
+        partitions: i32,
+    ) -> Result<Vec<SharePartitionState>, BrokerError> {
+        let metadata = self.topic_metadata(topic).await.map_err(describe_error)?;
+        self.read_share_state(group, &metadata, partitions).await.map_err(describe_error)
+    }
+
+    /// The first FindCoordinator request creates the topic that stores share group state. Members
+    /// receive no records until it exists.
+    pub(super) async fn wait_for_share_coordinator(
+        &self,
+        topic: &str,
+        group: &str,
+    ) -> Result<(), BrokerError> {
+        let metadata = self.topic_metadata(topic).await.map_err(describe_error)?;
+        let condition = format!("{group} to have a coordinator");
+        wait::until(&condition, Instant::now() + REQUEST_TIMEOUT, POLL_INTERVAL, || async {
+            let coordinator = self.find_share_coordinator(group, &metadata).await;
+            let state = self.read_share_state(group, &metadata, 1).await;
+            match coordinator.and(state) {
+                Ok(_) => PollOutcome::Done(()),
+                Err(detail) => PollOutcome::NotYet(describe_error(detail).to_string()),
+            }
+        })
+        .await
+        .map_err(|error| broker_error("set up a share group", &error))
+    }
+
+    /// Share group requests identify a topic by the id in its metadata.
+    async fn topic_metadata(&self, topic: &str) -> Result<MetadataResponseTopic, String> {
+        let name = TopicName(topic.to_owned().into());
+        let request = MetadataRequest::default()
+            .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
+            .with_allow_auto_topic_creation(false);
+        let response = send_request(&self.bootstrap, request, 12, REQUEST_TIMEOUT).await?;
+        let [metadata] = response.topics.as_slice() else {
+            return Err(String::from("malformed response"));
+        };
+        match metadata.error_code {
+            0 => Ok(metadata.clone()),
+            code => Err(format!("{topic}: error {code}")),
+        }
+    }
+
+    /// Fails unless the group has a coordinator for partition 0.
+    async fn find_share_coordinator(
+        &self,
+        group: &str,
+        topic: &MetadataResponseTopic,
+    ) -> Result<(), String> {
+        let key = format!("{group}:{}:0", URL_SAFE_NO_PAD.encode(topic.topic_id.as_bytes()));
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(SHARE_KEY_TYPE)
+            .with_coordinator_keys(vec![key.into()]);
+        let response = send_request(&self.bootstrap, request, 6, REQUEST_TIMEOUT).await?;
+        let coordinator = response.coordinators.first().ok_or("malformed response")?;
+        match coordinator.error_code {
+            0 => Ok(()),
+            code => Err(format!("no coordinator: error {code}")),
+        }
+    }
+
+    /// Sends ReadShareGroupState, as a partition leader does. The admin request,
+    /// DescribeShareGroupOffsets, returns the start offset but not the state of later records.
+    async fn read_share_state(
+        &self,
+        group: &str,
+        topic: &MetadataResponseTopic,
+        partitions: i32,
+    ) -> Result<Vec<SharePartitionState>, String> {
+        let partition_data = (0..partitions)
+            .map(|index| PartitionData::default().with_partition(index).with_leader_epoch(NO_EPOCH))
+            .collect();
+        let topic_data =
+            ReadStateData::default().with_topic_id(topic.topic_id).with_partitions(partition_data);
+        let request = ReadShareGroupStateRequest::default()
+            .with_group_id(group.to_owned().into())
+            .with_topics(vec![topic_data]);
+        let response = send_request(&self.bootstrap, request, 0, REQUEST_TIMEOUT).await?;
+        completed_records(&response)
+    }
+}
+
+fn describe_error(detail: String) -> BrokerError {
+    broker_error("describe a share group", &detail)
+}
+
+/// Counts the records between the watermarks that a share group has not completed.
+pub(super) fn backlog(watermarks: &OffsetRanges, completed: &[SharePartitionState]) -> u64 {
+    let mut total = 0;
+    for (&partition, &(low, high)) in watermarks {
+        let mut pending = high - low;
+        if let Some(state) = completed.iter().find(|state| state.partition == partition) {
+            let start = state.below.max(low);
+            pending = high - start;
+            for &(first, last) in &state.ranges {
+                let overlap = (last + 1).min(high) - first.max(start);
+                pending -= overlap.max(0);
+            }
+        }
+        total += u64::try_from(pending).unwrap_or(0);
+    }
+    total
+}
+
+/// The acknowledged and archived records of each partition that has been assigned to a member.
+fn completed_records(
+    response: &ReadShareGroupStateResponse,
+) -> Result<Vec<SharePartitionState>, String> {
+    let mut completed = Vec::new();
+    for state in response.results.iter().flat_map(|topic| &topic.partitions) {
+        let partition = state.partition;
+        match state.error_code {
+            0 => {}
+            INVALID_REQUEST => continue,
+            code => {
+                let message = state.error_message.as_deref().unwrap_or_default();
+                return Err(format!("partition {partition}: error {code}, {message}"));
+            }
+        }
+        let ranges = state
+            .state_batches
+            .iter()
+            .filter(|batch| matches!(batch.delivery_state, ACKNOWLEDGED | ARCHIVED))
+            .map(|batch| (batch.first_offset, batch.last_offset))
+            .collect();
+        completed.push(SharePartitionState { partition, below: state.start_offset, ranges });
+    }
+    Ok(completed)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use kafka_protocol::messages::read_share_group_state_response::{
+        PartitionResult, ReadStateResult, StateBatch,
+    };
+
+    use super::*;
+
+    const AVAILABLE: i8 = 0;
+
+    /// Partition 1 starts at offset 3, and its offsets 5 and 6 have the given delivery state.
+    fn response(error_code: i16, delivery_state: i8) -> ReadShareGroupStateResponse {
+        let batch = StateBatch::default()
+            .with_first_offset(5)
+            .with_last_offset(6)
+            .with_delivery_state(delivery_state);
+        let partition = PartitionResult::default()
+            .with_partition(1)
+            .with_error_code(error_code)
+            .with_start_offset(3)
+            .with_state_batches(vec![batch]);
+        let topic = ReadStateResult::default().with_partitions(vec![partition]);
+        ReadShareGroupStateResponse::default().with_results(vec![topic])
+    }
+
+    #[test]
+    fn only_acknowledged_and_archived_records_are_completed() {
+        let completed = |ranges| vec![SharePartitionState { partition: 1, below: 3, ranges }];
+        for state in [ACKNOWLEDGED, ARCHIVED] {
+            assert_eq!(completed_records(&response(0, state)).unwrap(), completed(vec![(5, 6)]));
+        }
+        assert_eq!(completed_records(&response(0, AVAILABLE)).unwrap(), completed(vec![]));
+    }
+
+    #[test]
+    fn an_unassigned_partition_is_skipped_and_other_errors_are_reported() {
+        assert!(completed_records(&response(INVALID_REQUEST, AVAILABLE)).unwrap().is_empty());
+        assert!(completed_records(&response(16, AVAILABLE)).unwrap_err().contains("error 16"));
+    }
+
+    #[test]
+    fn the_backlog_excludes_completed_ranges() {
+        let watermarks = BTreeMap::from([(0, (2, 10)), (1, (0, 5))]);
+        let completed = |below, ranges| vec![SharePartitionState { partition: 0, below, ranges }];
+        assert_eq!(backlog(&watermarks, &[]), 8 + 5);
+        assert_eq!(backlog(&watermarks, &completed(4, vec![(5, 6), (9, 9)])), 3 + 5);
+        assert_eq!(backlog(&watermarks, &completed(-1, vec![(0, 3)])), 6 + 5, "after retention");
+        assert_eq!(backlog(&watermarks, &completed(10, vec![])), 5);
+    }
+}

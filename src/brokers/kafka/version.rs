@@ -1,0 +1,127 @@
+//! Determines the version of a Kafka broker from the jar names in its running container, because
+//! no request returns it. The pin is what is being checked, so it is not a fallback.
+
+use std::time::Duration;
+
+use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+
+use super::request::send_request;
+use crate::brokers::Attestation;
+use crate::names::EvidenceSource;
+
+/// The command that prints the hash and name of each Kafka jar in the container.
+pub(super) fn jar_hash_command() -> Vec<String> {
+    let script = "cd /opt/kafka/libs && sha256sum kafka_2.13-*.jar kafka-clients-*.jar";
+    ["sh", "-c", script].map(str::to_owned).to_vec()
+}
+
+/// Reads the version and hash from the output of `jar_hash_command`.
+pub(super) fn from_jars(output: &str) -> Result<Attestation, String> {
+    let (servers, clients): (Vec<Jar<'_>>, Vec<Jar<'_>>) =
+        output.lines().filter_map(parse_jar).partition(|jar| jar.is_server);
+    let [server] = servers.as_slice() else {
+        let excerpt: String = output.chars().take(200).collect();
+        return Err(format!("expected one server jar, found {} in: {excerpt}", servers.len()));
+    };
+    if let Some(client) = clients.iter().find(|jar| jar.version != server.version) {
+        return Err(format!("version mismatch between {} and {}", client.name, server.name));
+    }
+    Ok(Attestation {
+        version: server.version.to_owned(),
+        grade: EvidenceSource::Artifact,
+        artifact: Some(format!("{} sha256:{}", server.name, server.sha256)),
+        plausibility: None,
+    })
+}
+
+struct Jar<'a> {
+    is_server: bool,
+    name: &'a str,
+    version: &'a str,
+    sha256: &'a str,
+}
+
+/// Parses `<64 hex>  kafka_2.13-4.3.1.jar`. A path or `sha256sum`'s `*` may precede the name.
+fn parse_jar(line: &str) -> Option<Jar<'_>> {
+    let (sha256, path) = line.trim().split_once(char::is_whitespace)?;
+    let is_hash = sha256.len() == 64 && sha256.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let name = path.trim().trim_start_matches('*').rsplit('/').next()?;
+    let stem = name.strip_suffix(".jar")?;
+    let (is_server, version) = match stem.strip_prefix("kafka_2.13-") {
+        Some(version) => (true, version),
+        None => (false, stem.strip_prefix("kafka-clients-")?),
+    };
+    let is_version = version.starts_with(|c: char| c.is_ascii_digit())
+        && version.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+    // A jar such as `kafka_2.13-4.3.1-test.jar` is not the server.
+    let classifiers = ["-test", "-sources", "-javadoc", "-scaladoc"];
+    let has_classifier = classifiers.iter().any(|classifier| version.ends_with(classifier));
+    (is_hash && is_version && !has_classifier).then_some(Jar { is_server, name, version, sha256 })
+}
+
+/// Sends ApiVersions and summarises the response, for example `api keys: 66, highest 92`.
+pub(super) async fn summarize_api_versions(
+    address: &str,
+    timeout: Duration,
+) -> Result<String, String> {
+    let response = send_request(address, ApiVersionsRequest::default(), 0, timeout).await?;
+    summarize(&response)
+}
+
+fn summarize(response: &ApiVersionsResponse) -> Result<String, String> {
+    if response.error_code != 0 {
+        return Err(String::from("invalid ApiVersions response"));
+    }
+    let highest = response.api_keys.iter().map(|api| api.api_key).max().unwrap_or_default();
+    Ok(format!("api keys: {}, highest {highest}", response.api_keys.len()))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use kafka_protocol::messages::api_versions_response::ApiVersion;
+
+    use super::*;
+
+    fn line(name: &str) -> String {
+        format!("{}  {name}\n", "0a".repeat(32))
+    }
+
+    #[test]
+    fn the_version_is_read_from_the_server_jar() {
+        let output = line("kafka_2.13-4.3.1.jar") + &line("kafka-clients-4.3.1.jar");
+        let attestation = from_jars(&output).unwrap();
+        assert_eq!(attestation.version, "4.3.1");
+        assert_eq!(attestation.grade, EvidenceSource::Artifact);
+        let artifact = attestation.artifact.unwrap();
+        assert_eq!(artifact, format!("kafka_2.13-4.3.1.jar sha256:{}", "0a".repeat(32)));
+        let rc = from_jars(&line("/opt/kafka/libs/kafka_2.13-4.4.0-rc1.jar")).unwrap();
+        assert_eq!(rc.version, "4.4.0-rc1");
+    }
+
+    #[test]
+    fn output_without_exactly_one_valid_version_is_rejected() {
+        let two = line("kafka_2.13-4.3.1.jar") + &line("kafka_2.13-4.4.0.jar");
+        let mixed = line("kafka_2.13-4.3.1.jar") + &line("kafka-clients-4.2.0.jar");
+        let hashless = "deadbeef  kafka_2.13-4.3.1.jar\n".to_owned();
+        let hostile = line("kafka_2.13-4.3.1\u{1b}[2J.jar");
+        let tests = line("kafka_2.13-4.3.1-test.jar");
+        let empty = String::new();
+        let no_version = line("kafka_2.13-.jar");
+        for output in [two, mixed, hashless, hostile, tests, empty, no_version] {
+            assert!(from_jars(&output).is_err(), "{output:?}");
+        }
+    }
+
+    #[test]
+    fn api_versions_are_counted() {
+        let apis = [68, 1].map(|key| ApiVersion::default().with_api_key(key));
+        let response = ApiVersionsResponse::default().with_api_keys(apis.to_vec());
+        assert_eq!(summarize(&response).unwrap(), "api keys: 2, highest 68");
+    }
+
+    #[test]
+    fn a_response_with_an_error_code_is_rejected() {
+        assert!(summarize(&ApiVersionsResponse::default().with_error_code(35)).is_err());
+    }
+}

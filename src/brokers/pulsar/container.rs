@@ -1,0 +1,187 @@
+//! Describes the container of a standalone Pulsar: its image, ports, data volume and environment.
+//! The same description serves the local and the upstream image.
+
+use std::collections::BTreeMap;
+
+use crate::brokers::InvalidSetting;
+use crate::containers::spec::{ServerAddresses, ServerSpec};
+use crate::names::ServerKind;
+use crate::suite::model::enables_transaction_coordinator;
+
+/// The container's port for the binary protocol, which workers reach through the proxy.
+const SERVICE_PORT: u16 = 6650;
+/// The container's port for the admin REST API.
+const ADMIN_PORT: u16 = 8080;
+
+/// Log text that indicates a full disk. The bookie stops writing before the system reports an
+/// error. Its warning about an almost full disk is similar, and must not match.
+const FULL_DISK: &[&str] = &["No space left on device", "is out-of-space"];
+
+/// Applies the environment to the configuration, which is idempotent, so a restart works. Then it
+/// starts the server without the functions worker and stream storage.
+const START_SCRIPT: &str = "bin/apply-config-from-env.py conf/standalone.conf \
+                            && exec bin/pulsar standalone -nfw -nss";
+
+/// Scenarios cannot set these, because the runner's addresses and clean-up rely on them.
+const RESERVED: [&str; 6] = [
+    // A restart can change the container's address, and only loopback keeps the bookie's identity.
+    "advertisedAddress",
+    "brokerServicePort",
+    "webServicePort",
+    "bindAddress",
+    "clusterName",
+    // Units are removed with their namespace.
+    "forceDeleteNamespaceAllowed",
+];
+
+/// A fast start, small resource use and short timers. A scenario's settings override these.
+const DEFAULTS: [(&str, &str); 13] = [
+    ("systemTopicEnabled", "false"),
+    ("topicLevelPoliciesEnabled", "false"),
+    ("webSocketServiceEnabled", "false"),
+    ("loadBalancerEnabled", "false"),
+    ("numIOThreads", "2"),
+    ("numHttpServerThreads", "8"),
+    ("managedLedgerCacheSizeMB", "8"),
+    ("dbStorage_writeCacheMaxSizeMb", "8"),
+    ("dbStorage_readAheadCacheMaxSizeMb", "8"),
+    ("dbStorage_rocksDB_blockCacheSize", "8388608"),
+    // The default of 1000 makes short delays inaccurate.
+    ("delayedDeliveryTickTimeMillis", "100"),
+    // A frozen consumer is noticed in 5 to 9 s instead of a minute.
+    ("keepAliveIntervalSeconds", "5"),
+    // Only a scenario's action may delete an inactive topic, not a timer of the server.
+    ("brokerDeleteInactiveTopicsEnabled", "false"),
+];
+
+/// Describes the container of a standalone Pulsar.
+///
+/// `settings` are keys of `standalone.conf`, for example `subscriptionExpirationTimeMinutes`.
+pub fn server_spec(
+    pin: &str,
+    settings: &BTreeMap<String, String>,
+    addresses: ServerAddresses,
+) -> Result<ServerSpec, InvalidSetting> {
+    Ok(ServerSpec {
+        kind: ServerKind::Pulsar,
+        pin: pin.to_owned(),
+        local_image: format!("ackproof/pulsar:{pin}"),
+        upstream_image: format!("apachepulsar/pulsar:{pin}"),
+        command: ["bash", "-c", START_SCRIPT].map(str::to_owned).to_vec(),
+        env: environment(settings)?,
+        ports: vec![(addresses.behind_link, SERVICE_PORT), (addresses.observer, ADMIN_PORT)],
+        seat: None,
+        data_path: "/pulsar/data".to_owned(),
+        full_disk: FULL_DISK,
+        contents: "/pulsar/lib/*.jar",
+        // The admin API reports the version.
+        attest_command: None,
+    })
+}
+
+fn environment(
+    settings: &BTreeMap<String, String>,
+) -> Result<Vec<(String, String)>, InvalidSetting> {
+    let mut config: BTreeMap<String, String> =
+        DEFAULTS.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+    if enables_transaction_coordinator(settings) {
+        // Transaction state is stored in a system topic.
+        config.insert("systemTopicEnabled".to_owned(), "true".to_owned());
+    }
+    for (key, value) in settings {
+        validate(key, value)
+            .map_err(|reason| InvalidSetting::new(ServerKind::Pulsar, key, reason))?;
+        config.insert(key.clone(), value.clone());
+    }
+    config.insert("advertisedAddress".to_owned(), "127.0.0.1".to_owned());
+    config.insert("forceDeleteNamespaceAllowed".to_owned(), "true".to_owned());
+
+    let mut env = vec![
+        ("PULSAR_MEM".to_owned(), "-Xmx192m -XX:MaxDirectMemorySize=128m".to_owned()),
+        (
+            "PULSAR_GC".to_owned(),
+            "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData".to_owned(),
+        ),
+        // A single space turns the GC log off; empty would mean the default.
+        ("PULSAR_GC_LOG".to_owned(), " ".to_owned()),
+    ];
+    env.extend(config.into_iter().map(|(key, value)| (format!("PULSAR_PREFIX_{key}"), value)));
+    Ok(env)
+}
+
+/// The script writes `key=value` lines, and the key is part of a variable's name.
+fn validate(key: &str, value: &str) -> Result<(), &'static str> {
+    if RESERVED.contains(&key) {
+        return Err("the runner manages this setting; remove it");
+    }
+    let is_identifier = key.starts_with(|c: char| c.is_ascii_alphabetic())
+        && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    if !is_identifier {
+        return Err("the name must start with a letter and contain only letters, digits and '_'");
+    }
+    if value.contains(['\n', '\r', '\0']) {
+        return Err("the value must be one line");
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    const PORTS: ServerAddresses =
+        ServerAddresses { link: 20001, behind_link: 20002, observer: 20003, seat: None };
+
+    fn spec(settings: &[(&str, &str)]) -> Result<ServerSpec, InvalidSetting> {
+        let settings =
+            settings.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())).collect();
+        server_spec("4.2.4", &settings, PORTS)
+    }
+
+    fn value<'a>(spec: &'a ServerSpec, name: &str) -> Vec<&'a str> {
+        spec.env.iter().filter(|(key, _)| key == name).map(|(_, value)| value.as_str()).collect()
+    }
+
+    #[test]
+    fn one_spec_serves_both_images() {
+        let spec = spec(&[]).unwrap();
+        assert_eq!(spec.local_image, "ackproof/pulsar:4.2.4");
+        assert_eq!(spec.upstream_image, "apachepulsar/pulsar:4.2.4");
+        assert_eq!(spec.ports, [(20002, 6650), (20003, 8080)]);
+        assert_eq!(value(&spec, "PULSAR_PREFIX_advertisedAddress"), ["127.0.0.1"]);
+        assert_eq!(value(&spec, "PULSAR_GC_LOG"), [" "]);
+        assert_eq!(spec.command[2].matches("exec ").count(), 1, "the server must be process 1");
+        assert!(!spec.command[2].contains("  "), "{}", spec.command[2]);
+    }
+
+    #[test]
+    fn a_scenario_setting_overrides_the_default() {
+        let spec = spec(&[("keepAliveIntervalSeconds", "30"), ("maxMessageSize", "9")]).unwrap();
+        assert_eq!(value(&spec, "PULSAR_PREFIX_keepAliveIntervalSeconds"), ["30"]);
+        assert_eq!(value(&spec, "PULSAR_PREFIX_maxMessageSize"), ["9"]);
+    }
+
+    #[test]
+    fn the_transaction_coordinator_enables_system_topics_by_default() {
+        let system_topics = |settings: &[(&str, &str)]| {
+            value(&spec(settings).unwrap(), "PULSAR_PREFIX_systemTopicEnabled").join(",")
+        };
+        let coordinator = "transactionCoordinatorEnabled";
+        assert_eq!(system_topics(&[]), "false");
+        assert_eq!(system_topics(&[(coordinator, "false")]), "false");
+        assert_eq!(system_topics(&[(coordinator, "true")]), "true");
+        assert_eq!(
+            system_topics(&[(coordinator, "true"), ("systemTopicEnabled", "false")]),
+            "false"
+        );
+    }
+
+    #[test]
+    fn invalid_and_reserved_settings_are_rejected() {
+        for key in ["", "a b", "a=b", "a.b", "1a", "_a", "a\nb", "ü", "advertisedAddress"] {
+            assert!(spec(&[(key, "x")]).is_err(), "{key:?}");
+        }
+        assert!(spec(&[("maxMessageSize", "1\nadvertisedAddress=evil")]).is_err());
+    }
+}

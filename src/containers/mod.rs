@@ -1,0 +1,13 @@
+//! Runs servers in Docker containers: their specs and images, outages, logs and clean-up.
+
+#[cfg(feature = "servers")]
+pub mod cleanup;
+#[cfg(feature = "servers")]
+pub mod content_hash;
+#[cfg(feature = "servers")]
+pub mod engine;
+#[cfg(feature = "servers")]
+pub mod image;
+#[cfg(feature = "servers")]
+pub(crate) mod server_logs;
+pub mod spec;

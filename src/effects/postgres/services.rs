@@ -1,0 +1,300 @@
+//! Sets up the database of unmodified services: its owner role, schema, logins and audit triggers.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use sqlx::postgres::{PgDatabaseError, PgErrorPosition, PgPoolOptions};
+use sqlx::{AssertSqlSafe, Connection, PgConnection};
+
+use super::sql_script::{SqlScript, Statement};
+use super::{
+    CONNECT_TIMEOUT, DATABASE, DedicatedDatabase, EffectsDatabase, UnitDatabase, WORKER_PASSWORD,
+    acquire_with_retry, quote_identifier,
+};
+use crate::env::EnvError;
+use crate::evidence::event::Process;
+
+/// Installed in the unit's schema, in this order, when the first service needs it.
+const SERVICE_AUDIT_SQL: [&str; 4] = [
+    include_str!("../../../fixtures/schema/service_audit.sql"),
+    include_str!("../../../fixtures/schema/programs.sql"),
+    include_str!("../../../fixtures/schema/effect_tables.sql"),
+    include_str!("../../../fixtures/schema/state.sql"),
+];
+// SQLSTATE codes.
+const DUPLICATE_OBJECT: &str = "42710";
+const UNIQUE_VIOLATION: &str = "23505";
+
+/// The tables in which one service stores its effects.
+pub(crate) struct EffectTables<'a> {
+    pub(crate) worker: &'a str,
+    /// The event id column of each table.
+    pub(crate) effects: &'a BTreeMap<String, String>,
+    pub(crate) destination: &'a str,
+}
+
+/// The database credentials of one service process.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ServiceLogin {
+    pub user: String,
+    pub password: &'static str,
+    pub database: &'static str,
+}
+
+impl ServiceLogin {
+    pub fn url(&self, proxy_port: u16) -> String {
+        let Self { user, password, database } = self;
+        format!("postgres://{user}:{password}@127.0.0.1:{proxy_port}/{database}")
+    }
+}
+
+impl EffectsDatabase {
+    /// Like [`Self::create_unit_schema`], in a new database.
+    pub(crate) async fn create_unit_database(
+        &self,
+        database: &str,
+        schema: &str,
+        prefix: &str,
+        applications: &[&str],
+    ) -> Result<UnitDatabase, EnvError> {
+        let name = quote_identifier(database);
+        let message = format!("cannot create database {database}");
+        // A fixed name may be `postgres`, which every server has.
+        self.execute(format!("DROP DATABASE IF EXISTS {name} WITH (FORCE)"), &message).await?;
+        self.execute(format!("CREATE DATABASE {name}"), &message).await?;
+        let options = (*self.pool.connect_options()).clone().database(database);
+        let pool_options = PgPoolOptions::new().max_connections(3).acquire_timeout(CONNECT_TIMEOUT);
+        let new_database = Self { pool: pool_options.connect_lazy_with(options) };
+        let mut unit = new_database.create_unit_schema(schema, prefix, applications).await?;
+        let shared_pool = self.pool.clone();
+        unit.dedicated = Some(DedicatedDatabase { name: database.to_owned(), shared_pool });
+        Ok(unit)
+    }
+}
+
+impl UnitDatabase {
+    /// Runs a service's schema script, then audits the tables in `effects`, which maps each table
+    /// to its event id column. Fails if one of those tables or columns does not exist.
+    pub async fn create_audited_tables(
+        &self,
+        script: &str,
+        effects: &BTreeMap<String, String>,
+        destination: &str,
+    ) -> Result<(), EnvError> {
+        let script = SqlScript::parse("schema", script).map_err(|e| EnvError::new("schema", e))?;
+        self.begin_setup().await?;
+        self.run_script(&script).await?;
+        self.end_setup().await?;
+        self.start_auditing(&[EffectTables { worker: "", effects, destination }], None).await
+    }
+
+    async fn role_exists(&self, role: &str, purpose: &str) -> Result<bool, EnvError> {
+        let query = sqlx::query("SELECT count(*) FROM pg_roles WHERE rolname = $1").bind(role);
+        Ok(self.fetch_count(query, purpose).await? > 0)
+    }
+
+    /// Creates the role that owns the services' tables, unless it exists. It has the same name as
+    /// the unit's schema.
+    async fn create_owner(&self) -> Result<(), EnvError> {
+        let owner = &self.schema;
+        if self.role_exists(owner, "find the owner role").await? {
+            return Ok(());
+        }
+        let grant_ownership = match &self.dedicated {
+            Some(database) => {
+                format!("ALTER DATABASE {} OWNER TO {owner}", quote_identifier(&database.name))
+            }
+            None => format!("CREATE SCHEMA {} AUTHORIZATION {owner}", self.service_schema()),
+        };
+        // Functions keep this path. Unless `pg_temp` is last, a service's temporary tables would
+        // hide the audit tables.
+        let set_path = format!("SET LOCAL search_path = {owner}, pg_temp");
+        let audit_sql = SERVICE_AUDIT_SQL.concat();
+        let sql = format!(
+            "BEGIN; CREATE ROLE {owner}; {grant_ownership}; {set_path}; {audit_sql} COMMIT"
+        );
+        self.execute(sql, "create the owner role").await
+    }
+
+    /// The owner is a superuser until [`Self::end_setup`], so that it can create any extension.
+    pub(crate) async fn begin_setup(&self) -> Result<(), EnvError> {
+        self.create_owner().await?;
+        self.execute(format!("ALTER ROLE {} SUPERUSER", self.schema), "begin the set-up").await
+    }
+
+    pub(crate) async fn end_setup(&self) -> Result<(), EnvError> {
+        self.execute(format!("ALTER ROLE {} NOSUPERUSER", self.schema), "end the set-up").await
+    }
+
+    /// Runs a script as the owner. An error names the file and line.
+    pub(crate) async fn run_script(&self, script: &SqlScript) -> Result<(), EnvError> {
+        let error = |e: sqlx::Error| self.error(&format!("run {}", script.file), &e);
+        // A script can change any session setting, so this connection never returns to the pool.
+        let mut connection = acquire_with_retry(&self.pool).await.map_err(error)?.detach();
+        let set_role = format!(
+            "SET ROLE {}; SET search_path = {}; SET client_min_messages = error",
+            self.schema,
+            self.service_schema()
+        );
+        sqlx::raw_sql(AssertSqlSafe(set_role)).execute(&mut connection).await.map_err(error)?;
+        for statement in &script.statements {
+            if let Err(e) = run_statement(&mut connection, statement).await
+                && !is_duplicate_role(statement, &e)
+            {
+                return Err(error_with_line(&script.file, statement, &e));
+            }
+        }
+        // Commits a transaction that the script left open.
+        let commit = sqlx::raw_sql("SET client_min_messages = error; COMMIT");
+        commit.execute(&mut connection).await.map_err(error)?;
+        connection.close().await.map_err(error)
+    }
+
+    /// Audits the effect tables of these services. With `default_destination`, all other tables are
+    /// audited too, and count for that destination.
+    pub(crate) async fn start_auditing(
+        &self,
+        services: &[EffectTables<'_>],
+        default_destination: Option<&str>,
+    ) -> Result<(), EnvError> {
+        let sql = format!("SELECT {}.watch($1::text::jsonb, $2)", self.schema);
+        let effects = effects_json(&self.prefix, services).to_string();
+        let query = sqlx::query(AssertSqlSafe(sql)).bind(effects).bind(default_destination);
+        self.fetch(query, "audit the program's tables").await.map(drop)
+    }
+
+    /// Fails if the audit table counts rows that the services' `effects` tables no longer have.
+    pub(super) async fn verify_effect_tables(&self) -> Result<(), EnvError> {
+        // A unit without services lacks the function.
+        let function = format!("{}.verify_effect_tables()", self.schema);
+        let sql = format!(
+            "DO $$ BEGIN IF to_regprocedure('{function}') IS NOT NULL THEN PERFORM {function}; \
+             END IF; END $$"
+        );
+        self.execute(sql, "count the program's effects").await
+    }
+
+    /// Advances every sequence, as a rollback or a restart can.
+    pub(crate) async fn advance_sequences(&self) -> Result<(), EnvError> {
+        let sql = format!(
+            "SELECT setval(format('%I.%I', schemaname, sequencename), next::bigint) \
+             FROM pg_sequences, LATERAL \
+             (SELECT coalesce(last_value, start_value) + 101::numeric * increment_by AS next) n \
+             WHERE sequenceowner = '{}' AND next BETWEEN min_value AND max_value",
+            self.schema
+        );
+        self.execute(sql, "advance sequences").await
+    }
+
+    /// Copies the services' effects, unaudited, to where a reference redriver checks its canaries.
+    pub(crate) async fn mirror_effects(&self) -> Result<(), EnvError> {
+        let sql = format!(
+            "SELECT set_config('session_replication_role', 'replica', true); \
+             INSERT INTO {0}.effects (event_id, destination, entity, amount) \
+             SELECT event_id, destination, '', 0 FROM {0}.audit_rows WHERE destination <> '' \
+             EXCEPT SELECT event_id, destination, '', 0 FROM {0}.effects",
+            self.schema
+        );
+        self.execute(sql, "copy the program's effects").await
+    }
+
+    pub(crate) async fn has_lock_wait(&self) -> Result<bool, EnvError> {
+        let sql = "SELECT count(*) FROM pg_stat_activity \
+                   WHERE datname = current_database() AND wait_event_type = 'Lock'";
+        Ok(self.fetch_count(sqlx::query(sql), "list lock waits").await? > 0)
+    }
+
+    /// Creates a login for one process. It has access only to the services' tables.
+    pub async fn create_login(&self, process: &Process) -> Result<ServiceLogin, EnvError> {
+        let user = format!("{}{}.{}", self.prefix, process.worker, process.incarnation);
+        self.allow_login(&user, WORKER_PASSWORD).await?;
+        Ok(ServiceLogin { user, password: WORKER_PASSWORD, database: DATABASE })
+    }
+
+    /// Lets a user log in and act as the owner.
+    pub(crate) async fn allow_login(&self, user: &str, password: &str) -> Result<(), EnvError> {
+        self.create_owner().await?;
+        let role = quote_identifier(user);
+        let owner = &self.schema;
+        let schema = self.service_schema();
+        let command = if self.role_exists(user, "find a role").await? { "ALTER" } else { "CREATE" };
+        let password = password.replace('\\', "\\\\").replace('\'', "''");
+        let sql = format!(
+            "{command} ROLE {role} LOGIN PASSWORD E'{password}'; GRANT {owner} TO {role};
+             ALTER ROLE {role} SET role = {owner}; ALTER ROLE {role} SET search_path = {schema}"
+        );
+        self.execute(sql, "create the program's login role").await
+    }
+
+    pub(crate) fn database_name(&self) -> &str {
+        self.dedicated.as_ref().map_or(DATABASE, |database| database.name.as_str())
+    }
+
+    /// The services' default schema.
+    pub(super) fn service_schema(&self) -> String {
+        match self.dedicated {
+            Some(_) => String::from("public"),
+            None => format!("{}_programs", self.schema),
+        }
+    }
+}
+
+async fn run_statement(connection: &mut PgConnection, statement: &Statement) -> sqlx::Result<()> {
+    let Some(data) = &statement.data else {
+        let query = sqlx::raw_sql(AssertSqlSafe(statement.sql.clone()));
+        return query.execute(connection).await.map(drop);
+    };
+    let mut copy = connection.copy_in_raw(&statement.sql).await?;
+    copy.send(data.as_bytes()).await?;
+    copy.finish().await.map(drop)
+}
+
+/// Roles belong to the server, so another unit may have created this one.
+fn is_duplicate_role(statement: &Statement, error: &sqlx::Error) -> bool {
+    let code = error.as_database_error().and_then(|error| error.code());
+    let object = statement.sql.split_whitespace().nth(1).map(str::to_lowercase);
+    matches!(code.as_deref(), Some(DUPLICATE_OBJECT | UNIQUE_VIOLATION))
+        && matches!(object.as_deref(), Some("role" | "user"))
+}
+
+fn error_with_line(file: &str, statement: &Statement, error: &sqlx::Error) -> EnvError {
+    let pg_error = error.as_database_error().and_then(|e| e.try_downcast_ref::<PgDatabaseError>());
+    let offset = match pg_error.and_then(PgDatabaseError::position) {
+        Some(PgErrorPosition::Original(position)) => position.saturating_sub(1),
+        _ => 0,
+    };
+    let line = statement.line + statement.sql.chars().take(offset).filter(|c| *c == '\n').count();
+    let message = pg_error.map_or_else(|| error.to_string(), |e| e.message().to_owned());
+    EnvError::new(format!("{file}:{line}"), message)
+}
+
+/// The `effects` argument of the SQL function `watch`. Logins are given without their incarnation.
+fn effects_json(prefix: &str, services: &[EffectTables<'_>]) -> Value {
+    let mut entries = Vec::new();
+    for EffectTables { worker, effects, destination } in services {
+        let login = format!("{prefix}{worker}");
+        entries.extend(effects.iter().map(|(table, column)| {
+            json!({"login": login, "table": table, "column": column, "destination": destination})
+        }));
+    }
+    Value::Array(entries)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tables_of_every_service_are_audited() {
+        let effects_in = |table: &str| BTreeMap::from([(table.to_owned(), "id".to_owned())]);
+        let services = [
+            EffectTables { worker: "x", effects: &effects_in("a"), destination: "one" },
+            EffectTables { worker: "y", effects: &effects_in("b"), destination: "two" },
+        ];
+        let expected = json!([
+            {"login": "u1.x", "table": "a", "column": "id", "destination": "one"},
+            {"login": "u1.y", "table": "b", "column": "id", "destination": "two"},
+        ]);
+        assert_eq!(effects_json("u1.", &services), expected);
+    }
+}

@@ -1,0 +1,174 @@
+//! Reads the final contents of a service's tables, for the `state` check.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::civil::Date;
+use sqlx::postgres::PgRow;
+use sqlx::{AssertSqlSafe, Row as _};
+
+use super::{UnitDatabase, quote_identifier, unsigned};
+use crate::checks::state::StateSpec;
+use crate::env::EnvError;
+use crate::evidence::event::table::{Row, Table, TableKind};
+use crate::evidence::hashing::sha256_of;
+use crate::evidence::secrets::redact;
+
+/// A larger table is recorded without its rows.
+const MAX_ROWS: usize = 100_000;
+/// The same limit for a table that the service has not written to.
+const MAX_SEED_ROWS: usize = 1_000;
+const MAX_VALUE_CHARS: usize = 120;
+
+impl UnitDatabase {
+    /// The service's tables with their write counts, without rows.
+    pub(crate) async fn service_tables(&self) -> Result<Vec<Table>, EnvError> {
+        let sql = format!("SELECT * FROM {}.service_tables ORDER BY 1, 2", self.schema);
+        let rows = self.fetch_sql(sql, "list the service's tables").await?;
+        let to_table = |row: &PgRow| {
+            let schema: String = row.get("schema");
+            Table {
+                kind: TableKind::Database,
+                schema: if schema == self.service_schema() { String::new() } else { schema },
+                name: row.get("name"),
+                columns: row.get("columns"),
+                primary_key: row.get("primary_key"),
+                clocks: row.get("temporal"),
+                writes: unsigned(row.get("writes")),
+                rows: None,
+            }
+        };
+        Ok(rows.iter().map(to_table).collect())
+    }
+
+    pub(crate) async fn snapshot_service_tables(
+        &self,
+        spec: &StateSpec,
+    ) -> Result<Vec<Table>, EnvError> {
+        let mut tables = self.service_tables().await?;
+        for table in tables.iter_mut().filter(|table| !spec.ignores(table)) {
+            self.load_rows(spec, table).await?;
+        }
+        let sql = format!("SELECT * FROM {}.foreign_keys", self.schema);
+        for key in self.fetch_sql(sql, "list the foreign keys").await? {
+            let source = [key.get(0), key.get(1)];
+            let target = [key.get(2), key.get(3)];
+            add_referenced_events(spec, &mut tables, source, target);
+        }
+        Ok(tables)
+    }
+
+    async fn load_rows(&self, spec: &StateSpec, table: &mut Table) -> Result<(), EnvError> {
+        let max_rows = if table.writes == 0 { MAX_SEED_ROWS } else { MAX_ROWS };
+        let schema = if table.schema.is_empty() { &self.service_schema() } else { &table.schema };
+        let relation = format!("{}.{}", quote_identifier(schema), quote_identifier(&table.name));
+        let sql = format!("SELECT * FROM {}.service_rows($1::regclass, $2)", self.schema);
+        let query = sqlx::query(AssertSqlSafe(sql)).bind(relation).bind(max_rows as i64 + 1);
+        let mut rows = Vec::new();
+        for row in self.fetch(query, &format!("read table {}", table.label())).await? {
+            let writer: Option<String> = row.get("writer");
+            let writer = writer.map(|application| self.without_unit_prefix(application));
+            let paths: Vec<String> = row.get(0);
+            let values: Vec<String> = row.get(1);
+            rows.push(normalize_row(spec, paths.into_iter().zip(values), writer));
+        }
+        // A date or time column is a clock only if it is empty or holds the current time.
+        table.clocks.retain(|column| {
+            let mut values = rows.iter().filter_map(|row| row.values.get(column)).peekable();
+            values.peek().is_none() || values.any(|value| is_today(value))
+        });
+        table.rows = (rows.len() <= max_rows).then_some(rows);
+        Ok(())
+    }
+}
+
+/// Adds a value `COLUMN->event` to each row with a foreign key. A generated key varies between
+/// runs, but the event in the row that it refers to must not.
+fn add_referenced_events(
+    spec: &StateSpec,
+    tables: &mut [Table],
+    [source_name, column]: [&str; 2],
+    [target_name, key_column]: [&str; 2],
+) {
+    let position =
+        |name: &str| tables.iter().position(|table| table.resolve_selector(name).is_some());
+    let Some(target_index) = position(target_name) else { return };
+    let Some(source_index) = position(source_name) else { return };
+    let mut events_by_key = BTreeMap::new();
+    for row in tables[target_index].rows.iter().flatten() {
+        if let (Some(key), Some(event)) = (row.values.get(key_column), row.events.first()) {
+            events_by_key.insert(key.clone(), event.clone());
+        }
+    }
+    let source = &mut tables[source_index];
+    if spec
+        .ignore
+        .iter()
+        .any(|selector| source.resolve_selector(selector) == Some(column.to_lowercase()))
+    {
+        return;
+    }
+    for row in source.rows.iter_mut().flatten() {
+        let event = row.values.get(column).and_then(|key| events_by_key.get(key)).cloned();
+        if let Some(event) = event {
+            row.values.insert(format!("{column}->event"), event);
+        }
+    }
+}
+
+fn normalize_row(
+    spec: &StateSpec,
+    values: impl Iterator<Item = (String, String)>,
+    writer: Option<String>,
+) -> Row {
+    let mut row = Row { writer, ..Row::default() };
+    for (path, value) in values {
+        let path = normalize_text(spec, &path, &mut row.events);
+        let value = normalize_text(spec, &value, &mut row.events);
+        row.values.insert(path, value);
+    }
+    row
+}
+
+/// Replaces the unit's event ids with ones that are the same in every unit, and collects them.
+fn normalize_text(spec: &StateSpec, text: &str, events: &mut BTreeSet<String>) -> String {
+    let Some(id_scope) = spec.ids else { return redact_and_shorten(text) };
+    let (normalized, mentioned_events) = id_scope.normalize(text);
+    events.extend(mentioned_events);
+    redact_and_shorten(&normalized)
+}
+
+/// A redacted or shortened value carries a hash, so that different values stay different.
+fn redact_and_shorten(value: &str) -> String {
+    let shown: String = redact(value).chars().take(MAX_VALUE_CHARS).collect();
+    if shown == value { shown } else { format!("#{} {shown}", &sha256_of(value.as_bytes())[..8]) }
+}
+
+/// Whether a date or timestamp is today in some time zone.
+fn is_today(value: &str) -> bool {
+    let today = jiff::tz::TimeZone::UTC.to_datetime(jiff::Timestamp::now()).date();
+    let date = value.get(..10).and_then(|date| date.parse::<Date>().ok());
+    date.is_some_and(|date| (date - today).get_days().abs() <= 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::names::id_scope::IdScope;
+
+    #[test]
+    fn a_foreign_key_is_recorded_with_the_event_that_it_refers_to() {
+        let spec = StateSpec { ids: Some(IdScope(1)), ..StateSpec::default() };
+        let table = |name: &str, values: &[(&str, &str)]| {
+            let values = values.iter().map(|&(column, value)| (column.into(), value.into()));
+            let rows = Some(vec![normalize_row(&spec, values, None)]);
+            Table { name: name.into(), rows, ..Table::default() }
+        };
+        let mut tables = [
+            table("customers", &[("last", "4")]),
+            table("orders", &[("id", "4"), ("order", "e-0007-u0000001")]),
+        ];
+        let source = ["public.customers", "last"];
+        add_referenced_events(&spec, &mut tables, source, ["public.orders", "id"]);
+        assert_eq!(tables[0].rows.as_ref().expect("rows")[0].values["last->event"], "e-0007");
+    }
+}

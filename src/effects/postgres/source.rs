@@ -1,0 +1,105 @@
+//! A service's PostgreSQL tables as an effect source.
+
+use std::collections::BTreeSet;
+
+use async_trait::async_trait;
+
+use super::services::EffectTables;
+use super::{EffectsDatabase, UnitDatabase, sql_script};
+use crate::checks::state::StateSpec;
+use crate::effects::{EffectSource, Migrator, are_recorded_late};
+use crate::env::EnvError;
+use crate::evidence::event::table::Table;
+use crate::plan::Unit;
+use crate::suite::outbox::applications;
+
+pub(crate) struct PostgresTables<'a> {
+    pub unit: &'a Unit,
+    pub database: &'a UnitDatabase,
+    pub migrator: &'a dyn Migrator,
+}
+
+#[async_trait]
+impl EffectSource for PostgresTables<'_> {
+    async fn provision(&self) -> Result<(), EnvError> {
+        if self.unit.programs().next().is_none() {
+            return Ok(());
+        }
+        self.database.begin_setup().await?;
+        self.create_schema().await?;
+        self.database.end_setup().await?;
+        if are_recorded_late(self.unit) { Ok(()) } else { self.start_recording().await }
+    }
+
+    /// Attaches the audit triggers.
+    async fn start_recording(&self) -> Result<(), EnvError> {
+        let mut services = Vec::new();
+        for (worker, spec) in &self.unit.workers {
+            if let (Some(program), Some(destination)) = (&spec.program, &spec.destination) {
+                services.push(EffectTables { worker, effects: &program.effects, destination });
+            }
+        }
+        // Where `effects` lists tables, writes to others are audited but are not effects.
+        let lists_effects = services.iter().any(|service| !service.effects.is_empty());
+        let owner_of_other_tables =
+            services.first().filter(|_| !lists_effects).map_or("", |service| service.destination);
+        let state_check = self.unit.state_check();
+        self.database.start_auditing(&services, state_check.map(|_| owner_of_other_tables)).await?;
+        // In the second fault-free run, values from sequences must differ from the first.
+        if state_check.is_some_and(|check| check.references.len() == 1) {
+            self.database.advance_sequences().await?;
+        }
+        Ok(())
+    }
+
+    async fn activity(&self) -> Result<Vec<Table>, EnvError> {
+        self.database.service_tables().await
+    }
+
+    async fn snapshot(&self, check: &StateSpec) -> Result<Vec<Table>, EnvError> {
+        self.database.snapshot_service_tables(check).await
+    }
+}
+
+impl PostgresTables<'_> {
+    /// A schema or migration command that several services share is applied once.
+    async fn create_schema(&self) -> Result<(), EnvError> {
+        let mut applied = Vec::new();
+        let mut migrated = BTreeSet::new();
+        for (worker, spec) in &self.unit.workers {
+            let Some(program) = &spec.program else { continue };
+            if !program.schema.is_empty() {
+                let scripts = sql_script::read_scripts(&program.schema)
+                    .map_err(|error| EnvError::new("schema", error))?;
+                let statements: Vec<_> =
+                    scripts.iter().map(|script| script.statements.clone()).collect();
+                if !applied.contains(&statements) {
+                    for script in &scripts {
+                        self.database.run_script(script).await?;
+                    }
+                    applied.push(statements);
+                }
+            }
+            if !program.migrate.is_empty() && migrated.insert(&program.migrate) {
+                self.migrator.migrate(worker, spec, program).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Creates a unit's schema. Services get a database of their own, except across an upgrade, which
+/// dumps the shared one.
+pub(crate) async fn create_for_unit(
+    server: &EffectsDatabase,
+    unit: &Unit,
+    schema: &str,
+    prefix: &str,
+) -> Result<UnitDatabase, EnvError> {
+    let outboxes: Vec<_> = applications(&unit.workers).collect();
+    if unit.programs().next().is_none() || unit.database.then.is_some() {
+        return server.create_unit_schema(schema, prefix, &outboxes).await;
+    }
+    let name = unit.programs().find_map(|own| own.database_name.as_deref());
+    server.create_unit_database(name.unwrap_or(schema), schema, prefix, &outboxes).await
+}

@@ -1,0 +1,280 @@
+//! Lists every cell that a plan could contain: scenario × broker × client × pin set × repetition,
+//! in the order of the plan. `selection` then applies the profile, the filters and the shard.
+
+use std::rc::Rc;
+
+use super::clients::{CellClient, WorkerClient};
+use super::deviation::{self, ResolvedTarget};
+use super::request::{Request, SubjectMode};
+use super::selection::Selection;
+use super::unit::{FixedParts, UnitTarget};
+use super::{Cell, ClientPin, KnownIssue};
+use crate::names::{BrokerKind, Role, ServerKind, serialized_name};
+use crate::spec::FaultSpec;
+use crate::suite::control_spec::ControlSpec;
+use crate::suite::effective_scenario::EffectiveScenario;
+use crate::suite::model::{Scenario, SuiteFile};
+use crate::suite::problem::Problem;
+use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::{LoadedFiles, scenario_id, server_pin};
+
+/// A scenario with its location and the data that all of its cells share.
+pub(super) struct LoadedScenario<'a> {
+    pub(super) source: &'a SourceFile,
+    pub(super) suite: &'a SuiteFile,
+    pub(super) spec: &'a Scenario,
+    pub(super) yaml_path: YamlPath,
+    pub(super) id: String,
+    pub(super) fixed_parts: FixedParts,
+    /// For all versions.
+    pub(super) known_issues: Vec<KnownIssue>,
+}
+
+/// A cell that may be selected, with the inputs for its units.
+pub(super) struct Candidate<'a> {
+    pub(super) scenario: &'a LoadedScenario<'a>,
+    pub(super) client: CellClient<'a>,
+    pub(super) resolved: Rc<ResolvedTarget>,
+    /// Controls run only on the first target with the same checks. They cannot be shared further,
+    /// because a defect that one expectation catches may be allowed by another.
+    pub(super) control_target: Rc<ResolvedTarget>,
+    /// Problems with `expect_for`, which are reported only if the cell gets units.
+    pub(super) problems: Rc<Vec<Problem>>,
+    /// With `--only-controls`, the control that is the subject of this cell.
+    pub(super) control: Option<&'a ControlSpec>,
+    /// The first role of the scenario that no available worker supports.
+    pub(super) unsupported_role: Option<Role>,
+    /// For example `#2`. Empty for the first repetition.
+    pub(super) repetition_suffix: String,
+    /// Has no units yet.
+    pub(super) cell: Cell,
+}
+
+/// Every scenario, in the order of the files.
+pub(super) fn loaded_scenarios(loaded: &LoadedFiles) -> Vec<LoadedScenario<'_>> {
+    let deviations = deviation::file_deviations(loaded);
+    let mut scenarios = Vec::new();
+    for (suite, index, spec) in loaded.scenarios() {
+        let id = scenario_id(&suite.file, spec);
+        scenarios.push(LoadedScenario {
+            source: &suite.source,
+            suite: &suite.file,
+            spec,
+            yaml_path: YamlPath::default().key("scenarios").item(index),
+            known_issues: deviation::declared_issues(&deviations, spec, &id),
+            id,
+            fixed_parts: FixedParts {
+                workload: spec.workload.clone(),
+                phases: spec.phases.iter().map(|phase| phase.value.clone()).collect(),
+                limits: spec.limits.clone(),
+            },
+        });
+    }
+    scenarios
+}
+
+pub(super) fn all_candidates<'a>(
+    scenarios: &'a [LoadedScenario<'a>],
+    request: &'a Request,
+    selection: &Selection,
+) -> Vec<Candidate<'a>> {
+    let mut candidates = Vec::new();
+    for scenario in scenarios {
+        for broker in &scenario.spec.brokers {
+            for client in cell_clients(scenario.spec, *broker, request, selection) {
+                candidates.extend(client_candidates(scenario, *broker, client, request, selection));
+            }
+        }
+    }
+    candidates
+}
+
+fn cell_clients<'a>(
+    spec: &Scenario,
+    broker: BrokerKind,
+    request: &'a Request,
+    selection: &Selection,
+) -> Vec<CellClient<'a>> {
+    let mut clients = if uses_old_client(spec) {
+        selection.client_sets.selected_upgrades(request, broker, &selection.client_paths)
+    } else {
+        selection.client_sets.selected(request, broker)
+    };
+    // With an unmodified consumer, the client only publishes, and one client is enough for that.
+    let mut workers = spec.workers.values().map(|worker| &worker.value);
+    if workers.any(|worker| worker.role == Role::Consumer && worker.program.is_some()) {
+        clients.truncate(1);
+    }
+    clients
+}
+
+fn client_candidates<'a>(
+    scenario: &'a LoadedScenario<'a>,
+    broker: BrokerKind,
+    client: CellClient<'a>,
+    request: &'a Request,
+    selection: &Selection,
+) -> Vec<Candidate<'a>> {
+    let spec = scenario.spec;
+    let roles: Vec<Role> = spec.workers.values().map(|worker| worker.value.role).collect();
+    let producer = selection.client_sets.producer(request, broker, client.current.manifest, &roles);
+    let publisher = producer.unwrap_or(client.current).manifest;
+    let unsupported_role = roles.iter().copied().find(|role| !publisher.supports_role(*role));
+
+    let mut problems = Vec::new();
+    let targets: Vec<Rc<ResolvedTarget>> = unit_targets(spec, broker, client, producer, selection)
+        .into_iter()
+        .map(|target| Rc::new(deviation::resolve_expectations(target, scenario, &mut problems)))
+        .collect();
+    let problems = Rc::new(problems);
+
+    let mut candidates = Vec::new();
+    for (index, resolved) in targets.iter().enumerate() {
+        let control_index =
+            targets.iter().position(|target| target.checks == resolved.checks).unwrap_or(index);
+        let subject_controls: Vec<Option<&ControlSpec>> = match request.subjects {
+            SubjectMode::Scenarios => vec![None],
+            SubjectMode::OnlyControls if control_index != index => continue,
+            SubjectMode::OnlyControls => controls(spec, broker).map(Some).collect(),
+        };
+        for control in subject_controls {
+            for repetition in 1..=selection.repetitions {
+                let suffix = if repetition == 1 { String::new() } else { format!("#{repetition}") };
+                candidates.push(Candidate {
+                    scenario,
+                    client,
+                    resolved: Rc::clone(resolved),
+                    control_target: Rc::clone(&targets[control_index]),
+                    problems: Rc::clone(&problems),
+                    control,
+                    unsupported_role,
+                    cell: cell_without_units(scenario, resolved, control, &suffix),
+                    repetition_suffix: suffix,
+                });
+            }
+        }
+    }
+    candidates
+}
+
+pub(super) fn uses_old_client(spec: &Scenario) -> bool {
+    spec.workers.values().any(|worker| !worker.value.client.is_new())
+}
+
+/// The server that the scenario's faults upgrade, if any.
+pub(super) fn upgraded_server(spec: &Scenario, broker: BrokerKind) -> Option<ServerKind> {
+    let mut servers = [broker.into(), ServerKind::Postgres].into_iter();
+    servers.find(|server| spec.faults.iter().any(|fault| fault.value.changes_version(*server)))
+}
+
+/// One target for each pin set and, if a server is upgraded, for each of its upgrade paths.
+fn unit_targets(
+    spec: &Scenario,
+    broker: BrokerKind,
+    client: CellClient<'_>,
+    producer: Option<WorkerClient<'_>>,
+    selection: &Selection,
+) -> Vec<UnitTarget> {
+    let current = client.current;
+    let producer = producer.filter(|producer| producer.client.library != current.client.library);
+    let mut targets = Vec::new();
+    for set in &selection.pin_sets {
+        let pinned = UnitTarget {
+            broker,
+            server_pin: server_pin::version(set.broker(broker)).to_owned(),
+            database_pin: server_pin::version(set.database()).to_owned(),
+            database_suffix: String::new(),
+            client: ClientPin::from_manifest(current.client),
+            manifest: current.manifest.name.clone(),
+            is_default_version: current.manifest.is_usual,
+            producer: producer.map(WorkerClient::to_other_client),
+            old_client: client.old.map(WorkerClient::to_other_client),
+            upgrade_path: None,
+        };
+        let Some(server) = upgraded_server(spec, broker) else {
+            add_unique_target(&mut targets, pinned);
+            continue;
+        };
+        for path in selection.server_paths.iter().filter(|path| path.server == server) {
+            let mut target = UnitTarget { upgrade_path: Some(path.clone()), ..pinned.clone() };
+            match server {
+                ServerKind::Postgres => target.database_pin.clone_from(&path.from),
+                _ => target.server_pin.clone_from(&path.from),
+            }
+            add_unique_target(&mut targets, target);
+        }
+    }
+    targets
+}
+
+/// Skips a duplicate, and gives a suffix to a target that differs only in the database.
+fn add_unique_target(targets: &mut Vec<UnitTarget>, mut target: UnitTarget) {
+    for earlier in targets.iter() {
+        if earlier.server_pin == target.server_pin && earlier.upgrade_path == target.upgrade_path {
+            if earlier.database_pin == target.database_pin {
+                return;
+            }
+            target.database_suffix = format!("+postgres-{}", target.database_pin);
+        }
+    }
+    targets.push(target);
+}
+
+/// The scenario's controls that apply to this broker.
+pub(super) fn controls(spec: &Scenario, broker: BrokerKind) -> impl Iterator<Item = &ControlSpec> {
+    let controls = spec.controls.iter().map(|control| &control.value);
+    controls.filter(move |control| control.applies_to(broker))
+}
+
+fn cell_without_units(
+    scenario: &LoadedScenario<'_>,
+    resolved: &ResolvedTarget,
+    control: Option<&ControlSpec>,
+    repetition_suffix: &str,
+) -> Cell {
+    let spec = scenario.spec;
+    let target = &resolved.target;
+    let mut variant = EffectiveScenario::from_scenario(spec).with_checks(&resolved.checks);
+    let mut control_suffix = String::new();
+    if let Some(control) = control {
+        variant = variant.with_overrides(&control.change);
+        control_suffix = format!("~{}", control.id);
+    }
+    let dead_letter = variant.workers.values().find_map(|worker| worker.dead_letter.as_ref());
+    Cell {
+        id: format!("{}@{}{control_suffix}{repetition_suffix}", scenario.id, target.cell_id_part()),
+        scenario: scenario.id.clone(),
+        title: spec.title.clone(),
+        about: spec.about.trim().to_owned(),
+        property: scenario.suite.property.value.clone(),
+        values: spec.combination.as_ref().map(|matrix| matrix.values.clone()).unwrap_or_default(),
+        clauses: spec.clauses.iter().map(|clause| clause.value.clone()).collect(),
+        level: spec.level,
+        hazard: spec.hazard,
+        broker: target.broker,
+        server_pin: target.server_pin.clone(),
+        database_pin: target.database_pin.clone(),
+        client: target.client.clone(),
+        producer: target.producer.as_ref().map(|producer| producer.client.clone()),
+        worker: target.manifest.clone(),
+        pattern: pattern_under_test(&variant),
+        dead_letter_mode: dead_letter.map(|policy| serialized_name(&policy.mode)),
+        subject: String::new(),
+        rate: None,
+        controls: Vec::new(),
+        baseline: String::new(),
+        unsupported: None,
+        only_control: control.is_some(),
+        known: Vec::new(),
+        expectations: Vec::new(),
+        crash_point: None,
+    }
+}
+
+/// The pattern of a worker that triggers a fault, or else of the first worker that has a pattern.
+fn pattern_under_test(variant: &EffectiveScenario) -> String {
+    let names = variant.faults.iter().filter_map(FaultSpec::triggering_worker);
+    let triggering = names.filter_map(|name| variant.workers.get(name));
+    let mut workers = triggering.chain(variant.workers.values());
+    workers.find_map(|worker| worker.pattern.clone()).unwrap_or_default()
+}

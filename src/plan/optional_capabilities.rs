@@ -1,0 +1,46 @@
+//! Finds an optional capability that a scenario needs and its worker does not list.
+
+use super::ClientPin;
+use super::request::Request;
+use super::unit::UnitTarget;
+use crate::suite::manifest::{ClientManifest, MissingCapability};
+use crate::suite::model::Scenario;
+use crate::suite::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
+
+/// The other optional capabilities concern the producer's client.
+const CONSUMER_CAPABILITIES: [&str; 2] = ["batched_handling", "handler_threads"];
+
+pub(super) fn missing_capability(
+    scenario: &Scenario,
+    target: &UnitTarget,
+    consumer: &ClientManifest,
+    request: &Request,
+) -> Option<MissingCapability> {
+    let producer = target.producer.as_ref().and_then(|producer| {
+        let manifests = request.all_manifests();
+        let mut clients = manifests.filter_map(|manifest| manifest.clients.get(&target.broker));
+        clients.find(|client| ClientPin::from_manifest(client) == producer.client)
+    });
+    let is_needed = |name: &str| {
+        scenario.needs.iter().any(|need| need.value == name)
+            || scenario
+                .workload
+                .attributes
+                .iter()
+                .any(|rule| rule.has.required_capability() == Some(name))
+    };
+    OPTIONAL_CAPABILITIES.iter().copied().find_map(|name| {
+        let client =
+            producer.filter(|_| !CONSUMER_CAPABILITIES.contains(&name)).unwrap_or(consumer);
+        let is_listed = client.capabilities.iter().any(|capability| capability == name);
+        if is_listed || !is_needed(name) || !capability_applies_to(name, target.broker) {
+            return None;
+        }
+        let declared = client.lacks.iter().find(|lack| lack.capability == name).cloned();
+        Some(declared.unwrap_or_else(|| MissingCapability {
+            capability: name.to_owned(),
+            reason: format!("the worker for {} does not implement it", client.library),
+            url: String::from("docs/worker-protocol.md"),
+        }))
+    })
+}

@@ -1,0 +1,13 @@
+//! Starts, signals and identifies the processes of workers, services and build tools.
+
+#[cfg(feature = "servers")]
+mod container;
+mod sock_diag;
+pub mod sockets;
+#[cfg(feature = "servers")]
+pub mod spawner;
+pub mod tag;
+#[cfg(feature = "servers")]
+pub mod tool;
+#[cfg(feature = "servers")]
+pub mod tree;

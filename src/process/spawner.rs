@@ -1,0 +1,318 @@
+//! Spawns worker processes, on the host or in a container, signals them and waits for their exit.
+
+use std::collections::BTreeMap;
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::{OnceLock, mpsc};
+use std::{fmt, io, thread};
+
+use rustix::process::{
+    Pid, PidfdFlags, Resource, Rlimit, Signal, getrlimit, pidfd_open, pidfd_send_signal, setrlimit,
+};
+use tokio::sync::oneshot;
+
+use super::container;
+use crate::env::{EnvError, run_lock};
+use crate::evidence::event::Exit;
+
+/// The runner's limit of open files, if the hard limit allows it.
+const MAX_OPEN_FILES: u64 = 1 << 16;
+
+/// The command line and environment of a process to spawn.
+#[derive(Debug, Clone)]
+pub struct ProcessSpec {
+    pub command: Vec<String>,
+    /// The working directory.
+    pub folder: PathBuf,
+    pub env: BTreeMap<String, String>,
+    /// The container image in which the command runs. Without one, it runs on the host.
+    pub image: Option<String>,
+}
+
+impl ProcessSpec {
+    /// Sets `TMPDIR`. For a program that ignores it, the command can contain `{temporary}`.
+    fn with_temporary_files_in(mut self, folder: &Path) -> Self {
+        let folder = folder.display().to_string();
+        for argument in &mut self.command {
+            *argument = argument.replace("{temporary}", &folder);
+        }
+        self.env.insert(String::from("TMPDIR"), folder);
+        self
+    }
+}
+
+/// Spawns all host processes from one thread. The kernel sends the parent-death signal when the
+/// *thread* that spawned a child exits, so that thread must outlive every child.
+#[derive(Debug, Clone)]
+pub struct Spawner {
+    requests: mpsc::Sender<SpawnRequest>,
+    /// The run's labels.
+    labels: BTreeMap<String, String>,
+}
+
+#[derive(Debug)]
+struct SpawnRequest {
+    program: ProcessSpec,
+    reply: oneshot::Sender<io::Result<SpawnedProcess>>,
+}
+
+/// A new process and its standard streams.
+pub struct SpawnedProcess {
+    pub process: RunningProcess,
+    pub stdin: Box<dyn io::Write + Send>,
+    pub stdout: Box<dyn io::Read + Send>,
+    pub stderr: Box<dyn io::Read + Send>,
+}
+
+impl fmt::Debug for SpawnedProcess {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("SpawnedProcess").field(&self.process).finish()
+    }
+}
+
+/// A process that has not been reaped yet.
+#[derive(Debug)]
+pub struct RunningProcess {
+    parent: Parent,
+    pidfd: OwnedFd,
+}
+
+/// The parent that reaps a process.
+#[derive(Debug)]
+enum Parent {
+    Runner(Child),
+    /// The container engine, which reports the exit status.
+    Engine {
+        pid: u32,
+        exit: oneshot::Receiver<Exit>,
+    },
+}
+
+/// Signals one process through its pidfd, so a signal cannot reach a process that reused the pid.
+/// Sending fails once the process has been reaped.
+#[derive(Debug)]
+pub struct SignalHandle {
+    pidfd: OwnedFd,
+}
+
+impl Spawner {
+    /// Starts the spawner thread, which exits when the last clone of the spawner is dropped.
+    pub fn start() -> Result<Self, EnvError> {
+        close_inherited_files_on_exec();
+        let file_limit = raise_open_file_limit();
+        let (requests, receiver) = mpsc::channel::<SpawnRequest>();
+        thread::Builder::new()
+            .name(String::from("spawner"))
+            .spawn(move || {
+                for request in receiver {
+                    let _ = request.reply.send(spawn_on_host(&request.program, file_limit));
+                }
+            })
+            .map_err(|e| EnvError::new("cannot start the spawner thread", e))?;
+        Ok(Self { requests, labels: BTreeMap::new() })
+    }
+
+    /// Assigns workers to the run with these labels, so that their containers and temporary files
+    /// are removed with that run.
+    pub fn with_labels(self, labels: BTreeMap<String, String>) -> Self {
+        Self { labels, ..self }
+    }
+
+    /// Starts the program in a container if it has an image, or else in a new process group.
+    pub async fn spawn(&self, program: ProcessSpec) -> Result<SpawnedProcess, EnvError> {
+        if let Some(image) = &program.image {
+            return container::spawn(&program, image, &self.labels).await;
+        }
+        let program = program.with_temporary_files_in(&run_lock::temp_folder_of(&self.labels));
+        let context = format!("cannot start {}", program.command.join(" "));
+        let thread_stopped = || EnvError::new(&context, "the spawner thread has stopped");
+        let (reply, response) = oneshot::channel();
+        self.requests.send(SpawnRequest { program, reply }).map_err(|_| thread_stopped())?;
+        let spawned = response.await.map_err(|_| thread_stopped())?;
+        spawned.map_err(|e| EnvError::new(&context, e))
+    }
+}
+
+/// Keeps workers from inheriting the files and sockets that the runner itself inherited. A worker
+/// must hold only connections that it opened.
+fn close_inherited_files_on_exec() {
+    let Ok(entries) = std::fs::read_dir("/proc/self/fd") else { return };
+    let fds = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    for fd in fds.filter(|fd| *fd > 2) {
+        close_on_exec(fd);
+    }
+}
+
+#[expect(unsafe_code, reason = "a file that was inherited has no owner in this program")]
+fn close_on_exec(fd: std::os::fd::RawFd) {
+    // SAFETY: the descriptor was open a moment ago and is borrowed for one call. If it has been
+    // closed since, the call fails and does nothing. If this program has reused the number, the new
+    // descriptor already has the flag.
+    let file = unsafe { std::os::fd::BorrowedFd::borrow_raw(fd) };
+    let _ = rustix::io::fcntl_setfd(file, rustix::io::FdFlags::CLOEXEC);
+}
+
+/// Raises the runner's limit and returns the original one, which workers get. Each proxied
+/// connection takes two descriptors, and one worker's connection leak must not affect the others.
+fn raise_open_file_limit() -> Rlimit {
+    static ORIGINAL: OnceLock<Rlimit> = OnceLock::new();
+    *ORIGINAL.get_or_init(|| {
+        let original = getrlimit(Resource::Nofile);
+        let raised = original.maximum.unwrap_or(MAX_OPEN_FILES).min(MAX_OPEN_FILES);
+        if original.current.is_some_and(|current| current < raised) {
+            let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(raised), ..original });
+        }
+        original
+    })
+}
+
+fn spawn_on_host(program: &ProcessSpec, file_limit: Rlimit) -> io::Result<SpawnedProcess> {
+    let (executable, arguments) = program
+        .command
+        .split_first()
+        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the command is empty"))?;
+    let mut command = Command::new(executable);
+    command
+        .args(arguments)
+        .current_dir(&program.folder)
+        .envs(&program.env)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .process_group(0);
+    set_up_child(&mut command, file_limit);
+    let mut child = command.spawn()?;
+    let pid = Pid::from_child(&child);
+    let pipes = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+    let (Some(stdin), Some(stdout), Some(stderr)) = pipes else {
+        return Err(io::Error::other("a pipe to the child process is missing"));
+    };
+    // The child has not been reaped, so its pid cannot have been reused.
+    let pidfd = pidfd_open(pid, PidfdFlags::empty())?;
+    Ok(SpawnedProcess {
+        process: RunningProcess { parent: Parent::Runner(child), pidfd },
+        stdin: Box::new(stdin),
+        stdout: Box::new(stdout),
+        stderr: Box::new(stderr),
+    })
+}
+
+/// Makes the kernel kill the child when the runner exits, and sets the child's limit of open files.
+#[expect(unsafe_code, reason = "pre_exec has no safe form; the closure only makes system calls")]
+fn set_up_child(command: &mut Command, file_limit: Rlimit) {
+    let runner_pid = std::process::id();
+    let before_exec = move || {
+        nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGKILL)?;
+        // If the runner exited between fork and prctl, the signal would never be sent.
+        if nix::unistd::getppid().as_raw() != runner_pid.cast_signed() {
+            return Err(io::Error::other("the runner has exited"));
+        }
+        setrlimit(Resource::Nofile, file_limit)?;
+        Ok(())
+    };
+    // SAFETY: between fork and exec only async-signal-safe system calls (prctl, getppid,
+    // setrlimit) are made, and nothing is allocated unless one of them fails.
+    unsafe {
+        command.pre_exec(before_exec);
+    }
+}
+
+impl RunningProcess {
+    /// A process that the container engine started. `exit` delivers its exit status.
+    pub(super) fn in_container(pid: u32, exit: oneshot::Receiver<Exit>) -> io::Result<Self> {
+        let valid_pid = Pid::from_raw(pid.cast_signed()).ok_or(io::ErrorKind::InvalidInput)?;
+        let pidfd = pidfd_open(valid_pid, PidfdFlags::empty())?;
+        Ok(Self { parent: Parent::Engine { pid, exit }, pidfd })
+    }
+
+    pub fn pid(&self) -> u32 {
+        match &self.parent {
+            Parent::Runner(child) => child.id(),
+            Parent::Engine { pid, .. } => *pid,
+        }
+    }
+
+    /// A handle that can signal the process while another task waits for it.
+    pub fn signal_handle(&self) -> io::Result<SignalHandle> {
+        Ok(SignalHandle { pidfd: self.pidfd.try_clone()? })
+    }
+
+    /// Waits until the process has exited, and reaps it.
+    pub async fn wait(self) -> io::Result<Exit> {
+        let mut child = match self.parent {
+            Parent::Runner(child) => child,
+            Parent::Engine { exit, .. } => return exit.await.map_err(io::Error::other),
+        };
+        let status =
+            tokio::task::spawn_blocking(move || child.wait()).await.map_err(io::Error::other)??;
+        match (status.code(), status.signal()) {
+            (Some(code), _) => Ok(Exit::Code(code)),
+            (None, Some(signal)) => Ok(Exit::Signal(signal)),
+            (None, None) => {
+                Err(io::Error::other(format!("wait status {status} has no exit code or signal")))
+            }
+        }
+    }
+}
+
+impl SignalHandle {
+    /// Sends SIGKILL.
+    pub fn kill(&self) -> io::Result<()> {
+        Ok(pidfd_send_signal(self.pidfd.as_fd(), Signal::KILL)?)
+    }
+
+    /// Sends SIGTERM.
+    pub fn terminate(&self) -> io::Result<()> {
+        Ok(pidfd_send_signal(self.pidfd.as_fd(), Signal::TERM)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shell(script: &str) -> ProcessSpec {
+        ProcessSpec {
+            command: vec![String::from("sh"), String::from("-c"), script.to_owned()],
+            folder: std::env::temp_dir(),
+            env: BTreeMap::new(),
+            image: None,
+        }
+    }
+
+    #[tokio::test]
+    async fn wait_returns_the_signal_of_a_killed_process() {
+        let spawner = Spawner::start().expect("a spawner");
+        let started = spawner.spawn(shell("read line")).await.expect("started");
+        started.process.signal_handle().expect("a handle").kill().expect("sent");
+        assert_eq!(started.process.wait().await.expect("reaped"), Exit::Signal(9));
+    }
+
+    #[tokio::test]
+    async fn wait_returns_the_exit_code() {
+        let spawner = Spawner::start().expect("a spawner");
+        let started = spawner.spawn(shell("exit 7")).await.expect("started");
+        assert_eq!(started.process.wait().await.expect("reaped"), Exit::Code(7));
+    }
+
+    #[tokio::test]
+    async fn a_worker_does_not_inherit_a_socket_of_the_runner() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("bound");
+        let fd = std::os::fd::AsRawFd::as_raw_fd(&listener);
+        rustix::io::fcntl_setfd(&listener, rustix::io::FdFlags::empty()).expect("inheritable");
+        let spawner = Spawner::start().expect("a spawner");
+        let program = shell(&format!("test ! -e /proc/self/fd/{fd}"));
+        let started = spawner.spawn(program).await.expect("started");
+        assert_eq!(started.process.wait().await.expect("reaped"), Exit::Code(0));
+    }
+
+    #[tokio::test]
+    async fn the_error_names_a_missing_program() {
+        let spawner = Spawner::start().expect("a spawner");
+        let program = ProcessSpec { command: vec![String::from("/no/such/worker")], ..shell("") };
+        let error = spawner.spawn(program).await.expect_err("not there");
+        assert!(error.to_string().contains("/no/such/worker"), "{error}");
+    }
+}

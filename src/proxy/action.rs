@@ -1,0 +1,159 @@
+//! The actions that the proxy can apply to one frame.
+
+use std::future::pending;
+use std::io::{ErrorKind, Result};
+use std::time::{Duration, Instant};
+
+use super::forwarding::{Connection, PendingReceipt};
+use super::lock;
+use super::unit_connections::ConnectionControl;
+#[cfg(feature = "servers")]
+use crate::spec::frame::FrameAction;
+use crate::wait;
+use crate::wire::{BrokerError, Direction, ErrorInjection, Frame};
+
+/// A fault to inject at a frame.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FrameInjection {
+    /// The id of the fault.
+    pub fault: String,
+    /// The action to apply to the frame.
+    pub does: ProxyAction,
+}
+
+/// What the proxy does with a frame.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProxyAction {
+    /// Discards the frame. Later frames are forwarded.
+    Drop,
+    /// Forwards the frame twice.
+    Duplicate,
+    /// Delays the frame and the traffic behind it.
+    Delay(Duration),
+    /// Resets the connection instead of forwarding the frame.
+    SeverBefore,
+    /// Forwards the frame, then closes the connection.
+    SeverAfter,
+    /// Holds the frame and the traffic behind it until [`super::ProxyHooks::hold`] returns. A frame
+    /// for the worker is then discarded, because the worker has been killed.
+    Hold,
+    /// Holds the frame, then resets the connection instead of forwarding it, as if the server died.
+    HoldAndSever,
+    /// Discards the request and sends the worker a success response.
+    Forget,
+    /// Discards the frame and all later traffic. The unit then disconnects the worker's process.
+    PartBefore,
+    /// Like `PartBefore`, but forwards this frame first.
+    PartAfter,
+    /// Like `Hold`, but the frame is then forwarded in either direction.
+    Pause,
+    /// The request gets this error response. The receipt follows once the response is sent.
+    Error(BrokerError),
+}
+
+impl ProxyAction {
+    /// The proxy's part of a suite's frame action.
+    #[cfg(feature = "servers")]
+    pub(crate) fn from_frame_action(action: FrameAction, ack_timeout_ms: Option<u64>) -> Self {
+        match action {
+            FrameAction::Drop => Self::Drop,
+            FrameAction::Duplicate => Self::Duplicate,
+            FrameAction::Delay(time) => Self::Delay(Duration::from_millis(
+                time.to_millis(ack_timeout_ms).unwrap_or_default(),
+            )),
+            FrameAction::Sever => Self::SeverBefore,
+            FrameAction::SeverAfter => Self::SeverAfter,
+            FrameAction::Hold => Self::Hold,
+            FrameAction::Swallow => Self::HoldAndSever,
+            FrameAction::Terminate | FrameAction::HandOver => Self::Pause,
+            FrameAction::Forget => Self::Forget,
+            FrameAction::Error(error) => Self::Error(error),
+            FrameAction::DieBefore => Self::PartBefore,
+            FrameAction::DieAfter => Self::PartAfter,
+        }
+    }
+
+    /// Returns an error if the action ends the connection after its frame.
+    pub(super) async fn end_connection(self) -> Result<()> {
+        match self {
+            Self::SeverBefore | Self::HoldAndSever => Err(ErrorKind::ConnectionAborted.into()),
+            // A reset could discard the frame that was just forwarded, so this closes normally.
+            Self::SeverAfter => Err(ErrorKind::BrokenPipe.into()),
+            // Pulsar disconnects producers after a failed write, so none can overtake it.
+            Self::Error(BrokerError::PersistenceError) => Err(ErrorKind::BrokenPipe.into()),
+            // The unit ends all connections of the process, including this one.
+            Self::PartBefore | Self::PartAfter => pending().await,
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Connection<'_> {
+    /// Applies a fault to a frame. If its receipt is due, returns how often it was forwarded.
+    pub(super) async fn apply_action(
+        &self,
+        direction: Direction,
+        control: &ConnectionControl,
+        injection: &FrameInjection,
+        frame: &Frame,
+    ) -> Result<Option<u32>> {
+        let mut hold_guard = None;
+        let copies = match injection.does {
+            ProxyAction::Drop | ProxyAction::SeverBefore | ProxyAction::PartBefore => 0,
+            ProxyAction::SeverAfter | ProxyAction::PartAfter => 1,
+            ProxyAction::Duplicate => 2,
+            ProxyAction::Delay(delay) => {
+                wait::sleep_until(Instant::now() + delay).await;
+                1
+            }
+            ProxyAction::Hold | ProxyAction::HoldAndSever => {
+                hold_guard = Some(self.hold_lock.lock().await);
+                control.hold(injection, frame).await;
+                u32::from(injection.does == ProxyAction::Hold && direction == Direction::ToServer)
+            }
+            ProxyAction::Pause => {
+                let _hold_guard = self.hold_lock.lock().await;
+                control.hold(injection, frame).await;
+                // The worker may have exited by now, and the fault still needs its receipt.
+                let is_forwarded = self.write(direction, &frame.bytes).await.is_ok();
+                return Ok(Some(u32::from(is_forwarded)));
+            }
+            ProxyAction::Error(error) => match self.inject_error(frame, error) {
+                Some(ErrorInjection::Response(response)) => {
+                    self.write(Direction::ToWorker, &response).await?;
+                    0
+                }
+                Some(ErrorInjection::Request(request)) => {
+                    let receipt = PendingReceipt {
+                        injection: injection.clone(),
+                        request: frame.clone(),
+                        copies: u32::from(error.is_applied()),
+                    };
+                    self.pending_receipts.lock().await.insert(frame.id, receipt);
+                    return self.write(direction, &request).await.map(|()| None);
+                }
+                None => return self.write(direction, &frame.bytes).await.map(|()| None),
+            },
+            ProxyAction::Forget => match self.success_response(frame) {
+                Some(response) => {
+                    self.write(Direction::ToWorker, &response).await?;
+                    0
+                }
+                None => 1,
+            },
+        };
+        for _ in 0..copies {
+            self.write(direction, &frame.bytes).await?;
+        }
+        drop(hold_guard);
+        Ok(Some(copies))
+    }
+
+    fn inject_error(&self, request: &Frame, error: BrokerError) -> Option<ErrorInjection> {
+        lock(self.parser.as_ref()?).inject_error(request, error)
+    }
+
+    fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {
+        lock(self.parser.as_ref()?).success_response(request)
+    }
+}

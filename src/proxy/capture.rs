@@ -1,0 +1,53 @@
+//! Captures a connection's traffic in a text file, if `ACKPROOF_WIRE` names a directory.
+//! Each read is one line of hexadecimal, prefixed with `>` (to the server) or `<` (to the worker).
+
+use std::fmt::Write as _;
+use std::fs::File;
+use std::io::Write as _;
+use std::path::PathBuf;
+use std::sync::Mutex;
+
+use super::lock;
+use crate::names::ServerKind;
+use crate::wire::Direction;
+
+/// The environment variable that names the directory for traffic captures.
+pub const CAPTURE_DIR_VAR: &str = "ACKPROOF_WIRE";
+
+/// One connection's capture file. Errors are only logged, so that they cannot affect the traffic.
+#[derive(Debug)]
+pub(super) struct TrafficCapture(Mutex<File>);
+
+impl TrafficCapture {
+    pub fn create_if_enabled(
+        server: ServerKind,
+        proxy_port: u16,
+        connection_number: u64,
+    ) -> Option<Self> {
+        let directory = std::env::var_os(CAPTURE_DIR_VAR).filter(|value| !value.is_empty())?;
+        let file_name = format!("{server}-{proxy_port}-{connection_number:04}.wire");
+        let path = PathBuf::from(directory).join(file_name);
+        match File::create(&path) {
+            Ok(file) => Some(Self(Mutex::new(file))),
+            Err(error) => {
+                tracing::warn!(%error, path = %path.display(), "cannot capture traffic");
+                None
+            }
+        }
+    }
+
+    pub fn record(&self, direction: Direction, bytes: &[u8]) {
+        if bytes.is_empty() {
+            return;
+        }
+        let mut line = String::from(if direction == Direction::ToServer { ">" } else { "<" });
+        for byte in bytes {
+            let _ = write!(line, "{byte:02x}");
+        }
+        line.push('\n');
+        let mut file = lock(&self.0);
+        if let Err(error) = file.write_all(line.as_bytes()) {
+            tracing::warn!(%error, "cannot write part of a traffic capture");
+        }
+    }
+}

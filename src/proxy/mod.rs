@@ -1,0 +1,210 @@
+//! The TCP proxy between workers and a server, where network and frame faults are injected.
+//!
+//! Workers get only proxy addresses. Units share a proxy, which forwards all bytes unchanged unless
+//! a unit injects a fault into its own connections.
+
+mod action;
+mod capture;
+mod forwarding;
+mod unit_connections;
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::{Duration, Instant};
+
+use tokio::io::copy_bidirectional_with_sizes;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+
+pub use self::action::{FrameInjection, ProxyAction};
+pub use self::capture::CAPTURE_DIR_VAR;
+use self::capture::TrafficCapture;
+use self::forwarding::BUFFER_BYTES;
+use self::unit_connections::ConnectionControl;
+pub use self::unit_connections::{
+    ConnectionScope, NetworkCondition, ProxyHooks, RateLimit, UnitConnections,
+};
+use crate::env::EnvError;
+use crate::names::ServerKind;
+use crate::process::sockets::SocketOwner;
+use crate::wait;
+
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// A proxy's port. It is bound before the server starts, because the server advertises it.
+#[derive(Debug)]
+pub struct ProxyListener {
+    listener: TcpListener,
+    port: u16,
+}
+
+/// A running proxy in front of one server. Dropping it stops it.
+#[derive(Debug)]
+pub struct TcpProxy {
+    port: u16,
+    shared: Arc<ProxyState>,
+    task: tokio::task::JoinHandle<()>,
+}
+
+#[derive(Debug)]
+struct ProxyState {
+    port: u16,
+    server: ServerKind,
+    server_address: SocketAddr,
+    connection_count: AtomicU64,
+    units: Mutex<Vec<Weak<UnitConnections>>>,
+}
+
+impl ProxyListener {
+    /// Binds this port on 127.0.0.1. With 0, the kernel chooses a free one.
+    pub async fn bind(port: u16) -> Result<Self, EnvError> {
+        let message = format!("cannot bind the proxy to 127.0.0.1:{port}");
+        let error = |e: std::io::Error| EnvError::new(&message, e);
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(error)?;
+        Self::from_listener(listener).map_err(error)
+    }
+
+    pub(crate) fn from_listener(listener: TcpListener) -> std::io::Result<Self> {
+        Ok(Self { port: listener.local_addr()?.port(), listener })
+    }
+
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Starts forwarding connections to `server_port` on 127.0.0.1.
+    pub fn start(self, server: ServerKind, server_port: u16) -> TcpProxy {
+        let shared = Arc::new(ProxyState {
+            port: self.port,
+            server,
+            server_address: SocketAddr::from((Ipv4Addr::LOCALHOST, server_port)),
+            connection_count: AtomicU64::new(0),
+            units: Mutex::default(),
+        });
+        let task = tokio::spawn(accept_connections(self.listener, Arc::clone(&shared)));
+        TcpProxy { port: self.port, shared, task }
+    }
+}
+
+impl TcpProxy {
+    /// The port that workers connect to.
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Opens a second port for the same server and units.
+    #[cfg(feature = "servers")]
+    pub(crate) async fn listen_also_on(&self, port: u16) -> Result<Self, EnvError> {
+        // `localhost` can resolve to ::1 first, where another server would get the connections.
+        let ipv6 = TcpListener::bind((std::net::Ipv6Addr::LOCALHOST, port)).await.map(drop);
+        let bound = match ipv6 {
+            Err(e) if e.kind() == std::io::ErrorKind::AddrInUse => Err(e),
+            _ => TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await,
+        };
+        let listener = bound.map_err(|e| {
+            let fix = format!("{e}; stop the server that uses this port");
+            EnvError::new(format!("cannot listen on the fixed port {port}"), fix)
+        })?;
+        let task = tokio::spawn(accept_connections(listener, Arc::clone(&self.shared)));
+        Ok(Self { port, shared: Arc::clone(&self.shared), task })
+    }
+
+    /// Returns once the port is free.
+    #[cfg(feature = "servers")]
+    pub(crate) async fn close(mut self) {
+        self.task.abort();
+        let _ = (&mut self.task).await;
+    }
+
+    /// The number of connections accepted so far.
+    pub fn connection_count(&self) -> u64 {
+        self.shared.connection_count.load(Ordering::Relaxed)
+    }
+
+    /// Lets a unit control the connections that its workers open from now on, for as long as it
+    /// keeps the result.
+    pub fn register_unit(&self, hooks: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {
+        let unit = Arc::new(UnitConnections::new(self.shared.server, hooks));
+        self.attach_unit(&unit);
+        unit
+    }
+
+    /// Adds a unit that is registered with the proxy of another broker in the same cluster.
+    pub fn attach_unit(&self, unit: &Arc<UnitConnections>) {
+        let mut units = lock(&self.shared.units);
+        units.retain(|registered| registered.strong_count() > 0);
+        units.push(Arc::downgrade(unit));
+    }
+}
+
+impl Drop for TcpProxy {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl ProxyState {
+    /// Returns `None` unless the connection comes from a worker of a registered unit.
+    fn control_for(&self, worker: &TcpStream) -> Option<ConnectionControl> {
+        let units = lock(&self.units).clone();
+        let units: Vec<Arc<UnitConnections>> = units.iter().filter_map(Weak::upgrade).collect();
+        if units.is_empty() {
+            return None;
+        }
+        let socket_owner = SocketOwner::find(worker.peer_addr().ok()?, worker.local_addr().ok()?)?;
+        units.iter().find_map(|unit| unit.control_for(&socket_owner))
+    }
+}
+
+async fn accept_connections(listener: TcpListener, shared: Arc<ProxyState>) {
+    let mut connections = JoinSet::new();
+    loop {
+        tokio::select! {
+            accepted = listener.accept() => match accepted {
+                Ok((worker, _)) => {
+                    let number = shared.connection_count.fetch_add(1, Ordering::Relaxed);
+                    connections.spawn(serve_connection(worker, Arc::clone(&shared), number));
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "the proxy could not accept a connection");
+                    // A shortage, such as of file descriptors, would fail an immediate retry too.
+                    wait::sleep_until(Instant::now() + ACCEPT_RETRY_DELAY).await;
+                }
+            },
+            Some(_) = connections.join_next() => {}
+        }
+    }
+}
+
+async fn serve_connection(mut worker: TcpStream, shared: Arc<ProxyState>, number: u64) {
+    let control = shared.control_for(&worker);
+    if let Some(control) = &control
+        && control.is_refused()
+    {
+        control.refuse(worker);
+        return;
+    }
+    // If the server is down, the worker must see a closed connection, as it would without a proxy.
+    let Ok(mut server) = TcpStream::connect(shared.server_address).await else { return };
+    let _ = worker.set_nodelay(true);
+    let _ = server.set_nodelay(true);
+    let capture = TrafficCapture::create_if_enabled(shared.server, shared.port, number);
+    let outcome = if control.is_none() && capture.is_none() {
+        copy_bidirectional_with_sizes(&mut worker, &mut server, BUFFER_BYTES, BUFFER_BYTES)
+            .await
+            .map(drop)
+    } else {
+        forwarding::forward_connection(worker, server, control, capture).await
+    };
+    if let Err(error) = outcome {
+        tracing::debug!(%error, "a proxied connection closed");
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(all(test, feature = "servers"))]
+mod tests;

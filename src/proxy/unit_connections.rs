@@ -1,0 +1,317 @@
+//! Lets one unit inject faults into its own connections on a shared proxy, and observe their
+//! frames. A connection belongs to the unit if the kernel reports that one of its processes owns
+//! the client socket.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use async_trait::async_trait;
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+
+use super::action::FrameInjection;
+use super::lock;
+use crate::env::TrafficCounters;
+use crate::evidence::event::Process;
+use crate::names::ServerKind;
+use crate::process::sockets::SocketOwner;
+use crate::wire::{Direction, EventIndex, Frame, FrameSummary, Resource};
+
+/// The proxy's callbacks into a unit.
+#[async_trait]
+pub trait ProxyHooks: Send + Sync {
+    /// The unit's process that owns a client socket, if any.
+    fn process_of(&self, socket_owner: &SocketOwner) -> Option<Process>;
+    /// The frame kinds to intercept and pass to `strike`. Other kinds may bypass it.
+    fn wants(&self, server: ServerKind) -> BTreeSet<String>;
+    /// Whether to parse the traffic for `saw`, even if no frame kind is intercepted.
+    fn watches(&self, _server: ServerKind) -> bool {
+        false
+    }
+    /// Reports parsed frames that carry events, whether or not they were forwarded.
+    fn saw(
+        &self,
+        _server: ServerKind,
+        _process: &Process,
+        _way: Direction,
+        _frames: Vec<FrameSummary>,
+    ) {
+    }
+    /// Reports that a process has asked a broker for this topic or group.
+    fn asked_for(&self, _process: &Process, _resource: Resource) {}
+    /// Returns the fault to inject at an intercepted frame, if any.
+    fn strike(
+        &self,
+        server: ServerKind,
+        process: &Process,
+        frame: &Frame,
+    ) -> Option<FrameInjection>;
+    /// Runs while the proxy holds a frame. Returning releases the frame.
+    async fn hold(&self, _injection: &FrameInjection, _process: &Process, _frame: &Frame) {}
+    /// Reports that a fault was injected, and how many copies of the frame were forwarded.
+    fn struck(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32);
+}
+
+/// The simulated state of the network between a process and a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum NetworkCondition {
+    /// Healthy: all traffic is forwarded.
+    #[default]
+    Whole,
+    /// Existing and new connections are reset.
+    Refused,
+    /// Traffic is blocked but not lost, as when TCP retransmits after a network outage.
+    Silent,
+    /// Like `Silent`, in one direction.
+    SilentTo(Direction),
+    /// The server's side is reset. The worker notices only when the fault is healed.
+    HalfOpen,
+    /// The server's side is closed gracefully, after the bytes already forwarded. Later traffic is
+    /// blocked, and the worker notices only when the fault is healed.
+    Parted,
+    /// Traffic is throttled.
+    Slow(RateLimit),
+}
+
+/// A bandwidth limit for each connection and direction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RateLimit {
+    /// The most bytes per second.
+    pub bytes: u32,
+    /// The most bytes per write.
+    pub piece: u32,
+}
+
+/// The connections that a network condition applies to: all of the unit's, or one process's.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ConnectionScope {
+    All,
+    Of(Process),
+}
+
+#[derive(Debug)]
+struct Conditions {
+    unit_wide: NetworkCondition,
+    /// These override `unit_wide`.
+    by_process: BTreeMap<Process, NetworkCondition>,
+    /// The scope of the latest change. Only bytes to these processes are counted.
+    last_scope: ConnectionScope,
+}
+
+impl Conditions {
+    fn get(&self, process: &Process) -> NetworkCondition {
+        self.by_process.get(process).copied().unwrap_or(self.unit_wide)
+    }
+
+    fn is_in_last_scope(&self, process: &Process) -> bool {
+        match &self.last_scope {
+            ConnectionScope::All => true,
+            ConnectionScope::Of(target) => target == process,
+        }
+    }
+
+    fn set(&mut self, scope: ConnectionScope, condition: NetworkCondition) {
+        match &scope {
+            ConnectionScope::All => self.unit_wide = condition,
+            ConnectionScope::Of(process) if condition == NetworkCondition::Whole => {
+                self.by_process.remove(process);
+            }
+            ConnectionScope::Of(process) => {
+                self.by_process.insert(process.clone(), condition);
+            }
+        }
+        self.last_scope = scope;
+    }
+}
+
+/// One unit's proxied connections to one server or cluster.
+pub struct UnitConnections {
+    server: ServerKind,
+    hooks: Box<dyn ProxyHooks>,
+    conditions: watch::Sender<Conditions>,
+    /// Shared, because a Kafka client fetches on one connection and commits on another.
+    event_index: Mutex<EventIndex>,
+    affected_connections: AtomicU64,
+    bytes_to_workers: AtomicU64,
+    throttled_bytes: AtomicU64,
+}
+
+impl std::fmt::Debug for UnitConnections {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("UnitConnections").field("server", &self.server).finish_non_exhaustive()
+    }
+}
+
+impl UnitConnections {
+    pub(super) fn new(server: ServerKind, hooks: Box<dyn ProxyHooks>) -> Self {
+        Self {
+            server,
+            hooks,
+            conditions: watch::Sender::new(Conditions {
+                unit_wide: NetworkCondition::Whole,
+                by_process: BTreeMap::new(),
+                last_scope: ConnectionScope::All,
+            }),
+            event_index: Mutex::default(),
+            affected_connections: AtomicU64::new(0),
+            bytes_to_workers: AtomicU64::new(0),
+            throttled_bytes: AtomicU64::new(0),
+        }
+    }
+
+    /// Sets the condition of the connections in `scope`. Others keep theirs.
+    pub fn set_condition(&self, scope: ConnectionScope, condition: NetworkCondition) {
+        self.conditions.send_modify(|conditions| conditions.set(scope, condition));
+    }
+
+    pub fn traffic(&self) -> TrafficCounters {
+        TrafficCounters {
+            met: self.affected_connections.load(Ordering::Relaxed),
+            to_workers: self.bytes_to_workers.load(Ordering::Relaxed),
+            slowed: self.throttled_bytes.load(Ordering::Relaxed),
+        }
+    }
+
+    pub(super) fn control_for(
+        self: &Arc<Self>,
+        socket_owner: &SocketOwner,
+    ) -> Option<ConnectionControl> {
+        let process = self.hooks.process_of(socket_owner)?;
+        let conditions = self.conditions.subscribe();
+        Some(ConnectionControl { unit: Arc::clone(self), process, conditions })
+    }
+}
+
+/// One connection's access to its unit: the network condition, the hooks and the counters.
+#[derive(Debug, Clone)]
+pub(super) struct ConnectionControl {
+    unit: Arc<UnitConnections>,
+    process: Process,
+    conditions: watch::Receiver<Conditions>,
+}
+
+impl ConnectionControl {
+    fn condition(&self) -> NetworkCondition {
+        self.conditions.borrow().get(&self.process)
+    }
+
+    pub fn is_refused(&self) -> bool {
+        self.condition() == NetworkCondition::Refused
+    }
+
+    pub fn is_healthy(&self) -> bool {
+        self.condition() == NetworkCondition::Whole
+    }
+
+    pub fn rate_limit(&self) -> Option<RateLimit> {
+        match self.condition() {
+            NetworkCondition::Slow(limit) => Some(limit),
+            _ => None,
+        }
+    }
+
+    /// Resets a connection that has just been accepted.
+    pub fn refuse(&self, worker: TcpStream) {
+        self.count_affected();
+        let _ = worker.set_zero_linger();
+    }
+
+    /// Waits for a condition that ends the connection, and returns it.
+    pub async fn wait_until_broken(&self) -> NetworkCondition {
+        let ends_connection = |condition| {
+            matches!(
+                condition,
+                NetworkCondition::Refused | NetworkCondition::HalfOpen | NetworkCondition::Parted
+            )
+        };
+        self.wait_for(ends_connection).await
+    }
+
+    pub async fn wait_until_open(&self, direction: Direction) {
+        let is_open = |condition| !is_blocked(condition, direction);
+        if !is_open(self.condition()) {
+            self.count_affected();
+            self.wait_for(is_open).await;
+        }
+    }
+
+    pub async fn wait_until_healed(&self) {
+        self.wait_for(|condition| condition == NetworkCondition::Whole).await;
+    }
+
+    async fn wait_for(&self, predicate: impl Fn(NetworkCondition) -> bool) -> NetworkCondition {
+        let mut receiver = self.conditions.clone();
+        let reached = receiver.wait_for(|current| predicate(current.get(&self.process))).await;
+        // The channel cannot close, because `self.unit` owns the sender.
+        reached.map(|current| current.get(&self.process)).unwrap_or_default()
+    }
+
+    pub fn server(&self) -> ServerKind {
+        self.unit.server
+    }
+
+    pub fn intercepted_kinds(&self) -> BTreeSet<String> {
+        self.unit.hooks.wants(self.unit.server)
+    }
+
+    pub fn needs_parsing(&self) -> bool {
+        self.unit.hooks.watches(self.unit.server) || !self.intercepted_kinds().is_empty()
+    }
+
+    /// Locks the unit's event index while `action` runs.
+    pub fn with_event_index<T>(&self, action: impl FnOnce(&mut EventIndex) -> T) -> T {
+        action(&mut lock(&self.unit.event_index))
+    }
+
+    pub fn report_frames(&self, direction: Direction, frames: Vec<FrameSummary>) {
+        if !frames.is_empty() {
+            self.unit.hooks.saw(self.unit.server, &self.process, direction, frames);
+        }
+    }
+
+    pub fn report_resources(&self, resources: Vec<Resource>) {
+        for resource in resources {
+            self.unit.hooks.asked_for(&self.process, resource);
+        }
+    }
+
+    pub fn injection_for(&self, frame: &Frame) -> Option<FrameInjection> {
+        self.unit.hooks.strike(self.unit.server, &self.process, frame)
+    }
+
+    pub async fn hold(&self, injection: &FrameInjection, frame: &Frame) {
+        self.unit.hooks.hold(injection, &self.process, frame).await;
+    }
+
+    pub fn report_injection(&self, injection: FrameInjection, frame: &Frame, copies: u32) {
+        self.unit.hooks.struck(injection, &self.process, frame, copies);
+    }
+
+    pub fn count_affected(&self) {
+        self.unit.affected_connections.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub fn count_throttled_bytes(&self, bytes: usize) {
+        self.unit.throttled_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    pub fn count_forwarded_bytes(&self, direction: Direction, bytes: usize) {
+        if direction == Direction::ToWorker
+            && self.conditions.borrow().is_in_last_scope(&self.process)
+        {
+            self.unit.bytes_to_workers.fetch_add(bytes as u64, Ordering::Relaxed);
+        }
+    }
+}
+
+fn is_blocked(condition: NetworkCondition, direction: Direction) -> bool {
+    match condition {
+        NetworkCondition::Silent | NetworkCondition::Parted => true,
+        NetworkCondition::SilentTo(blocked_direction) => blocked_direction == direction,
+        NetworkCondition::Whole
+        | NetworkCondition::Refused
+        | NetworkCondition::HalfOpen
+        | NetworkCondition::Slow(_) => false,
+    }
+}

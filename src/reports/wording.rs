@@ -1,0 +1,486 @@
+//! The wording that the console, Markdown, HTML and JUnit reports share: headlines, event lists,
+//! receipts, explanations and next steps. It is plain text, without markup or colour.
+
+use std::collections::BTreeSet;
+
+use super::text::{self, escape_line, escape_short};
+use super::{control_kinds, long_runs};
+use crate::checks::{Finding, FindingResult};
+use crate::names::setting_names::SettingNames;
+use crate::names::{Cause, EvidenceSource, Outcome};
+use crate::verdict::{
+    CellReport, Counts, Durations, ExpectationReport, FaultReport, KnownReport, KnownStatus,
+    RunReport, SourcedCount,
+};
+
+/// A list names this many events and counts the rest.
+pub const MAX_NAMED_EVENTS: usize = 20;
+
+/// `e-0001, e-0002 and 3 more`, or `none`.
+pub fn event_list(ids: &BTreeSet<String>) -> String {
+    if ids.is_empty() {
+        return String::from("none");
+    }
+    let named: Vec<_> = ids.iter().take(MAX_NAMED_EVENTS).map(|id| escape_short(id)).collect();
+    let list = named.join(", ");
+    match ids.len() - named.len() {
+        0 => list,
+        more if ids.len() == long_runs::EVENT_LIST_CAP => {
+            format!("{list} and at least {more} more")
+        }
+        more => format!("{list} and {more} more"),
+    }
+}
+
+/// A cell's lost, duplicated or reordered events. `none` needs a conclusive cell.
+pub fn affected_events(cell: &CellReport, ids: &BTreeSet<String>) -> String {
+    if was_interrupted(cell) || (ids.is_empty() && !is_conclusive(cell)) {
+        return String::from("not decided");
+    }
+    event_list(ids)
+}
+
+pub fn is_conclusive(cell: &CellReport) -> bool {
+    !matches!(cell.outcome, Outcome::Inconclusive | Outcome::Unsupported)
+}
+
+pub(super) fn is_problem(cell: &CellReport) -> bool {
+    matches!(cell.outcome, Outcome::Fail | Outcome::Inconclusive)
+}
+
+/// The events that are missing at the end of an interrupted scenario were not lost.
+pub fn was_interrupted(cell: &CellReport) -> bool {
+    cell.cause == Some(Cause::Cancelled)
+}
+
+/// The worst result of the run, in a few words.
+pub fn headline(report: &RunReport) -> &'static str {
+    let summary = &report.summary;
+    if ran_only_controls(report) {
+        if summary.fail > 0 && summary.fail == supported_cell_count(report) {
+            "all negative controls failed as expected"
+        } else {
+            "some negative controls did not fail as expected"
+        }
+    } else if summary.fail > 0 {
+        "checks failed"
+    } else if summary.known > 0 && report.run.strict {
+        "a known deviation was observed, which is a failure with --strict"
+    } else if summary.cells == summary.unsupported + summary.inconclusive {
+        "no conclusive results"
+    } else if summary.inconclusive > 0 {
+        "no failures, but some cells are inconclusive"
+    } else if summary.known > 0 {
+        "no failures except known deviations"
+    } else {
+        "no failures"
+    }
+}
+
+/// Whether the negative controls ran as the subjects (`--only-controls`).
+pub fn ran_only_controls(report: &RunReport) -> bool {
+    !report.cells.is_empty() && report.cells.iter().all(|cell| cell.only_control)
+}
+
+/// `without java (3 cells skipped)`, if the run covered only a part of its profile.
+pub fn skipped_cells(report: &RunReport) -> Option<String> {
+    let mut parts = Vec::new();
+    for entry in &report.run.left_out {
+        let name = escape_short(&entry.word);
+        parts.push(match entry.cells.len() {
+            // The cells of a missing shard are unknown.
+            0 => format!("without {name}"),
+            1 => format!("without {name} (1 cell skipped)"),
+            count => format!("without {name} ({count} cells skipped)"),
+        });
+    }
+    (!parts.is_empty()).then(|| parts.join(", "))
+}
+
+pub fn early_end_reason(report: &RunReport) -> Option<String> {
+    let mut reasons = Vec::new();
+    if let Some(cell_id) = &report.run.stopped_after {
+        reasons.push(format!("stopped starting units after {} failed", escape_line(cell_id)));
+    }
+    if report.run.cancelled {
+        reasons.push(String::from("the run was interrupted"));
+    }
+    (!reasons.is_empty()).then(|| reasons.join(", and "))
+}
+
+/// An empty or wholly unsupported run is not a success, although none of its cells failed.
+pub fn has_no_supported_cell(report: &RunReport) -> bool {
+    report.summary.cells == report.summary.unsupported
+}
+
+/// The name of an evidence source for people. Pulsar users would take `ledger` for BookKeeper's.
+pub(super) fn source_label(grade: EvidenceSource) -> String {
+    if grade == EvidenceSource::Ledger { String::from("database") } else { grade.to_string() }
+}
+
+/// `10 (ledger)`, or `not observed`. Programs read this value, so the source has its JSON name.
+pub fn count_with_source(count: Option<SourcedCount>) -> String {
+    match count {
+        Some(SourcedCount { value, grade }) => format!("{value} ({grade})"),
+        None => String::from("not observed"),
+    }
+}
+
+/// `12`, or `-` if the count was not observed.
+pub fn count_or_dash(count: Option<SourcedCount>) -> String {
+    count.map_or_else(|| String::from("-"), |count| count.value.to_string())
+}
+
+/// All counts, with the names and in the order of `report.json`.
+pub fn named_counts(counts: &Counts) -> [(&'static str, Option<SourcedCount>); 12] {
+    let Counts {
+        published,
+        confirmed,
+        unknown,
+        deliveries,
+        effects,
+        duplicates,
+        conflicts,
+        dead_letters_ever,
+        dead_letters_unresolved,
+        backlog,
+        lost,
+        unresolved,
+    } = counts;
+    [
+        ("published", *published),
+        ("confirmed", *confirmed),
+        ("unknown", *unknown),
+        ("deliveries", *deliveries),
+        ("effects", *effects),
+        ("duplicates", *duplicates),
+        ("conflicts", *conflicts),
+        ("dead_letters_ever", *dead_letters_ever),
+        ("dead_letters_unresolved", *dead_letters_unresolved),
+        ("backlog", *backlog),
+        ("lost", *lost),
+        ("unresolved", *unresolved),
+    ]
+}
+
+/// All durations, with the names and in the order of `report.json`.
+pub fn named_durations(durations: &Durations) -> [(&'static str, Option<u64>); 6] {
+    [
+        ("retry_ms", durations.retry_ms),
+        ("dlq_ms", durations.dlq_ms),
+        ("ack_latency_ms", durations.ack_latency_ms),
+        ("unconfirmed_ms", durations.unconfirmed_ms),
+        ("undelivered_ms", durations.undelivered_ms),
+        ("recovery_ms", durations.recovery_ms),
+    ]
+}
+
+/// `4.3.1, attested 4.3.1`, or `4.3.1, not attested` if no version was reported at run time.
+pub fn describe_pin(pin: &str, reported_version: Option<&str>) -> String {
+    let pin = escape_short(pin);
+    match reported_version {
+        Some(version) => format!("{pin}, attested {}", escape_short(version)),
+        None => format!("{pin}, not attested"),
+    }
+}
+
+/// `pulsar 4.2.4, attested 4.2.4`.
+pub fn broker_version(cell: &CellReport) -> String {
+    let versions = describe_pin(&cell.server_pin, cell.server_attested.as_deref());
+    format!("{} {versions}", cell.broker)
+}
+
+/// `pulsar-client 4.2.4, attested 4.2.4`.
+pub fn client_version(cell: &CellReport) -> String {
+    let versions = describe_pin(&cell.client.version, cell.client_attested.as_deref());
+    format!("{} {versions}", escape_short(&cell.client.library))
+}
+
+/// `postgres 17, attested 17.5`.
+pub fn database_version(cell: &CellReport) -> String {
+    format!("postgres {}", describe_pin(&cell.database_pin, cell.database_attested.as_deref()))
+}
+
+pub fn receipt(fault: &FaultReport) -> String {
+    let injected = if fault.landed { "injection confirmed" } else { "injection NOT confirmed" };
+    let healed = match fault.healed {
+        Some(true) => ", healed",
+        Some(false) => ", NOT healed",
+        None => "",
+    };
+    let description = format!("{} of {} (trigger: {})", fault.kind, fault.target, fault.trigger);
+    format!("{}, {injected}{healed}: {}", escape_line(&description), escape_line(&fault.receipt))
+}
+
+/// `2/3` if two of the cell's three negative controls were caught, or `-` if it has none.
+pub fn controls_caught(cell: &CellReport) -> String {
+    if cell.controls.is_empty() {
+        return String::from("-");
+    }
+    let caught = cell.controls.iter().filter(|control| control.caught).count();
+    format!("{caught}/{}", cell.controls.len())
+}
+
+/// `2/3`. A control that several cells share counts once.
+pub fn controls_caught_in_run(report: &RunReport) -> String {
+    let summary = &report.summary;
+    if ran_only_controls(report) {
+        // Each cell is a control, so a failure means that it was caught.
+        return format!("{}/{}", summary.fail, supported_cell_count(report));
+    }
+    format!("{}/{}", summary.controls_caught, summary.controls)
+}
+
+fn supported_cell_count(report: &RunReport) -> u64 {
+    report.summary.cells - report.summary.unsupported
+}
+
+pub fn known_deviation(issue: &KnownReport) -> String {
+    let KnownReport { check, of, versions, version, reason, url, expires, occurs, status } = issue;
+    let status = match status {
+        KnownStatus::Shown => "was observed",
+        KnownStatus::Expired => "was observed, but the deviation has EXPIRED",
+        KnownStatus::NotShown => "was not observed",
+        KnownStatus::Undecided => "was inconclusive",
+    };
+    escape_line(&format!(
+        "{check} in {of} {versions} (tested: {version}) {status}; occurs {occurs}, expiry date \
+         {expires}: {reason} {url}"
+    ))
+}
+
+pub fn expectation(expected: &ExpectationReport) -> String {
+    let ExpectationReport { check, of, versions } = expected;
+    escape_line(&format!("{check} uses the expectation for {of} {versions}"))
+}
+
+/// The values of the scenario's variables and matrix axes, if it has any.
+pub(super) fn variable_values(cell: &CellReport) -> Option<String> {
+    let pairs: Vec<_> =
+        cell.values.iter().map(|(name, value)| format!("{name}: {value}")).collect();
+    (!pairs.is_empty()).then(|| escape_line(&pairs.join(", ")))
+}
+
+/// The failed findings, then the inconclusive ones.
+pub fn problem_findings(cell: &CellReport) -> Vec<&Finding> {
+    let mut findings: Vec<_> =
+        cell.findings.iter().filter(|finding| finding.result != FindingResult::Holds).collect();
+    findings.sort_by_key(|finding| finding.result);
+    findings
+}
+
+/// The expected loss if one was observed, or else the reason for the outcome.
+pub fn reason(cell: &CellReport) -> &str {
+    cell.hazard_shown.as_deref().unwrap_or(&cell.reason)
+}
+
+/// `pass`, or `inconclusive: fault_not_landed`.
+pub fn outcome_label(cell: &CellReport) -> String {
+    match (cell.outcome, cell.cause) {
+        (Outcome::Inconclusive, Some(cause)) => format!("inconclusive: {cause}"),
+        _ => cell.outcome.to_string(),
+    }
+}
+
+/// Groups the cells that are inconclusive for the same reason. Every other cell is its own group.
+/// The groups are in the order of their first cells.
+pub fn group_by_reason(report: &RunReport) -> Vec<Vec<&CellReport>> {
+    let mut groups: Vec<Vec<&CellReport>> = Vec::new();
+    for cell in &report.cells {
+        let shares_reason = |first: &CellReport| {
+            cell.outcome == Outcome::Inconclusive
+                && first.outcome == cell.outcome
+                && first.cause == cell.cause
+                && first.reason == cell.reason
+        };
+        match groups.iter_mut().find(|group| shares_reason(group[0])) {
+            Some(group) => group.push(cell),
+            None => groups.push(vec![cell]),
+        }
+    }
+    groups
+}
+
+/// The start of an explanation: the outcome, its reason and the next step.
+fn opening_lines(cell: &CellReport) -> Vec<String> {
+    let reason_text = match cell.cause {
+        // A build tool's output keeps its line breaks. The bar separates it from the report.
+        Some(Cause::Toolchain) => {
+            text::escape_block(&cell.reason, text::MAX_BLOCK_CHARS).replace('\n', "\n|")
+        }
+        _ => escape_line(&cell.reason),
+    };
+    let mut lines = vec![format!("{}: {reason_text}", outcome_label(cell))];
+    lines.extend(next_step_for_cell(cell).map(|step| format!("next: {step}")));
+    lines
+}
+
+/// One explanation for cells that are inconclusive for the same reason.
+pub fn group_explanation(first: &CellReport, cells: &[&CellReport]) -> String {
+    let mut lines = opening_lines(first);
+    let ids: BTreeSet<String> = cells.iter().map(|cell| cell.id.clone()).collect();
+    lines.push(format!("cells: {}", event_list(&ids)));
+    lines.push(format!("reproduce the first cell: {}", escape_line(&first.reproduce)));
+    lines.join("\n")
+}
+
+/// The full explanation of a cell that did not pass, in several lines.
+pub fn explanation(cell: &CellReport) -> String {
+    let mut lines = opening_lines(cell);
+    lines.extend(variable_values(cell).map(|values| format!("values: {values}")));
+    if let Some(missing) = &cell.unsupported {
+        let detail = format!("{}: {} ({})", missing.capability, missing.reason, missing.url);
+        lines.push(format!("missing capability: {}", escape_line(&detail)));
+    }
+    for issue in &cell.known {
+        lines.push(format!("known: {}", known_deviation(issue)));
+    }
+    for expected in &cell.expectations {
+        lines.push(format!("expectation: {}", expectation(expected)));
+    }
+    if !was_interrupted(cell) {
+        lines.extend(problem_findings(cell).into_iter().flat_map(finding_lines));
+        let totals = long_runs::fault_totals(&cell.faults);
+        lines.extend(totals.map(|totals| format!("faults: {totals}")));
+        for fault in long_runs::select_faults(&cell.faults, long_runs::MAX_TEXT_RECEIPTS) {
+            lines.push(format!("fault: {}", receipt(fault)));
+        }
+        for control in cell.controls.iter().filter(|control| !control.caught) {
+            let kind = control_kinds::label(control);
+            let detail =
+                format!("{} ({kind}) by {}: {}", control.id, control.caught_by, control.reason);
+            lines.push(format!("negative control not caught: {}", escape_line(&detail)));
+        }
+    } else if !cell.findings.is_empty() {
+        let note = "findings: omitted because the scenario was interrupted; see report.json";
+        lines.push(note.to_owned());
+    }
+    for history in &cell.histories {
+        lines.push(format!("evidence: {}", escape_line(&history.path)));
+    }
+    lines.push(format!("reproduce: {}", escape_line(&cell.reproduce)));
+    lines.join("\n")
+}
+
+pub(super) fn result_label(result: FindingResult) -> &'static str {
+    match result {
+        FindingResult::Violated => "failed",
+        FindingResult::Indeterminate => "inconclusive",
+        FindingResult::Holds => "passed",
+    }
+}
+
+pub fn finding_lines(finding: &Finding) -> [String; 4] {
+    let check = escape_short(&finding.check);
+    let result = result_label(finding.result);
+    let examined = finding.examined;
+    let source = source_label(finding.grade);
+    let event_count = long_runs::format_event_count(finding.events.len());
+    [
+        format!("{check} {result} (items checked: {examined}, evidence source: `{source}`)"),
+        format!("  expected: {}", escape_line(&finding.expected)),
+        format!("  observed: {}", escape_line(&finding.observed)),
+        format!("  events ({event_count}): {}", event_list(&finding.events)),
+    ]
+}
+
+/// The next step for an inconclusive cell.
+///
+/// A unit records its servers' versions before it starts any worker. Once it has, the engine and
+/// the images are known to work, so `doctor` has nothing to add.
+pub(super) fn next_step_for_cell(cell: &CellReport) -> Option<&'static str> {
+    let servers_started = cell.server_attested.is_some() || cell.database_attested.is_some();
+    let is_generated = SettingNames::of_property(&cell.property) == SettingNames::FLAGS;
+    cell.cause.map(|cause| match cause {
+        Cause::Deadline if is_generated => {
+            "the consumer did not finish in time; read its log under logs/ in the output \
+             directory, and raise --timeout if it is only slow"
+        }
+        Cause::NothingExamined | Cause::BaselineFailed if cell.property == "try" => {
+            "fix the problem given in the reason; the service's output is under logs/ in the \
+             output directory"
+        }
+        Cause::FaultNotLanded if cell.property == "try" => {
+            "the fault injection was not confirmed; read its receipt, then repeat the scenario \
+             with --only"
+        }
+        Cause::Environment if !servers_started => {
+            "the servers could not be set up; run `ackproof doctor`, then read the server logs \
+             under logs/ in the output directory"
+        }
+        Cause::Toolchain if cell.reason.contains(" cannot be fetched ") => {
+            "pin a published version of the client, and check that your package mirror serves it"
+        }
+        _ => next_step_for_cause(cause),
+    })
+}
+
+pub fn next_step_for_cause(cause: Cause) -> &'static str {
+    match cause {
+        Cause::WrongVersion => {
+            "the running version differs from the pin; compare the pinned and attested versions, \
+             then pull or build the pinned image, or update pins.yaml"
+        }
+        Cause::Oom => {
+            "a process ran out of memory; give the container engine more memory, or reduce \
+             parallelism with --jobs 1"
+        }
+        Cause::Environment => {
+            "fix the worker, program or server problem given in the reason; their logs are under \
+             logs/ in the output directory"
+        }
+        Cause::Toolchain => {
+            "the worker could not be built or started; run `ackproof doctor` to check its toolchain"
+        }
+        Cause::RunnerError => {
+            "if the worker rejected an unsupported option or keyword, unset it in \
+             `client_options` or declare the capability in `needs`; if it violated the \
+             protocol, fix the worker (docs/workers.md); otherwise this is an ackproof bug: \
+             rerun the cell with --keep and report it with its history"
+        }
+        Cause::DamagedEvidence => {
+            "the evidence is missing, truncated or was modified after the run; restore the \
+             original output directory, or rerun the cell"
+        }
+        Cause::HealNotVerified => {
+            "recovery from the fault was not confirmed, so later results are invalid; read the \
+             fault's receipt and the server log"
+        }
+        Cause::BaselineFailed => {
+            "the fault-free baseline failed, so the results with faults prove nothing; fix the \
+             baseline first"
+        }
+        Cause::FaultNotLanded => {
+            "the fault injection was not confirmed; check that the worker reaches the failpoint \
+             for that event, then run the cell alone"
+        }
+        Cause::Deadline => {
+            "the scenario exceeded `limits.deadline_s`, and the `settled` check shows what was \
+             pending; raise the deadline, or shorten the timeouts in the workers' `options`"
+        }
+        Cause::ControlNotCaught => {
+            "the checks missed a deliberate defect, so a pass would prove nothing; read the \
+             negative control's finding and history"
+        }
+        Cause::NothingExamined => {
+            "a check had no data; confirm that the workload ran and that the required broker and \
+             database reads completed"
+        }
+        Cause::Cancelled => {
+            "an interrupt or --fail-fast stopped the run before this cell finished; run \
+             `ackproof rerun` to complete it"
+        }
+    }
+}
+
+/// The part of a cell id that names a control or repetition, such as `~no-inbox` or `#2`, if any.
+pub fn variant_suffix(cell_id: &str) -> &str {
+    // The scenario name, before the `@`, can contain these characters too.
+    let versions = cell_id.rsplit_once('@').map_or("", |(_, versions)| versions);
+    versions.find(['~', '#']).map_or("", |start| &versions[start..])
+}
+
+/// `12.3 s`.
+pub fn format_seconds(ms: u64) -> String {
+    format!("{}.{} s", ms / 1000, ms % 1000 / 100)
+}

@@ -1,0 +1,109 @@
+//! Collects the client libraries of all known worker manifests, with their versions and options.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::names::BrokerKind;
+use crate::suite::manifest::{ClientManifest, WorkerManifest};
+use crate::suite::options::ClientOptions;
+
+/// A client library, merged from every manifest that uses it.
+#[derive(Debug, Clone)]
+pub struct ClientLibrary {
+    pub broker: BrokerKind,
+    /// One entry per manifest that declares the library's options.
+    options: Vec<ClientOptions>,
+    /// The versions that some manifest lists.
+    pub versions: BTreeSet<String>,
+    clients: Vec<ClientManifest>,
+    /// Whether one of the workers in `--workers` uses the library.
+    is_selected: bool,
+}
+
+impl ClientLibrary {
+    /// Whether some worker lists this version or can resolve it.
+    pub(crate) fn supports_version(&self, version: &str) -> bool {
+        self.versions.contains(version)
+            || self.clients.iter().any(|client| client.can_resolve(version))
+    }
+
+    /// `None` if no manifest declares the library's options.
+    pub fn declared_options(&self) -> Option<Vec<&ClientOptions>> {
+        (!self.options.is_empty()).then(|| self.options.iter().collect())
+    }
+}
+
+/// Client libraries by name. It is empty if no manifests were loaded, in which case a missing name
+/// does not mean that the library is unknown.
+#[derive(Debug, Clone, Default)]
+pub struct ClientLibraries(BTreeMap<String, ClientLibrary>);
+
+impl ClientLibraries {
+    pub fn add_manifest(&mut self, manifest: &WorkerManifest) {
+        for (broker, client) in &manifest.clients {
+            let library = self.0.entry(client.library.clone()).or_insert_with(|| ClientLibrary {
+                broker: *broker,
+                options: Vec::new(),
+                versions: BTreeSet::new(),
+                clients: Vec::new(),
+                is_selected: false,
+            });
+            library.options.extend(client.options.clone());
+            library.clients.push(client.clone());
+            library.versions.insert(client.version.clone());
+            library.versions.extend(client.others.iter().map(|listed| listed.version.clone()));
+        }
+    }
+
+    /// Like `add_manifest`, but a library that is already known keeps its options.
+    #[cfg(feature = "servers")]
+    pub(crate) fn add_fallback_manifest(&mut self, mut manifest: WorkerManifest) {
+        for client in manifest.clients.values_mut() {
+            if self.0.contains_key(&client.library) {
+                client.options = None;
+            }
+        }
+        self.add_manifest(&manifest);
+    }
+
+    /// Marks the libraries of a manifest as selected. The manifest must have been added.
+    #[cfg(feature = "servers")]
+    pub(crate) fn mark_selected(&mut self, manifest: &WorkerManifest) {
+        for name in manifest.libraries() {
+            if let Some(library) = self.0.get_mut(name) {
+                library.is_selected = true;
+            }
+        }
+    }
+
+    pub(crate) fn names_for_broker(&self, broker: BrokerKind) -> Vec<&str> {
+        let libraries = self.0.iter().filter(|(_, library)| library.broker == broker);
+        libraries.map(|(name, _)| name.as_str()).collect()
+    }
+
+    /// The names of a broker's selected libraries, or of all of them if none is selected.
+    pub(crate) fn selected_names(&self, broker: BrokerKind) -> Vec<&str> {
+        let all = self.names_for_broker(broker);
+        let is_selected = |name: &&str| self.get(name).is_some_and(|library| library.is_selected);
+        let selected: Vec<&str> = all.iter().copied().filter(is_selected).collect();
+        if selected.is_empty() { all } else { selected }
+    }
+
+    pub fn get(&self, name: &str) -> Option<&ClientLibrary> {
+        self.0.get(name)
+    }
+
+    /// All names, sorted.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
+    /// The declared options of all of a broker's libraries. `None` if the broker has no library, or
+    /// one of them declares no options.
+    pub fn options(&self, broker: BrokerKind) -> Option<Vec<&ClientOptions>> {
+        let mut options = Vec::new();
+        for library in self.0.values().filter(|library| library.broker == broker) {
+            options.extend(library.declared_options()?);
+        }
+        (!options.is_empty()).then_some(options)
+    }
+}

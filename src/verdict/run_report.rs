@@ -1,0 +1,140 @@
+//! Builds a run's report: judges every unit, decides every cell and counts the outcomes. The result
+//! depends only on the evidence, so `ackproof judge` gives the same report later.
+
+use std::collections::BTreeMap;
+
+use rayon::prelude::*;
+
+use super::cell::{cell_report, fails_without_controls, truncate_event_lists};
+use super::crash_map::build_crash_map;
+use super::unit::{JudgedUnit, JudgedUnits};
+use super::{CellReport, REPORT_VERSION, RunInfo, RunRecord, RunReport, Summary};
+use crate::evidence::History;
+use crate::evidence::source::HistorySource;
+use crate::names::Outcome;
+use crate::plan::{Cell, Plan, Unit};
+
+/// By unit id, the history or the reason why it could not be read.
+type Histories = BTreeMap<String, Result<History, String>>;
+
+/// Gives every cell of the plan its outcome. A unit without an entry in `histories` never ran.
+pub fn judge(plan: &Plan, run: &RunRecord, histories: &Histories, root_hash: &str) -> RunReport {
+    judge_from(plan, run, HistorySource::Memory(histories), root_hash)
+}
+
+pub(crate) fn judge_from(
+    plan: &Plan,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+    root_hash: &str,
+) -> RunReport {
+    let units = judge_units(plan, run, source, |_| true);
+    let mut cells: Vec<_> = plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect();
+    for cell in &mut cells {
+        if cell.histories.iter().any(|history| source.compressed_file(&history.unit).is_some()) {
+            truncate_event_lists(cell);
+        }
+    }
+    RunReport {
+        version: REPORT_VERSION,
+        run: RunInfo {
+            id: run.id.clone(),
+            started: run.started.clone(),
+            ackproof: run.ackproof.clone(),
+            command: run.command.clone(),
+            seed: plan.seed,
+            profile: plan.profile.clone(),
+            host: run.host.clone(),
+            duration_ms: run.duration_ms,
+            cancelled: run.cancelled,
+            stopped_after: run.stopped_after.clone(),
+            strict: run.strict,
+            left_out: plan.left_out.clone(),
+            suite_hash: plan.suite_hash.clone(),
+            root_hash: root_hash.to_owned(),
+            servers: run.servers.clone(),
+            workers: run.workers.clone(),
+        },
+        summary: count_outcomes(plan, &cells),
+        crash_map: build_crash_map(&plan.cells, &cells, &units),
+        cells,
+    }
+}
+
+/// Judges small units in parallel, and large ones one at a time to bound memory.
+fn judge_units<'a>(
+    plan: &'a Plan,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+    is_selected: impl Fn(&Unit) -> bool,
+) -> JudgedUnits<'a> {
+    let selected = plan.units.iter().filter(|unit| is_selected(unit));
+    let (large, small): (Vec<&Unit>, Vec<&Unit>) =
+        selected.partition(|unit| source.compressed_file(&unit.id).is_some());
+    let judge_unit = |unit: &'a Unit| (unit.id.as_str(), JudgedUnit::new(plan, unit, run, source));
+    let mut units: JudgedUnits<'a> = small.into_par_iter().map(judge_unit).collect();
+    units.extend(large.into_iter().map(judge_unit));
+    units
+}
+
+/// Whether a cell has already failed while other units still run. That needs only the histories of
+/// its subject and its baseline.
+pub fn cell_has_failed(plan: &Plan, cell: &Cell, run: &RunRecord, histories: &Histories) -> bool {
+    cell_has_failed_from(plan, cell, run, HistorySource::Memory(histories))
+}
+
+pub(crate) fn cell_has_failed_from(
+    plan: &Plan,
+    cell: &Cell,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+) -> bool {
+    let unit_ids: Vec<String> = cell.subject_ids().cloned().chain(cell.baseline_ids()).collect();
+    let mut units = judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id));
+    units.retain(|_, unit| unit.history.is_some());
+    units.contains_key(cell.subject.as_str()) && fails_without_controls(cell, &units, run)
+}
+
+pub(crate) fn count_outcomes(plan: &Plan, cells: &[CellReport]) -> Summary {
+    let count = |outcome| cells.iter().filter(|cell| cell.outcome == outcome).count() as u64;
+    // Cells share controls, so each is counted once, by the unit that ran it.
+    let mut caught_by_unit: BTreeMap<&str, bool> = BTreeMap::new();
+    for (cell, report) in plan.cells.iter().zip(cells) {
+        for control in &cell.controls {
+            let results = report.controls.iter().filter(|result| result.id == control.id);
+            if let Some(is_caught) = results.map(|result| result.caught).max() {
+                caught_by_unit.insert(&control.unit, is_caught);
+            }
+        }
+    }
+    Summary {
+        cells: cells.len() as u64,
+        pass: count(Outcome::Pass),
+        fail: count(Outcome::Fail),
+        inconclusive: count(Outcome::Inconclusive),
+        known: count(Outcome::Known),
+        unsupported: count(Outcome::Unsupported),
+        controls: caught_by_unit.len() as u64,
+        controls_caught: caught_by_unit.values().filter(|is_caught| **is_caught).count() as u64,
+    }
+}
+
+impl RunReport {
+    /// The run's exit code: 1 if a cell failed, else 3 if a cell is inconclusive or none is
+    /// supported, else 0. The caller handles an interruption (130).
+    pub fn exit_code(&self) -> u8 {
+        let outcomes = || self.cells.iter().map(|cell| cell.outcome);
+        if outcomes().any(|outcome| self.counts_as_failure(outcome)) {
+            return 1;
+        }
+        let is_inconclusive = outcomes().any(|outcome| outcome == Outcome::Inconclusive)
+            || outcomes().all(|outcome| outcome == Outcome::Unsupported);
+        if is_inconclusive { 3 } else { 0 }
+    }
+
+    /// Whether exit codes and reports treat an outcome as a failure. Under `--strict`, a known
+    /// issue is one too.
+    pub fn counts_as_failure(&self, outcome: Outcome) -> bool {
+        outcome == Outcome::Fail || (outcome == Outcome::Known && self.run.strict)
+    }
+}

@@ -1,0 +1,355 @@
+//! Turns the records of a history into timeline entries for the selected events. Every fault gets
+//! an entry, and what a worker reported is marked as self-reported.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{MAX_EVENTS, TimelineEntry, TimelineEntryKind, describe_dispositions};
+use crate::checks::disposition::{EventAccounts, EventFate};
+use crate::checks::format_count;
+use crate::evidence::History;
+use crate::evidence::event::{
+    CallResult, Event, Exit, FailpointHit, FaultProbe, FaultStage, ProbeTiming, Process, SettleStep,
+};
+use crate::names::{CallOutcome, Failpoint, Operation, Role};
+use crate::verdict::receipts::SIGKILL;
+
+pub(super) const BROKER: &str = "broker";
+const DATABASE: &str = "database";
+
+/// The names of the participants, and what they did with these events.
+pub(super) fn lanes_and_entries(
+    history: &History,
+    events: &[String],
+    accounts: &EventAccounts,
+) -> (Vec<String>, Vec<TimelineEntry>) {
+    let mut builder = TimelineBuilder::new(history, events, accounts);
+    for record in history.records() {
+        builder.at_us = record.at_us;
+        builder.add_record(&record.event);
+    }
+    let mut lanes = builder.publishers;
+    lanes.push(BROKER.to_owned());
+    lanes.extend(builder.receivers);
+    lanes.push(DATABASE.to_owned());
+    (lanes, builder.entries)
+}
+
+struct TimelineBuilder<'a> {
+    selected: BTreeSet<&'a str>,
+    accounts: &'a EventAccounts,
+    /// The workers that are drawn before the broker.
+    publishers: Vec<String>,
+    /// The workers that are drawn between the broker and the database.
+    receivers: Vec<String>,
+    redrivers: BTreeSet<&'a str>,
+    /// The deliveries of each event so far.
+    attempts: BTreeMap<&'a str, u32>,
+    /// The time of the current record.
+    at_us: u64,
+    entries: Vec<TimelineEntry>,
+}
+
+impl<'a> TimelineBuilder<'a> {
+    fn new(history: &'a History, events: &'a [String], accounts: &'a EventAccounts) -> Self {
+        let mut builder = Self {
+            selected: events.iter().map(String::as_str).collect(),
+            accounts,
+            publishers: Vec::new(),
+            receivers: Vec::new(),
+            redrivers: BTreeSet::new(),
+            attempts: BTreeMap::new(),
+            at_us: 0,
+            entries: Vec::new(),
+        };
+        for event in history.events() {
+            let Event::WorkerStarted { process, role, .. } = event else { continue };
+            if *role == Role::Redriver {
+                builder.redrivers.insert(&process.worker);
+            }
+            let workers =
+                if role.publishes() { &mut builder.publishers } else { &mut builder.receivers };
+            if !workers.contains(&process.worker) {
+                workers.push(process.worker.clone());
+            }
+        }
+        builder
+    }
+
+    fn broker_lane(&self) -> usize {
+        self.publishers.len()
+    }
+
+    fn database_lane(&self) -> usize {
+        self.broker_lane() + 1 + self.receivers.len()
+    }
+
+    fn worker_lane(&self, process: &Process) -> Option<usize> {
+        let index_in = |workers: &[String]| workers.iter().position(|name| *name == process.worker);
+        index_in(&self.publishers)
+            .or_else(|| index_in(&self.receivers).map(|index| self.broker_lane() + 1 + index))
+    }
+
+    /// Adds an entry, or only its events to the previous entry if nothing else differs.
+    fn push(
+        &mut self,
+        kind: TimelineEntryKind,
+        (lane, to): (Option<usize>, Option<usize>),
+        events: &[&str],
+        text: String,
+    ) {
+        let mut events: Vec<String> = events.iter().map(|event| (*event).to_owned()).collect();
+        if let Some(last) = self.entries.last_mut()
+            && !events.is_empty()
+            && (last.kind, last.lane, last.to) == (kind, lane, to)
+            && last.words == text
+        {
+            events.retain(|event| !last.events.contains(event));
+            last.events.extend(events);
+            return;
+        }
+        self.entries.push(TimelineEntry { at_us: self.at_us, kind, lane, to, events, words: text });
+    }
+
+    /// Adds an entry that concerns the whole unit.
+    fn push_global(&mut self, kind: TimelineEntryKind, text: String) {
+        self.push(kind, (None, None), &[], text);
+    }
+
+    fn add_record(&mut self, event: &'a Event) {
+        match event {
+            Event::Phase { name } => {
+                self.push_global(TimelineEntryKind::Phase, format!("phase {name}"))
+            }
+            Event::WorkerStarted { process, .. } => self.add_process_change(process, "starts"),
+            // Only a fault sends SIGKILL, and the fault's stage already has an entry.
+            Event::WorkerExited {
+                exit: Exit::Signal(SIGKILL),
+                signalled_by_us: Some(SIGKILL),
+                ..
+            } => {}
+            Event::WorkerExited { process, exit, .. } => {
+                self.add_process_change(process, &describe_exit(*exit));
+            }
+            Event::WorkerMisbehaved { process, what: violation, .. } => {
+                self.add_process_change(process, violation);
+            }
+            Event::ClaimAt(hit) if self.selected.contains(hit.event.as_str()) => {
+                self.add_failpoint(hit);
+            }
+            Event::ClaimResult(result) if self.selected.contains(result.event.as_str()) => {
+                self.add_call_result(result);
+            }
+            Event::Delivered { process, event } if self.selected.contains(event.as_str()) => {
+                let lanes = (Some(self.broker_lane()), self.worker_lane(process));
+                let text = self.count_delivery(process, event);
+                self.push(TimelineEntryKind::Frame, lanes, &[event], text);
+            }
+            Event::Probe(probe) => self.add_probe(probe),
+            Event::Fault(step) => self.add_fault_stage(&step.fault, &step.stage),
+            Event::Blocked { event, waiter, blocker } if self.selected.contains(event.as_str()) => {
+                let lanes = (self.worker_lane(waiter), Some(self.database_lane()));
+                let text = format!("{waiter} waits for a row locked by {blocker}");
+                self.push(TimelineEntryKind::Seen, lanes, &[event], text);
+            }
+            Event::CapReached { deliveries, cap } => {
+                let text = format!("stopped after {deliveries} deliveries (limit {cap})");
+                self.push_global(TimelineEntryKind::Seen, text);
+            }
+            Event::DiskFull { server, line } => {
+                self.push_global(
+                    TimelineEntryKind::Seen,
+                    format!("{server} is out of disk space: {line}"),
+                );
+            }
+            Event::Trouble { place, detail, .. } => {
+                self.push_global(TimelineEntryKind::Seen, format!("{place}: {detail}"));
+            }
+            Event::Settle { step: SettleStep::Heal, .. } => {
+                self.push_global(TimelineEntryKind::Phase, "settle".to_owned());
+            }
+            Event::Settle { step: SettleStep::FinalReads, done: true, .. } => {
+                self.add_final_states()
+            }
+            _ => {}
+        }
+    }
+
+    fn add_process_change(&mut self, process: &Process, change: &str) {
+        let lanes = (self.worker_lane(process), None);
+        self.push(TimelineEntryKind::Seen, lanes, &[], format!("{process} {change}"));
+    }
+
+    /// Counts a delivery, and returns its description.
+    fn count_delivery(&mut self, process: &Process, event: &'a str) -> String {
+        let attempt = self.attempts.entry(event).or_default();
+        *attempt += 1;
+        format!("{process} receives it, attempt {attempt}")
+    }
+
+    fn add_failpoint(&mut self, hit: &'a FailpointHit) {
+        let lane = self.worker_lane(&hit.process);
+        if hit.point == Failpoint::Received {
+            let mut text = if self.redrivers.contains(hit.process.worker.as_str()) {
+                format!("{} receives the dead letter", hit.process)
+            } else {
+                self.count_delivery(&hit.process, &hit.event)
+            };
+            if let Some(count) = hit.redelivery_count {
+                text.push_str(&format!(", redelivery count {count}"));
+            }
+            self.push(
+                TimelineEntryKind::Claim,
+                (Some(self.broker_lane()), lane),
+                &[&hit.event],
+                text,
+            );
+        }
+        if hit.held {
+            let text = format!("{} is held at {}", hit.process, hit.point);
+            self.push(TimelineEntryKind::Seen, (lane, None), &[&hit.event], text);
+        }
+    }
+
+    fn add_call_result(&mut self, result: &CallResult) {
+        let (action, infinitive) = match result.operation {
+            Operation::Publish => ("publishes", "publish"),
+            Operation::Ack => ("acknowledges", "acknowledge"),
+            Operation::Nack => ("nacks it", "nack it"),
+            Operation::DeadLetter => ("publishes a dead letter", "publish a dead letter"),
+            Operation::Redrive => ("redrives it", "redrive it"),
+            Operation::Effect => ("commits the effect", "handle it"),
+        };
+        let process = &result.process;
+        let error = result.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
+        let text = match result.outcome {
+            CallOutcome::Ok => format!("{process} {action}"),
+            CallOutcome::Duplicate => format!("{process} skips it as a duplicate"),
+            CallOutcome::Superseded => format!("{process} skips it as superseded"),
+            CallOutcome::Rejected => format!("{process} records a rejection"),
+            CallOutcome::Conflict => format!("{process} quarantines it as an id conflict"),
+            CallOutcome::Error => format!("{process} fails to {infinitive}{error}"),
+            CallOutcome::Unknown => format!("{process} {action}, outcome unknown{error}"),
+        };
+        let to = match (result.operation, result.outcome) {
+            // A handler that fails has not reached the database.
+            (Operation::Effect, CallOutcome::Error) => None,
+            (Operation::Effect, _) => Some(self.database_lane()),
+            _ => Some(self.broker_lane()),
+        };
+        self.push(
+            TimelineEntryKind::Claim,
+            (self.worker_lane(process), to),
+            &[&result.event],
+            text,
+        );
+    }
+
+    fn add_probe(&mut self, probe: &FaultProbe) {
+        let ack_state = match probe.acked {
+            Some(true) => ", acknowledged",
+            Some(false) => ", not acknowledged",
+            None => "",
+        };
+        let when = match probe.when {
+            ProbeTiming::Before => "before the fault",
+            ProbeTiming::After => "after the fault",
+        };
+        let text = format!("state {when}: {}{ack_state}", format_count(probe.effects, "effect"));
+        let lanes = (Some(self.database_lane()), Some(self.broker_lane()));
+        self.push(TimelineEntryKind::Seen, lanes, &[&probe.event], text);
+    }
+
+    fn add_fault_stage(&mut self, fault_id: &str, stage: &FaultStage) {
+        let (process, events): (Option<&Process>, Vec<&str>) = match stage {
+            FaultStage::Triggered { process, event, .. } => {
+                (process.as_ref(), event.as_deref().into_iter().collect())
+            }
+            FaultStage::FrameStruck { process, events, .. } => {
+                (Some(process), events.iter().map(String::as_str).take(MAX_EVENTS).collect())
+            }
+            FaultStage::Killed { process, .. }
+            | FaultStage::Frozen { process, .. }
+            | FaultStage::Held { process, .. } => (Some(process), Vec::new()),
+            _ => (None, Vec::new()),
+        };
+        let lane = process.and_then(|process| self.worker_lane(process));
+        let is_heal = matches!(stage, FaultStage::Healed { .. });
+        let kind = if is_heal { TimelineEntryKind::Heal } else { TimelineEntryKind::Fault };
+        let text = format!("fault `{fault_id}`: {}", describe_stage(stage));
+        self.push(kind, (lane, None), &events, text);
+    }
+
+    fn add_final_states(&mut self) {
+        let accounts = self.accounts;
+        for ((event, destination), account) in accounts {
+            if !self.selected.contains(event.as_str()) {
+                continue;
+            }
+            let state = match account.fate {
+                EventFate::Accounted => describe_dispositions(account),
+                EventFate::MayExist => "possibly never published".to_owned(),
+                EventFate::Lost(reason) => format!("lost: {reason}"),
+                EventFate::Undecided(reason) => format!("undecided: {reason}"),
+            };
+            let duplicates = match account.effects {
+                0 | 1 => String::new(),
+                effects => format!(", {effects} effects"),
+            };
+            let text = format!("final state for `{destination}`: {state}{duplicates}");
+            self.push(TimelineEntryKind::End, (None, None), &[event], text);
+        }
+    }
+}
+
+fn describe_stage(stage: &FaultStage) -> String {
+    match stage {
+        FaultStage::Triggered { point, .. } => {
+            let at_failpoint = point.map(|point| format!(" at {point}"));
+            format!("triggered{}", at_failpoint.unwrap_or_default())
+        }
+        FaultStage::Killed { process, exit, .. } => format!("{process} {}", describe_exit(*exit)),
+        FaultStage::Signalled { process, signal } => format!("{process} gets signal {signal}"),
+        FaultStage::Frozen { process, proof, .. } => format!("{process} is frozen: {proof}"),
+        FaultStage::Held { process, held_us, until, .. } => {
+            format!("{process} was held for {} ms, until {until}", held_us / 1000)
+        }
+        FaultStage::Gathered { point, held, waiting, held_us, .. } => format!(
+            "{} at {point}, {} waiting for a lock, released after {} ms",
+            held.len(),
+            waiting.len(),
+            held_us / 1000
+        ),
+        FaultStage::Withheld { piece, proof, .. } => format!("{piece} is withheld: {proof}"),
+        FaultStage::Administered { action, answer, .. } => format!("{action}: {answer}"),
+        FaultStage::FrameStruck { process, frame, passed, bytes, .. } => {
+            format!("frame {frame} of {process}, {bytes} bytes, copies forwarded: {passed}")
+        }
+        FaultStage::Cut { connections, lasted_ms } => {
+            format!("{} disrupted for {lasted_ms} ms", format_count(*connections, "connection"))
+        }
+        FaultStage::Slowed { connections, bytes, lasted_ms } => {
+            let connections = format_count(*connections, "connection");
+            format!("{connections} throttled for {lasted_ms} ms, {bytes} bytes forwarded")
+        }
+        FaultStage::FollowersFrozen { followers } => {
+            format!("{} frozen", format_count(followers.len() as u64, "other broker"))
+        }
+        FaultStage::ServerDown { then, .. } => format!("the {} server is down", then.server),
+        FaultStage::ServerBack { now, down_ms, .. } => {
+            format!("the {} server is back after {down_ms} ms", now.server)
+        }
+        FaultStage::Attested { version, .. } => format!("the server version is {version}"),
+        FaultStage::Restored { bytes } => format!("restored from a dump of {bytes} bytes"),
+        FaultStage::Refused { pin, said: message, .. } => {
+            format!("{pin} rejected the data: {message}")
+        }
+        FaultStage::Healed { proof, .. } => format!("healed: {proof}"),
+    }
+}
+
+fn describe_exit(exit: Exit) -> String {
+    match exit {
+        Exit::Code(code) => format!("exits with code {code}"),
+        Exit::Signal(signal) => format!("is killed by signal {signal}"),
+    }
+}

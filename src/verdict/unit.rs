@@ -1,0 +1,377 @@
+//! Judges one unit by itself: runs its checks, confirms its faults and validates its evidence.
+//! `cell` combines the result with those of the baseline and the negative controls.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::facts::{UnitFacts, can_slice};
+use super::liveness::{UnfinishedWork, WorkState};
+use super::metrics::{self, EventCounters};
+use super::timeline::{Timeline, build_timeline};
+use super::validity::EvidenceProblem;
+use super::{
+    Counts, Durations, EventAnomalies, FaultReport, RunRecord, chaos, hang, slowness, state,
+};
+use crate::checks::queries::settle_step_done;
+use crate::checks::state::EventAttribution;
+use crate::checks::{AlwaysOn, Finding, FindingResult};
+use crate::evidence::History;
+use crate::evidence::event::SettleStep;
+use crate::evidence::source::{HistorySource, LoadedHistory};
+use crate::names::setting_names::SettingNames;
+use crate::names::{Cause, EventSet};
+use crate::plan::{Plan, Unit, UnitKind};
+use crate::spec::FaultSpec;
+
+/// Units by id. Each is judged once, however many cells refer to it.
+pub(super) type JudgedUnits<'a> = BTreeMap<&'a str, JudgedUnit<'a>>;
+
+/// A unit with its findings, receipts and evidence problems.
+#[derive(Debug)]
+pub(super) struct JudgedUnit<'a> {
+    pub unit: &'a Unit,
+    /// Only its global records.
+    pub history: Option<History>,
+    pub details: UnitDetails,
+    /// For a negative control, the events of each set that its defect is declared to affect.
+    pub affected_events: BTreeMap<EventSet, BTreeSet<String>>,
+    pub findings: Vec<Finding>,
+    pub faults: Vec<FaultReport>,
+    pub problems: Vec<EvidenceProblem>,
+    /// Set if the unit is judged by its final state.
+    pub state: Option<EventAttribution>,
+    /// Set if the unit was too slow to finish. It cannot pass, although nothing may be wrong.
+    too_slow: Option<EvidenceProblem>,
+    /// Work that a running worker demonstrably did not do.
+    stalled: Option<UnfinishedWork>,
+    /// How a protocol worker's client hung.
+    pub hang: Option<String>,
+    /// Prevents a pass, but not a failure.
+    too_few_events: Option<EvidenceProblem>,
+}
+
+/// What reports show of a unit besides its findings.
+#[derive(Debug, Clone, Default)]
+pub(super) struct UnitDetails {
+    pub marks: EventAnomalies,
+    pub counts: Counts,
+    pub durations: Durations,
+    pub timeline: Timeline,
+    /// A note on the events that are not known to be in the topic.
+    pub unpublished: String,
+    pub is_redelivered: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum UnitStatus {
+    /// The evidence cannot be used.
+    Invalid(EvidenceProblem),
+    Failed(String),
+    /// No check failed, but something that a pass needs is missing.
+    Inconclusive(EvidenceProblem),
+    /// Every check examined something and passed, and the faults are confirmed.
+    Passed,
+}
+
+impl<'a> JudgedUnit<'a> {
+    pub(super) fn new(
+        plan: &Plan,
+        unit: &'a Unit,
+        run: &RunRecord,
+        source: HistorySource<'_>,
+    ) -> Self {
+        let Some(loaded) = source.load(&unit.id, can_slice(unit)) else {
+            return Self::without_history(unit, missing_history(unit, run));
+        };
+        loaded
+            .and_then(|loaded| Self::from_history(plan, unit, run, &loaded, source))
+            .unwrap_or_else(|error| Self::without_history(unit, unreadable_history(run, &error)))
+    }
+
+    fn without_history(unit: &'a Unit, problem: EvidenceProblem) -> Self {
+        Self {
+            unit,
+            history: None,
+            details: UnitDetails::default(),
+            affected_events: BTreeMap::new(),
+            findings: Vec::new(),
+            faults: Vec::new(),
+            problems: vec![problem],
+            state: None,
+            too_slow: None,
+            stalled: None,
+            hang: None,
+            too_few_events: None,
+        }
+    }
+
+    fn from_history(
+        plan: &Plan,
+        unit: &'a Unit,
+        run: &RunRecord,
+        loaded: &LoadedHistory<'_>,
+        source: HistorySource<'_>,
+    ) -> Result<Self, String> {
+        let controls = plan.cells.iter().flat_map(|cell| &cell.controls);
+        let controls = controls.filter(|control| control.unit == unit.id);
+        let affected_sets = controls.map(|control| control.strikes).collect();
+        let mut facts = UnitFacts::collect(unit, &run.id, loaded, &affected_sets)?;
+        let history = loaded.global();
+        let property = plan.cells.first().map_or("", |cell| &cell.property);
+        let setting_names = SettingNames::of_property(property);
+        let attribution = state::compare(unit, history, source, setting_names, &mut facts.findings);
+        let mut judged = Self {
+            unit,
+            history: Some(history.outline()),
+            details: UnitDetails::default(),
+            affected_events: facts.sets,
+            findings: facts.findings,
+            faults: facts.faults,
+            problems: facts.problems,
+            state: attribution,
+            too_slow: None,
+            stalled: None,
+            hang: None,
+            too_few_events: chaos::too_few_events(unit, &facts.counters),
+        };
+        judged.adjust_problems(&facts.counters.marks);
+        let unfinished = facts.backlog.into_unfinished_work(unit, history, setting_names);
+        let quiet_ms = unfinished.as_ref().map(|work| work.quiet_ms);
+        judged.allow_for_slowness(history, run.host.cpus, unfinished, &facts.counters.marks);
+        judged.look_for_hang(history, run.host.cpus, quiet_ms, &facts.counters);
+
+        let mut counts = metrics::reported_counts(history, &facts.counters, &judged.findings);
+        let unpublished = facts.counters.unpublished_note();
+        let mut marks = facts.counters.marks;
+        if let Some(attribution) = &judged.state {
+            state::replace_counts(attribution, &mut marks, &mut counts);
+        }
+        let scope = judged.state.is_none().then_some(&unit.scope);
+        judged.details = UnitDetails {
+            timeline: build_timeline(loaded, scope, facts.totals, &judged.findings, &marks)?,
+            durations: metrics::reported_durations(facts.counters.metrics.longest, facts.outages),
+            marks,
+            counts,
+            unpublished,
+            is_redelivered: facts.is_redelivered,
+        };
+        Ok(judged)
+    }
+
+    /// Adds and removes the problems that depend on findings.
+    fn adjust_problems(&mut self, marks: &EventAnomalies) {
+        let is_failed = |finding: &Finding| finding.result == FindingResult::Violated;
+        // A worker that bypassed the proxy broke no guarantee, but network faults prove nothing.
+        let proxy_bypass = self
+            .findings
+            .iter()
+            .find(|finding| is_failed(finding) && finding.check == AlwaysOn::LinksOnly.name());
+        if let Some(finding) = proxy_bypass {
+            self.problems.push(EvidenceProblem::new(Cause::Environment, describe_finding(finding)));
+        }
+        if is_lost_during_cut(self.unit, &self.faults, marks) && self.findings.iter().any(is_failed)
+        {
+            self.problems.retain(|problem| problem.cause != Cause::HealNotVerified);
+        }
+    }
+
+    /// Separates work that stalled from work that was only slow, which must not fail a check.
+    fn allow_for_slowness(
+        &mut self,
+        history: &History,
+        cpus: u32,
+        unfinished: Option<UnfinishedWork>,
+        marks: &EventAnomalies,
+    ) {
+        // A negative control only has to show that the check notices work that was left undone.
+        let is_control = matches!(self.unit.kind, UnitKind::Control(_));
+        let failing_state = if is_control { WorkState::NotDue } else { WorkState::Stalled };
+        let mut late = slowness::delayed_by_overload(self.unit, history, cpus, &self.findings)
+            .filter(|_| !is_control);
+        let was_cut_short =
+            unfinished.as_ref().is_some_and(|work| work.state == WorkState::Advancing);
+        match unfinished {
+            Some(work) if work.state < failing_state => {
+                let mut late_events = work.events;
+                late_events.extend(late.into_iter().flat_map(|(events, _)| events));
+                late = Some((late_events, EvidenceProblem::new(Cause::Deadline, work.reason)));
+            }
+            work => self.stalled = work.filter(|work| work.state >= WorkState::Stalled),
+        }
+        let Some((late_events, problem)) = late else { return };
+        slowness::withdraw_violations(self.unit, marks, &late_events, &mut self.findings);
+        // A phase may be meant to time out, with checks that expect the backlog.
+        let all_passed = self.findings.iter().all(|finding| finding.result == FindingResult::Holds);
+        if all_passed && !was_cut_short && !self.unit.scope.drained {
+            return;
+        }
+        // A worker that had no time to start has not reported its version or become ready.
+        let only_lacks_evidence = !self.problems.is_empty()
+            && self.problems.iter().all(|problem| problem.is_missing_evidence);
+        if only_lacks_evidence {
+            self.problems.insert(0, problem.clone());
+        }
+        self.too_slow = Some(problem);
+    }
+
+    fn look_for_hang(
+        &mut self,
+        history: &History,
+        cpus: u32,
+        quiet_ms: Option<u64>,
+        event_counters: &EventCounters,
+    ) {
+        let evidence = hang::HangEvidence {
+            unit: self.unit,
+            history,
+            faults: &self.faults,
+            counters: event_counters,
+            // A phase may be meant to time out.
+            quiet_ms: quiet_ms.filter(|_| self.too_slow.is_some()),
+            cpus,
+        };
+        // A hang explains a missed deadline, and the evidence that is missing because of it.
+        let is_consequence = |problem: &EvidenceProblem| {
+            problem.is_missing_evidence || problem.cause == Cause::Deadline
+        };
+        match evidence.find_hang() {
+            None => {}
+            Some(Err(problem)) => {
+                let first_consequence = self.problems.iter().position(is_consequence);
+                self.problems.insert(first_consequence.unwrap_or(self.problems.len()), problem);
+            }
+            Some(Ok(description)) => {
+                self.problems.retain(|problem| !is_consequence(problem));
+                self.hang = Some(description);
+            }
+        }
+    }
+
+    /// The failed findings, without `links_only`, which is about the evidence and not a guarantee.
+    pub(super) fn failed_findings(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(|finding| {
+            finding.result == FindingResult::Violated && finding.check != AlwaysOn::LinksOnly.name()
+        })
+    }
+
+    pub(super) fn invalidating_problem(&self) -> Option<&EvidenceProblem> {
+        self.problems.iter().find(|problem| problem.invalidates())
+    }
+
+    /// The first unconfirmed fault, unless enough steps of a seeded schedule are confirmed.
+    pub(super) fn unconfirmed_fault(&self) -> Option<EvidenceProblem> {
+        let required = chaos::required_steps(self.unit, self.history.as_ref());
+        let confirmed = self.faults.iter().filter(|fault| fault.landed).count();
+        if required.is_some_and(|required| confirmed >= required) {
+            return None;
+        }
+        let fault = self.faults.iter().find(|fault| !fault.landed)?;
+        let mut reason = format!("fault {} was not confirmed: {}", fault.id, fault.receipt);
+        if let Some(required) = required {
+            reason = format!(
+                "too few faults confirmed ({confirmed}; a pass needs {required}); {reason}"
+            );
+        }
+        Some(EvidenceProblem::new(Cause::FaultNotLanded, reason))
+    }
+
+    /// The unit's status, if the checks in `excused` are allowed to fail.
+    pub(super) fn status(&self, excused: &BTreeSet<&str>) -> UnitStatus {
+        if let Some(problem) = self.invalidating_problem() {
+            return UnitStatus::Invalid(problem.clone());
+        }
+        let failures = self.failures(excused);
+        if !failures.is_empty() {
+            return UnitStatus::Failed(failures.join("; "));
+        }
+        self.obstacle_to_pass().map_or(UnitStatus::Passed, UnitStatus::Inconclusive)
+    }
+
+    /// The reasons for a failure: a hang, a stall, and then the checks.
+    fn failures(&self, excused: &BTreeSet<&str>) -> Vec<String> {
+        let (known, unexpected): (Vec<&Finding>, Vec<&Finding>) =
+            self.failed_findings().partition(|finding| excused.contains(finding.check.as_str()));
+        let mut failures = Vec::new();
+        // A known deviation covers the hang that causes it.
+        if known.is_empty() {
+            failures.extend(self.hang.clone());
+        }
+        // A crash loop fails by itself. A stall only explains a failed check.
+        if let Some(work) = &self.stalled
+            && (work.state == WorkState::CrashLoop || !unexpected.is_empty())
+        {
+            failures.push(work.reason.clone());
+        }
+        failures.extend(unexpected.into_iter().map(describe_finding));
+        failures
+    }
+
+    /// The first reason why a unit that did not fail cannot pass either.
+    fn obstacle_to_pass(&self) -> Option<EvidenceProblem> {
+        if let Some(problem) = self.too_slow.clone().or_else(|| self.unconfirmed_fault()) {
+            return Some(problem);
+        }
+        if let Some(problem) = self.problems.first().or(self.too_few_events.as_ref()) {
+            return Some(problem.clone());
+        }
+        let undecided =
+            self.findings.iter().find(|finding| finding.result == FindingResult::Indeterminate);
+        if let Some(finding) = undecided {
+            let settled = self
+                .history
+                .as_ref()
+                .and_then(|history| settle_step_done(history, SettleStep::Expected));
+            let cause =
+                if settled == Some(false) { Cause::Deadline } else { Cause::NothingExamined };
+            return Some(EvidenceProblem::new(cause, describe_finding(finding)));
+        }
+        let work = self.stalled.as_ref()?;
+        if !self.unit.scope.drained || self.failed_findings().next().is_some() {
+            return None;
+        }
+        let reason = format!("{}, and no check covers that; add `drained`", work.reason);
+        Some(EvidenceProblem::new(Cause::Deadline, reason))
+    }
+}
+
+/// Whether events were lost, and only network faults are not confirmed as healed. A consumer
+/// that drops its work never reconnects, so no traffic can confirm the heal.
+pub(super) fn is_lost_during_cut(
+    unit: &Unit,
+    reports: &[FaultReport],
+    marks: &EventAnomalies,
+) -> bool {
+    let faults = unit.scope.faults.iter().zip(reports);
+    let mut unhealed = faults.filter(|(_, report)| report.healed == Some(false)).peekable();
+    unhealed.peek().is_some()
+        && unhealed.all(|(fault, _)| matches!(fault, FaultSpec::Cut(_)))
+        && !marks.lost.is_empty()
+}
+
+pub(super) fn describe_finding(finding: &Finding) -> String {
+    format!("{}: expected {}; {}", finding.check, finding.expected, finding.observed)
+}
+
+fn unreadable_history(run: &RunRecord, error: &str) -> EvidenceProblem {
+    if run.cancelled {
+        return EvidenceProblem::new(Cause::Cancelled, format!("the run was cancelled: {error}"));
+    }
+    EvidenceProblem::new(Cause::DamagedEvidence, format!("the history cannot be used: {error}"))
+}
+
+fn missing_history(unit: &Unit, run: &RunRecord) -> EvidenceProblem {
+    let has_started = run.units.contains_key(&unit.id);
+    if !has_started && let Some(cell) = &run.stopped_after {
+        let reason = format!("a unit was skipped because {cell} failed (--fail-fast)");
+        EvidenceProblem::new(Cause::Cancelled, reason)
+    } else if run.cancelled {
+        // The unit is not named, so that reports can group the cells that have this reason.
+        EvidenceProblem::new(Cause::Cancelled, "the run was cancelled before all units finished")
+    } else if has_started {
+        EvidenceProblem::new(
+            Cause::DamagedEvidence,
+            format!("the history of {} is missing", unit.id),
+        )
+    } else {
+        EvidenceProblem::new(Cause::RunnerError, format!("{} never started", unit.id))
+    }
+}
