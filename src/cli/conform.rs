@@ -13,6 +13,7 @@ use crate::drivers::pipeline::interrupt;
 use crate::drivers::pipeline::options::RunOptions;
 use crate::drivers::planning::worker_dirs;
 use crate::env::EnvError;
+use crate::env::checkout::embedded;
 use crate::env::run_lock::{Keep, RunLock, state_folder};
 use crate::plan::Request;
 use crate::process::spawner::Spawner;
@@ -23,15 +24,15 @@ use crate::workers::probe::{ProbeResult, ProtocolProbe, run_probe};
 
 /// The stories and what they are run on, by the names under which they are kept.
 const STORIES: [(&str, &str); 3] = [
-    ("worker.yaml", include_str!("../../fixtures/conformance/worker.yaml")),
-    ("capabilities.yaml", include_str!("../../fixtures/conformance/capabilities.yaml")),
-    ("pins.yaml", include_str!("../../suites/pins.yaml")),
+    ("worker.yaml", "fixtures/conformance/worker.yaml"),
+    ("capabilities.yaml", "fixtures/conformance/capabilities.yaml"),
+    ("pins.yaml", "suites/pins.yaml"),
 ];
 
 /// What is known of a client library in these stories, with the name of its file. A worker without
 /// that library never sees it: suites may name no library that nobody has.
 const KNOWN: [(&str, &str, &str); 1] =
-    [("kafkajs", "kafkajs.yaml", include_str!("../../fixtures/conformance/kafkajs.yaml"))];
+    [("kafkajs", "kafkajs.yaml", "fixtures/conformance/kafkajs.yaml")];
 
 /// A worker that is put to the test.
 #[derive(Debug)]
@@ -131,10 +132,10 @@ fn stories(
     let has = |library| own.iter().any(|(manifest, _)| manifest.libraries().any(|l| l == library));
     let known = KNOWN.into_iter().filter(|(library, ..)| has(*library));
     let files: Vec<_> =
-        STORIES.into_iter().chain(known.map(|(_, name, text)| (name, text))).collect();
-    for (name, text) in &files {
+        STORIES.into_iter().chain(known.map(|(_, name, path)| (name, path))).collect();
+    for (name, path) in &files {
         let partial = folder.join(format!(".{name}.{}", std::process::id()));
-        std::fs::write(&partial, text)?;
+        std::fs::write(&partial, embedded::text(path))?;
         std::fs::rename(&partial, folder.join(name))?;
     }
     let paths: Vec<PathBuf> = files.iter().map(|(name, _)| folder.join(name)).collect();

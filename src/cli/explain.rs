@@ -13,6 +13,7 @@ use std::path::Path;
 use super::command;
 use super::report_words::{ProtocolWords, ReportWords, Texts};
 use crate::drivers::planning::{self, worker_dirs};
+use crate::env::checkout::embedded;
 use crate::suite::keywords::{
     Keyword, KeywordIndex, Presence, SchemaPath, UNIMPLEMENTED, ValueInfo, file_keywords,
 };
@@ -22,15 +23,18 @@ use crate::suite::source::{SourceFile, YamlStep};
 use crate::suite::{self, LoadedFiles, Problem, problem};
 
 /// Used where the suites at hand have no example.
-const EXAMPLES: [(&str, &str); 7] = [
-    ("suite", include_str!("../../fixtures/suites/valid/every-word.yaml")),
-    ("suite", include_str!("../../fixtures/suites/valid/by-version.yaml")),
-    ("pins", include_str!("../../suites/pins.yaml")),
-    ("profile", include_str!("../../suites/profiles/quick.yaml")),
-    ("deviations", include_str!("../../fixtures/suites/valid/deviations.yaml")),
-    ("fragments", include_str!("../../suites/fragments/billing.yaml")),
-    ("worker", include_str!("../../fixtures/suites/valid/worker.yaml")),
-];
+fn built_in_examples() -> [(&'static str, &'static str); 7] {
+    [
+        ("suite", include_str!("../../fixtures/suites/valid/every-word.yaml")),
+        ("suite", include_str!("../../fixtures/suites/valid/by-version.yaml")),
+        ("pins", embedded::text("suites/pins.yaml")),
+        ("profile", embedded::text("suites/profiles/quick.yaml")),
+        ("deviations", include_str!("../../fixtures/suites/valid/deviations.yaml")),
+        ("fragments", embedded::text("suites/fragments/billing.yaml")),
+        ("worker", include_str!("../../fixtures/suites/valid/worker.yaml")),
+    ]
+}
+
 const GLOSSARY: &str = "glossary";
 /// Lines of an example at most.
 const MOST_LINES: usize = 8;
@@ -234,7 +238,7 @@ impl Library {
             Some((kind, source.ok()?))
         };
         let pieces = loaded.fragments.iter().map(|file| (FileKind::Fragments.name(), &*file.text));
-        let builtin = pieces.chain(EXAMPLES).filter_map(source).collect();
+        let builtin = pieces.chain(built_in_examples()).filter_map(source).collect();
         Self { loaded, builtin }
     }
 

@@ -48,7 +48,7 @@ pub(super) fn export(arguments: &Arguments) -> Result<String, Problem> {
         let help = "choose another directory: `ackproof export` never overwrites files";
         return Err(occupied(&destination, help));
     }
-    for file in embedded::FILES {
+    for file in embedded::files() {
         let Ok(relative) = Path::new(file.path).strip_prefix(&source) else { continue };
         // Unlike `join`, this adds no trailing slash when the source is a single file.
         let path: PathBuf = destination.components().chain(relative.components()).collect();

@@ -7,6 +7,7 @@ use std::io;
 use std::path::Path;
 
 use super::schema;
+use crate::env::checkout::embedded;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
 use crate::suite::problem::ProblemDetails;
@@ -16,7 +17,6 @@ use crate::verdict::command::shell_quote;
 
 const SUITE: &str = include_str!("../../fixtures/init/killed-before-ack.yaml");
 const PROFILE: &str = include_str!("../../fixtures/init/quick.yaml");
-const PINS: &str = include_str!("../../suites/pins.yaml");
 
 /// Lines of the suite that a choice changes.
 const BROKERS: &str = "    brokers: [kafka]\n";
@@ -33,7 +33,8 @@ pub struct Choice {
 
 /// The files of a first suite: path below the folder, and text.
 pub fn files(choice: Choice) -> Vec<(&'static str, String)> {
-    let here = PINS.replace("$schema=../fixtures/schemas/", "$schema=schemas/");
+    let here = embedded::text("suites/pins.yaml")
+        .replace("$schema=../fixtures/schemas/", "$schema=schemas/");
     vec![
         ("at-least-once/killed-before-ack.yaml", suite(choice)),
         ("pins.yaml", here),

@@ -1,6 +1,7 @@
 //! Locates the files that ship with ackproof: suites, workers, schemas and image recipes.
 
 pub(crate) mod embedded;
+mod listing;
 
 use std::path::PathBuf;
 

@@ -36,7 +36,7 @@ impl ChaosTest {
     /// The suite's YAML, validated but not saved.
     pub(crate) fn preview(&self) -> Result<String, Error> {
         let text = self.suite.seeded();
-        let files = [("chaos.yaml", text.as_str()), ("pins.yaml", generated::PINS)];
+        let files = [("chaos.yaml", text.as_str()), ("pins.yaml", generated::default_pins())];
         planning::validate_texts(&files, &self.workspace.workers)?;
         Ok(text)
     }

@@ -8,10 +8,13 @@ use std::{fs, io};
 
 use super::pipeline::options::RunOptions;
 use super::stderr;
+use crate::env::checkout::embedded;
 use crate::evidence::hashing::sha256_of;
 use crate::plan::Request;
 
-pub(super) const PINS: &str = include_str!("../../../suites/pins.yaml");
+pub(super) fn default_pins() -> &'static str {
+    embedded::text("suites/pins.yaml")
+}
 
 /// Where a generated suite is saved, and how it runs.
 #[derive(Debug, Clone)]
@@ -64,7 +67,8 @@ pub(super) fn write(dir: &Path, subcommand: &str, suite: &str) -> Result<[PathBu
     let pins = dir.join("pins.yaml");
     if !pins.exists() {
         // The first line names a schema that is not beside the new file.
-        fs::write(&pins, PINS.split_once('\n').map_or(PINS, |(_, rest)| rest))
+        let text = default_pins();
+        fs::write(&pins, text.split_once('\n').map_or(text, |(_, rest)| rest))
             .map_err(|e| format!("cannot write {}: {e}", pins.display()))?;
     }
     Ok([file, pins])

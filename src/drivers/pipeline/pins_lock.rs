@@ -24,7 +24,7 @@ use crate::workers::resolve::resolve_client_version;
 /// The format version. Any other is rejected.
 const VERSION: u32 = 1;
 pub const FILE_NAME: &str = "pins.lock";
-const BUILT_IN: &str = include_str!("../../../suites/pins.lock");
+const BUILT_IN: &str = "suites/pins.lock";
 
 /// Tells the user how to replace a missing or outdated file.
 pub(crate) fn relock_hint(path: &Path) -> String {
@@ -206,7 +206,7 @@ fn published_image_notes(
     actual: &Lock,
     images: &BTreeMap<String, ResolvedImage>,
 ) -> Vec<String> {
-    let built_in: Lock = parse_document(BUILT_IN).unwrap_or_default();
+    let built_in: Lock = parse_document(embedded::text(BUILT_IN)).unwrap_or_default();
     let mut notes = Vec::new();
     for (pin, image) in images {
         let Some(expected) = locked.servers.get(pin) else { continue };
@@ -268,7 +268,7 @@ mod tests {
 
     #[test]
     fn the_built_in_lock_explains_why_a_published_image_differs() {
-        let built_in: Lock = parse_document(BUILT_IN).unwrap();
+        let built_in: Lock = parse_document(embedded::text(BUILT_IN)).unwrap();
         let notes = |locked: &Lock, actual: &Lock, source: &'static str| {
             let name = String::from("apache/kafka:4.3.1");
             let image = ResolvedImage { name, digest: String::new(), source };

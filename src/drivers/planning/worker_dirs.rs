@@ -37,7 +37,7 @@ fn built_in(name: &str) -> PathBuf {
 
 /// The names of the built-in workers, sorted.
 pub(crate) fn built_in_names() -> Vec<&'static str> {
-    let paths = embedded::FILES.iter().filter_map(|file| file.path.strip_prefix(WORKERS_DIR));
+    let paths = embedded::files().iter().filter_map(|file| file.path.strip_prefix(WORKERS_DIR));
     paths.filter_map(|path| path.strip_prefix('/')?.strip_suffix("/worker.yaml")).collect()
 }
 

@@ -2,15 +2,46 @@
 
 use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use nix::fcntl::{Flock, FlockArg};
 
+use super::listing;
 use crate::evidence::hashing::sha256_of;
 
-pub(crate) static FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/embedded.rs"));
+static EMBEDDED: &[File] = include!(concat!(env!("OUT_DIR"), "/embedded.rs"));
+
+/// The shipped files. A debug build reads them from its checkout for as long as that exists, so
+/// that editing a suite or a worker needs no rebuild.
+pub(crate) fn files() -> &'static [File] {
+    static FILES: OnceLock<&[File]> = OnceLock::new();
+    FILES.get_or_init(|| debug_checkout().and_then(|root| read(root).ok()).unwrap_or(EMBEDDED))
+}
+
+/// The checkout that this executable was built from, in a debug build.
+pub(crate) fn debug_checkout() -> Option<&'static Path> {
+    option_env!("DEBUG_CHECKOUT").map(Path::new)
+}
+
+/// The contents of a shipped text file, by its path in a checkout.
+pub(crate) fn text(path: &str) -> &'static str {
+    let file = files().iter().find(|file| file.path == path);
+    file.and_then(|file| str::from_utf8(file.bytes).ok()).expect("a shipped text file")
+}
+
+fn read(root: &Path) -> io::Result<&'static [File]> {
+    let mut files = Vec::new();
+    for path in listing::shipped_files(root)? {
+        files.push(File {
+            executable: listing::is_executable(&root.join(&path))?,
+            bytes: fs::read(root.join(&path))?.leak(),
+            path: path.display().to_string().leak(),
+        });
+    }
+    Ok(files.leak())
+}
 
 pub(crate) struct File {
     /// Relative to the root of a checkout.
@@ -34,9 +65,8 @@ impl File {
 
     fn is_intact_in(&self, root: &Path) -> bool {
         let path = root.join(self.path);
-        let is_executable = |found: fs::Metadata| found.permissions().mode() & 0o100 != 0;
         fs::read(&path).is_ok_and(|bytes| bytes == self.bytes)
-            && (!self.executable || fs::metadata(&path).is_ok_and(is_executable))
+            && (!self.executable || listing::is_executable(&path).unwrap_or(false))
     }
 }
 
@@ -57,7 +87,7 @@ pub(crate) fn unpacked() -> Option<PathBuf> {
             store().display()
         );
     };
-    ROOT.get_or_init(|| unpack(FILES, &store()).inspect_err(report).ok()).clone()
+    ROOT.get_or_init(|| unpack(files(), &store()).inspect_err(report).ok()).clone()
 }
 
 fn unpack(files: &[File], store: &Path) -> io::Result<PathBuf> {
@@ -106,6 +136,8 @@ fn create_parent(path: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     const SAMPLE: &[File] = &[
@@ -159,7 +191,7 @@ mod tests {
     #[test]
     fn the_image_build_script_starts_without_a_checkout() {
         let store = tempfile::tempdir().unwrap();
-        let script = unpack(FILES, store.path()).unwrap().join("ci/images/build");
+        let script = unpack(files(), store.path()).unwrap().join("ci/images/build");
         assert_ne!(fs::metadata(&script).unwrap().permissions().mode() & 0o100, 0);
         let output = std::process::Command::new("bash").arg(script).arg("--help").output().unwrap();
         assert!(output.status.success(), "{output:?}");

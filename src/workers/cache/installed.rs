@@ -70,7 +70,22 @@ async fn check_build_id(executable: &Path) -> Result<(), String> {
     if String::from_utf8_lossy(&output.stdout).trim() != env!("WORKER_BUILD_ID") {
         return Err(String::from("it belongs to a different build of ackproof"));
     }
+    if is_older_than_sources(executable) {
+        return Err(String::from("its sources have changed, so run `cargo build`"));
+    }
     Ok(())
+}
+
+/// In a debug build, the build id does not change with the worker's sources.
+fn is_older_than_sources(executable: &Path) -> bool {
+    let Some(checkout) = embedded::debug_checkout() else { return false };
+    let modified = |path: &Path| path.metadata().and_then(|metadata| metadata.modified()).ok();
+    let built = modified(executable);
+    let source_dir = Path::new(SOURCES).join("src");
+    embedded::files()
+        .iter()
+        .filter(|file| Path::new(file.path).starts_with(&source_dir))
+        .any(|file| modified(&checkout.join(file.path)) > built)
 }
 
 #[cfg(test)]
