@@ -1,31 +1,37 @@
-//! The board's per-event state. Names are stored once and referred to by number, because a unit
-//! can have millions of events.
+//! Tracks the publishes, deliveries, failpoints and ACKs of each event of a unit. Names are stored
+//! once and referred to by index, because a unit can have millions of events.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::positions::Places;
+use super::UnitProgress;
+use super::positions::PositionIndex;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{FailpointHit, Process};
 use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::{Failpoint, LogCoordinates, Position};
 
+/// A [`Position`] whose topic is an index into `EventTable::topics`.
+type PackedPosition = (u32, LogCoordinates);
+
 #[derive(Debug, Default)]
-pub(super) struct Events {
-    entries: Vec<Entry>,
-    /// Indexes into `entries`.
+pub(super) struct EventTable {
+    entries: Vec<EventEntry>,
+    /// Indexes into `entries`, for the ids of the workload.
     by_ordinal: Vec<Option<u32>>,
     /// The same for other ids, such as those that a redriver assigns.
-    by_name: BTreeMap<String, u32>,
-    processes: Names<Process>,
-    topics: Names<String>,
+    by_id: BTreeMap<String, u32>,
+    processes: Vec<Process>,
+    topics: Vec<String>,
     /// By worker and entry: one bit for each failpoint that was reached.
-    reached: BTreeMap<String, Vec<u16>>,
+    reached_failpoints: BTreeMap<String, Vec<u16>>,
+    last_failpoints: BTreeMap<Process, FailpointHit>,
     deliveries: Vec<Delivery>,
     ack_calls: Vec<AckCall>,
     /// The process and entry of each successful ACK.
-    acked: BTreeSet<(u32, u32)>,
-    places: Places,
-    pub(super) phase: u32,
+    successful_acks: BTreeSet<(u32, u32)>,
+    positions: PositionIndex,
+    has_dlq_publish_failed: bool,
+    pub(super) current_phase: u32,
     /// Distinct events that were delivered.
     pub(super) received: u32,
     /// Distinct events with a producer acknowledgment.
@@ -33,11 +39,11 @@ pub(super) struct Events {
 }
 
 #[derive(Debug, Default)]
-struct Entry {
+struct EventEntry {
     confirmations: u32,
-    /// The phase, topic and place of the last confirmed publish.
+    /// The phase and position of the last confirmed publish.
     phase: u32,
-    position: Option<(u32, LogCoordinates)>,
+    position: Option<PackedPosition>,
     last_delivery: Option<u32>,
 }
 
@@ -48,7 +54,7 @@ struct Delivery {
     previous: Option<u32>,
 }
 
-/// An [`At`] with numbers for names.
+/// A [`FailpointHit`] with indexes in place of names.
 #[derive(Debug)]
 struct AckCall {
     process: u32,
@@ -56,231 +62,294 @@ struct AckCall {
     point: Failpoint,
     delivery: u32,
     redelivery_count: Option<u32>,
-    position: Option<(u32, LogCoordinates)>,
+    position: Option<PackedPosition>,
     fingerprint: Option<Box<str>>,
     held: bool,
 }
 
-/// Numbers a few values. The latest are the most used, so the search starts there.
-#[derive(Debug)]
-struct Names<T>(Vec<T>);
-
-impl<T> Default for Names<T> {
-    fn default() -> Self {
-        Self(Vec::new())
-    }
-}
-
-impl<T: Clone + PartialEq> Names<T> {
-    fn find(&self, name: &T) -> Option<u32> {
-        self.0.iter().rposition(|own| own == name).map(|index| index as u32)
-    }
-
-    fn number(&mut self, name: &T) -> u32 {
-        self.find(name).unwrap_or_else(|| {
-            self.0.push(name.clone());
-            self.0.len() as u32 - 1
-        })
-    }
-}
-
-/// The element at `index`, after growing the vector to hold it.
-fn grown<T: Default>(all: &mut Vec<T>, index: u32) -> &mut T {
-    all.resize_with(all.len().max(index as usize + 1), T::default);
-    &mut all[index as usize]
-}
-
-impl Events {
-    fn index(&mut self, event: &str) -> u32 {
-        let next = self.entries.len() as u32;
-        let index = match ordinal_of(event) {
-            Some(ordinal) => *grown(&mut self.by_ordinal, ordinal).get_or_insert(next),
-            None => *self.by_name.entry(event.to_owned()).or_insert(next),
-        };
-        grown(&mut self.entries, index);
-        index
+impl UnitProgress {
+    /// Notes a producer acknowledgment, with the message's position if the client reports it.
+    pub fn note_confirmed(&self, event: &str, position: Option<&Position>) {
+        let table = &mut self.lock().events;
+        let index = table.entry_index(event);
+        let position = position.map(|position| table.pack(position));
+        let entry = &mut table.entries[index as usize];
+        table.confirmed += u32::from(entry.confirmations == 0);
+        entry.confirmations += 1;
+        entry.phase = table.current_phase;
+        let Some((topic, coordinates)) = position else { return };
+        if let Some((_, earlier)) = entry.position.replace((topic, coordinates)) {
+            table.positions.remove(earlier);
+        }
+        table.positions.insert(coordinates);
     }
 
-    fn get(&self, event: &str) -> Option<&Entry> {
-        let index = match ordinal_of(event) {
-            Some(ordinal) => self.by_ordinal.get(ordinal as usize)?.as_ref(),
-            None => self.by_name.get(event),
-        };
-        self.entries.get(*index? as usize)
+    /// The number of producer acknowledgments for an event.
+    pub fn confirmations(&self, event: &str) -> u32 {
+        self.lock().events.get(event).map_or(0, |entry| entry.confirmations)
     }
 
-    /// The index and id of each entry, in workload order.
-    fn all(&self) -> impl Iterator<Item = (u32, String)> {
-        let numbered = (0_u32..).zip(&self.by_ordinal);
-        let numbered = numbered.filter_map(|(n, index)| index.map(|index| (index, event_id(n))));
-        numbered.chain(self.by_name.iter().map(|(id, index)| (*index, id.clone())))
+    /// The number of distinct events with a producer acknowledgment.
+    pub fn confirmed_events(&self) -> usize {
+        self.lock().events.confirmed as usize
     }
 
-    fn pack(&mut self, position: &Position) -> (u32, LogCoordinates) {
-        (self.topics.number(&position.topic), position.place)
+    /// The events with a producer acknowledgment in the current phase.
+    pub fn confirmed_in_phase(&self) -> Vec<String> {
+        let table = &self.lock().events;
+        let confirmed = table.ids().filter(|(index, _)| {
+            let entry = &table.entries[*index as usize];
+            entry.confirmations > 0 && entry.phase == table.current_phase
+        });
+        confirmed.map(|(_, event)| event).collect()
     }
 
-    fn unpack(&self, (topic, place): (u32, LogCoordinates)) -> Position {
-        Position { topic: self.topics.0[topic as usize].clone(), place }
+    /// The position of the last confirmed publish of an event.
+    pub(in crate::run) fn published_position(&self, event: &str) -> Option<Position> {
+        self.lock().events.position(event)
     }
 
-    /// Returns whether the worker is at this failpoint with this event for the first time.
-    pub(super) fn note_at(&mut self, at: &FailpointHit) -> bool {
-        let (index, bit) = (self.index(&at.event), 1_u16 << (at.point as u16));
-        let points = grown(self.reached.entry(at.process.worker.clone()).or_default(), index);
-        let is_new = *points & bit == 0;
-        *points |= bit;
-        is_new
+    /// Notes a delivery, and returns the number of the unit's deliveries so far.
+    pub fn note_received(&self, event: &str, process: Process) -> u64 {
+        let table = &mut self.lock().events;
+        let index = table.entry_index(event);
+        let process = intern(&mut table.processes, &process);
+        let delivery = table.deliveries.len() as u32;
+        let previous = table.entries[index as usize].last_delivery.replace(delivery);
+        table.received += u32::from(previous.is_none());
+        table.deliveries.push(Delivery { process, previous });
+        table.deliveries.len() as u64
     }
 
-    /// Returns the number of deliveries so far.
-    pub(super) fn note_received(&mut self, event: &str, process: &Process) -> u64 {
-        let (index, process) = (self.index(event), self.processes.number(process));
-        let next = self.deliveries.len() as u32;
-        let previous = self.entries[index as usize].last_delivery.replace(next);
-        self.received += u32::from(previous.is_none());
-        self.deliveries.push(Delivery { process, previous });
-        self.deliveries.len() as u64
+    /// The number of distinct events that were delivered.
+    pub fn events_received(&self) -> u32 {
+        self.lock().events.received
     }
 
-    /// The process of each delivery of an event, latest first.
-    pub(super) fn receivers(&self, event: &str) -> impl Iterator<Item = &Process> {
-        let delivery = move |index: Option<u32>| self.deliveries.get(index? as usize);
-        let last = delivery(self.get(event).and_then(|entry| entry.last_delivery));
-        let all = std::iter::successors(last, move |own| delivery(own.previous));
-        all.map(move |own| &self.processes.0[own.process as usize])
+    pub fn has_received(&self, process: &Process, event: &str) -> bool {
+        self.lock().events.receivers(event).any(|receiver| receiver == process)
     }
 
-    pub(super) fn has_deliveries(&self, process: &Process) -> bool {
-        let number = self.processes.find(process);
-        number.is_some_and(|number| self.deliveries.iter().rev().any(|own| own.process == number))
+    /// The processes that received an event after this process last did, in order.
+    pub fn later_receivers(&self, event: &str, process: &Process) -> Vec<Process> {
+        let table = &self.lock().events;
+        let later = table.receivers(event).take_while(|receiver| *receiver != process);
+        let mut receivers: Vec<Process> = later.cloned().collect();
+        receivers.reverse();
+        receivers
     }
 
-    pub(super) fn delivered_to(&self, process: &Process) -> Vec<FailpointHit> {
-        let delivered = self.all().filter_map(|(_, event)| {
-            let delivery = self.receivers(&event).filter(|own| *own == process).count() as u32;
-            (delivery > 0).then(|| FailpointHit {
+    pub(in crate::run) fn has_deliveries(&self, process: &Process) -> bool {
+        let table = &self.lock().events;
+        let Some(process_index) = index_of(&table.processes, process) else { return false };
+        table.deliveries.iter().rev().any(|delivery| delivery.process == process_index)
+    }
+
+    /// A `received` hit for each event that was delivered to a process. A service reports no
+    /// failpoints, so these stand for the deliveries that the proxy saw.
+    pub fn delivered_to(&self, process: &Process) -> Vec<FailpointHit> {
+        let table = &self.lock().events;
+        let hits = table.ids().filter_map(|(_, event)| {
+            let count = table.receivers(&event).filter(|receiver| *receiver == process).count();
+            (count > 0).then(|| FailpointHit {
                 process: process.clone(),
                 point: Failpoint::Received,
-                position: self.position(&event),
+                position: table.position(&event),
                 event,
-                delivery,
+                delivery: count as u32,
                 redelivery_count: None,
                 fingerprint: None,
                 held: false,
             })
         });
-        delivered.collect()
+        hits.collect()
     }
 
-    pub(super) fn note_ack_call(&mut self, at: &FailpointHit) {
+    /// Returns whether the worker is at this failpoint with this event for the first time.
+    pub fn note_failpoint(&self, hit: &FailpointHit) -> bool {
+        let table = &mut self.lock().events;
+        table.last_failpoints.insert(hit.process.clone(), hit.clone());
+        let index = table.entry_index(&hit.event);
+        let masks = table.reached_failpoints.entry(hit.process.worker.clone()).or_default();
+        let mask = get_or_grow(masks, index);
+        let bit = 1_u16 << (hit.point as u16);
+        let is_new = *mask & bit == 0;
+        *mask |= bit;
+        is_new
+    }
+
+    pub fn last_failpoint(&self, process: &Process) -> Option<FailpointHit> {
+        self.lock().events.last_failpoints.get(process).cloned()
+    }
+
+    /// Notes that a worker's ACK call has returned, whatever its outcome.
+    pub fn note_ack_returned(&self, hit: &FailpointHit) {
+        let table = &mut self.lock().events;
         let call = AckCall {
-            process: self.processes.number(&at.process),
-            entry: self.index(&at.event),
-            point: at.point,
-            delivery: at.delivery,
-            redelivery_count: at.redelivery_count,
-            position: at.position.as_ref().map(|own| self.pack(own)),
-            fingerprint: at.fingerprint.as_deref().map(Box::from),
-            held: at.held,
+            process: intern(&mut table.processes, &hit.process),
+            entry: table.entry_index(&hit.event),
+            point: hit.point,
+            delivery: hit.delivery,
+            redelivery_count: hit.redelivery_count,
+            position: hit.position.as_ref().map(|position| table.pack(position)),
+            fingerprint: hit.fingerprint.as_deref().map(Box::from),
+            held: hit.held,
         };
-        self.ack_calls.push(call);
+        table.ack_calls.push(call);
     }
 
-    pub(super) fn note_acked(&mut self, process: &Process, event: &str) {
-        let pair = (self.processes.number(process), self.index(event));
-        self.acked.insert(pair);
+    pub fn note_ack_succeeded(&self, process: &Process, event: &str) {
+        let table = &mut self.lock().events;
+        let ack = (intern(&mut table.processes, process), table.entry_index(event));
+        table.successful_acks.insert(ack);
     }
 
-    pub(super) fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
-        let Some(number) = self.processes.find(process) else { return Vec::new() };
-        let acked: BTreeMap<u32, String> =
-            self.all().filter(|(index, _)| self.acked.contains(&(number, *index))).collect();
-        let at = |call: &AckCall| {
+    /// A process's ACK calls for the events that it acknowledged successfully, in order.
+    pub fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
+        let table = &self.lock().events;
+        let Some(process_index) = index_of(&table.processes, process) else { return Vec::new() };
+        let is_acked = |entry: u32| table.successful_acks.contains(&(process_index, entry));
+        let acked_ids: BTreeMap<u32, String> =
+            table.ids().filter(|(entry, _)| is_acked(*entry)).collect();
+        let calls = table.ack_calls.iter().filter(|call| call.process == process_index);
+        let hits = calls.filter_map(|call| {
             Some(FailpointHit {
                 process: process.clone(),
                 point: call.point,
-                event: acked.get(&call.entry)?.clone(),
+                event: acked_ids.get(&call.entry)?.clone(),
                 delivery: call.delivery,
                 redelivery_count: call.redelivery_count,
-                position: call.position.map(|own| self.unpack(own)),
+                position: call.position.map(|position| table.unpack(position)),
                 fingerprint: call.fingerprint.as_deref().map(str::to_owned),
                 held: call.held,
             })
+        });
+        hits.collect()
+    }
+
+    /// The number of confirmed events that a cursor acknowledges.
+    pub(in crate::run) fn count_acknowledged(&self, cursor: &Cursor) -> u64 {
+        self.lock().events.positions.count_acknowledged(cursor)
+    }
+
+    pub fn note_dlq_publish_failed(&self, _event: &str) {
+        self.lock().events.has_dlq_publish_failed = true;
+    }
+
+    pub fn has_dlq_publish_failed(&self) -> bool {
+        self.lock().events.has_dlq_publish_failed
+    }
+}
+
+impl EventTable {
+    /// Returns the index of an event's entry, which is created if the event is new.
+    fn entry_index(&mut self, event: &str) -> u32 {
+        let next = self.entries.len() as u32;
+        let index = match ordinal_of(event) {
+            Some(ordinal) => *get_or_grow(&mut self.by_ordinal, ordinal).get_or_insert(next),
+            None => *self.by_id.entry(event.to_owned()).or_insert(next),
         };
-        self.ack_calls.iter().filter(|call| call.process == number).filter_map(at).collect()
+        get_or_grow(&mut self.entries, index);
+        index
     }
 
-    pub(super) fn note_confirmed(&mut self, event: &str, position: Option<&Position>) {
-        let (index, position) = (self.index(event), position.map(|own| self.pack(own)));
-        let entry = &mut self.entries[index as usize];
-        self.confirmed += u32::from(entry.confirmations == 0);
-        entry.confirmations += 1;
-        entry.phase = self.phase;
-        let Some((topic, place)) = position else { return };
-        if let Some((_, earlier)) = entry.position.replace((topic, place)) {
-            self.places.remove(earlier);
-        }
-        self.places.insert(place);
+    fn get(&self, event: &str) -> Option<&EventEntry> {
+        let index = match ordinal_of(event) {
+            Some(ordinal) => self.by_ordinal.get(ordinal as usize)?.as_ref(),
+            None => self.by_id.get(event),
+        };
+        self.entries.get(*index? as usize)
     }
 
-    pub(super) fn confirmed_in_phase(&self) -> Vec<String> {
-        let is_recent = |entry: &Entry| entry.confirmations > 0 && entry.phase == self.phase;
-        let recent = self.all().filter(|(index, _)| is_recent(&self.entries[*index as usize]));
-        recent.map(|(_, event)| event).collect()
+    /// The index and id of each entry, in workload order.
+    fn ids(&self) -> impl Iterator<Item = (u32, String)> {
+        let slots = (0_u32..).zip(&self.by_ordinal);
+        let planned = slots.filter_map(|(ordinal, index)| Some(((*index)?, event_id(ordinal))));
+        planned.chain(self.by_id.iter().map(|(id, index)| (*index, id.clone())))
     }
 
-    pub(super) fn confirmations(&self, event: &str) -> u32 {
-        self.get(event).map_or(0, |entry| entry.confirmations)
+    /// The process of each delivery of an event, latest first.
+    fn receivers(&self, event: &str) -> impl Iterator<Item = &Process> {
+        let lookup = move |index: Option<u32>| self.deliveries.get(index? as usize);
+        let last = lookup(self.get(event).and_then(|entry| entry.last_delivery));
+        let deliveries = std::iter::successors(last, move |delivery| lookup(delivery.previous));
+        deliveries.map(move |delivery| &self.processes[delivery.process as usize])
     }
 
-    pub(super) fn position(&self, event: &str) -> Option<Position> {
-        self.get(event)?.position.map(|own| self.unpack(own))
+    fn position(&self, event: &str) -> Option<Position> {
+        self.get(event)?.position.map(|position| self.unpack(position))
     }
 
-    pub(super) fn acknowledged(&self, cursor: &Cursor) -> u64 {
-        self.places.acknowledged(cursor)
+    fn pack(&mut self, position: &Position) -> PackedPosition {
+        (intern(&mut self.topics, &position.topic), position.place)
     }
+
+    fn unpack(&self, (topic, coordinates): PackedPosition) -> Position {
+        Position { topic: self.topics[topic as usize].clone(), place: coordinates }
+    }
+}
+
+/// There are few values, and the latest are the most used, so the search starts at the end.
+fn index_of<T: PartialEq>(values: &[T], value: &T) -> Option<u32> {
+    values.iter().rposition(|known| known == value).map(|index| index as u32)
+}
+
+/// The index of a value, which is appended if it is new.
+fn intern<T: Clone + PartialEq>(values: &mut Vec<T>, value: &T) -> u32 {
+    index_of(values, value).unwrap_or_else(|| {
+        values.push(value.clone());
+        values.len() as u32 - 1
+    })
+}
+
+/// The element at `index`, after growing the vector to hold it.
+fn get_or_grow<T: Default>(elements: &mut Vec<T>, index: u32) -> &mut T {
+    elements.resize_with(elements.len().max(index as usize + 1), T::default);
+    &mut elements[index as usize]
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::progress::UnitProgress;
 
     fn process(incarnation: u32) -> Process {
         Process { worker: String::from("consumer"), incarnation }
     }
 
     #[test]
-    fn deliveries_are_kept_by_event_and_process() {
-        let board = UnitProgress::default();
-        let long = [1, 2, 1, 3, 2].map(|n| ("e-10000", n));
-        for (event, n) in long.into_iter().chain([("e-1000-r1-1", 1), ("e-9999", 1)]) {
-            board.note_received(event, process(n));
+    fn deliveries_are_tracked_by_event_and_process() {
+        let progress = UnitProgress::default();
+        for incarnation in [1, 2, 1, 3, 2] {
+            progress.note_received("e-10000", process(incarnation));
         }
-        assert_eq!(board.events_received(), 3);
-        assert_eq!(board.later_receivers("e-10000", &process(1)), [process(3), process(2)]);
-        assert!(!board.has_received(&process(1), "e-1000"));
-        let all = board.delivered_to(&process(1));
-        let counts: Vec<_> = all.iter().map(|at| (at.event.as_str(), at.delivery)).collect();
+        progress.note_received("e-1000-r1-1", process(1));
+        progress.note_received("e-9999", process(1));
+        assert_eq!(progress.events_received(), 3);
+        assert_eq!(progress.later_receivers("e-10000", &process(1)), [process(3), process(2)]);
+        assert!(!progress.has_received(&process(1), "e-1000"));
+
+        let hits = progress.delivered_to(&process(1));
+        let counts: Vec<_> = hits.iter().map(|hit| (hit.event.as_str(), hit.delivery)).collect();
         assert_eq!(counts, [("e-9999", 1), ("e-10000", 2), ("e-1000-r1-1", 1)]);
-        assert!(board.note_failpoint(&all[0]) && board.note_failpoint(&all[1]));
-        assert!(!board.note_failpoint(&FailpointHit { process: process(2), ..all[0].clone() }));
-        all.iter().for_each(|at| board.note_ack_returned(at));
-        board.note_ack_succeeded(&process(1), "e-10000");
-        assert_eq!(board.acknowledged_by(&process(1)), &all[1..2]);
+        assert!(progress.note_failpoint(&hits[0]));
+        assert!(progress.note_failpoint(&hits[1]));
+        assert!(!progress.note_failpoint(&FailpointHit { process: process(2), ..hits[0].clone() }));
+
+        hits.iter().for_each(|hit| progress.note_ack_returned(hit));
+        progress.note_ack_succeeded(&process(1), "e-10000");
+        assert_eq!(progress.acknowledged_by(&process(1)), &hits[1..2]);
     }
 
     #[test]
-    fn the_last_publish_of_an_event_counts() {
-        let board = UnitProgress::default();
-        board.note_confirmed("e-0001", "t/0@0".parse().ok().as_ref());
-        board.note_confirmed("e-0002", "t/0@1".parse().ok().as_ref());
-        board.note_phase("again");
-        board.note_confirmed("e-0001", "t/0@2".parse().ok().as_ref());
-        assert_eq!((board.confirmed_events(), board.confirmations("e-0001")), (2, 2));
-        assert_eq!(board.confirmed_in_phase(), ["e-0001"]);
-        assert_eq!(board.count_acknowledged(&Cursor::Committed(vec![(0, 2)])), 1);
+    fn the_last_publish_of_an_event_determines_its_phase_and_position() {
+        let progress = UnitProgress::default();
+        progress.note_confirmed("e-0001", "t/0@0".parse().ok().as_ref());
+        progress.note_confirmed("e-0002", "t/0@1".parse().ok().as_ref());
+        progress.note_phase("again");
+        progress.note_confirmed("e-0001", "t/0@2".parse().ok().as_ref());
+        assert_eq!(progress.confirmed_events(), 2);
+        assert_eq!(progress.confirmations("e-0001"), 2);
+        assert_eq!(progress.confirmed_in_phase(), ["e-0001"]);
+        assert_eq!(progress.count_acknowledged(&Cursor::Committed(vec![(0, 2)])), 1);
     }
 }
