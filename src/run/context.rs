@@ -1,10 +1,10 @@
-//! Everything that one running unit works with: its servers, names, ledger, board and workers.
-//! Faults reach it as their `Ground`; phases and settle use it directly.
-//! It must never be shared between units: what they share are servers, by lease.
+//! Everything that one running unit works with: its servers, topic names, database, processes and
+//! progress. Each unit has its own context, and only the servers are shared between units.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use tokio::sync::mpsc::UnboundedSender;
@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use super::progress::UnitProgress;
 use super::proxies::UnitProxies;
 use super::servers::Server;
-use super::{ProgressSender, admission, workload};
+use super::{ProgressSender, admission, feed, workload};
 use crate::brokers::{Broker, UnitNames};
 use crate::checks::Pin;
 use crate::effects::EffectSource;
@@ -33,46 +33,60 @@ use crate::wait::{self, Deadline, PollOutcome};
 use crate::wire::Frame;
 use crate::workers::live::{LiveWorker, WorkerMessage};
 
+/// The interval for conditions that can be checked without a request to a server.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(5);
 
 /// The standard ports of PostgreSQL, Pulsar and Kafka.
 const SERVER_PORTS: [u16; 3] = [5432, 6650, 9092];
 
-/// A program to start, and what its manifest says that its client can do.
+/// A built worker, with the capabilities that its manifest lists for the unit's broker.
 #[derive(Debug, Clone)]
 pub struct WorkerBuild {
     pub program: ProcessSpec,
     pub capabilities: BTreeSet<String>,
 }
 
-/// One unit while it runs.
+/// The resources and state of a running unit. Faults use it through the traits in `faults::target`.
 pub struct UnitContext {
+    /// The unit as it was planned.
     pub unit: Unit,
-    /// Unique in the run, safe in every name, for example `u03`.
+    /// A short id such as `u003`, which is unique in the run and valid in any name.
     pub short: String,
-    /// What marks the processes of this unit's workers: run and unit.
+    /// The tag that identifies the unit's processes. It contains the run id and the short id.
     pub mark: String,
+    /// Writes the unit's history.
     pub recorder: Recorder,
+    /// The broker's server.
     pub server: Arc<Server>,
+    /// The PostgreSQL server.
     pub database: Arc<Server>,
+    /// The runner's own client for the broker.
     pub broker: Arc<dyn Broker>,
+    /// The names of the unit's topics and groups.
     pub names: UnitNames,
+    /// The runner's own connection to the unit's schema or database.
     pub ledger: UnitDatabase,
-    /// Where the story has one.
+    /// The fake payment provider, if the scenario has one.
     pub provider: Option<PaymentProvider>,
-    /// What its processes are, by the name of their manifest.
+    /// The built workers, by manifest name.
     pub hired: BTreeMap<String, WorkerBuild>,
+    /// Starts the unit's processes.
     pub spawner: Spawner,
+    /// The progress of the unit's processes, events and faults.
     pub board: UnitProgress,
+    /// The folder for the logs of the unit's processes.
     pub logs: PathBuf,
-    /// What people see while it runs.
+    /// Sends progress events to the terminal.
     pub notices: ProgressSender,
+    /// Sends the workers' messages to the dispatcher.
     pub said: UnboundedSender<WorkerMessage>,
+    /// The time limit of the scenario, which progress extends.
     pub deadline: Deadline,
+    /// Every process that was started, including those that have exited.
     pub live: Mutex<BTreeMap<Process, Arc<LiveWorker>>>,
-    /// Set before the first worker starts, where there are faults.
+    /// The unit's proxied connections. If it needs them, they are set before any worker starts.
     pub lanes: OnceLock<UnitProxies>,
-    /// Strikes that go on beside the phases.
+    /// Background tasks, such as fault injections, that run in parallel with the phases.
     pub strikes: Mutex<JoinSet<()>>,
 }
 
@@ -81,7 +95,6 @@ impl UnitContext {
         &self.board
     }
 
-    /// The runner's own connection to the unit's schema or database.
     pub(super) fn postgres(&self) -> &UnitDatabase {
         &self.ledger
     }
@@ -89,6 +102,10 @@ impl UnitContext {
     /// `None` if nothing needs to see or disrupt the unit's connections.
     pub(super) fn proxies(&self) -> Option<&UnitProxies> {
         self.lanes.get()
+    }
+
+    fn lock_processes(&self) -> MutexGuard<'_, BTreeMap<Process, Arc<LiveWorker>>> {
+        self.live.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn effect_sources(&self) -> Vec<Box<dyn EffectSource + '_>> {
@@ -102,7 +119,7 @@ impl UnitContext {
     /// The global records of the fault-free runs that the unit is compared with.
     pub(super) fn fault_free_runs(&self) -> Vec<History> {
         let out = self.logs.ancestors().nth(2).unwrap_or(&self.logs);
-        admission::references(&self.unit, out)
+        admission::fault_free_runs(&self.unit, out)
     }
 
     /// The address of the broker's proxy.
@@ -125,108 +142,115 @@ impl UnitContext {
         frame.events.iter().filter(is_planned).cloned().collect()
     }
 
+    /// The scenario's topics, in the order in which they are read.
+    pub fn topics(&self) -> Vec<TopicRole> {
+        let dlq = self.unit.topology.dead_letter.is_some().then_some(TopicRole::DeadLetter);
+        let retry_topic = self.unit.retry_topic_destination().map(|_| TopicRole::Retry);
+        [TopicRole::Source].into_iter().chain(dlq).chain(retry_topic).collect()
+    }
+
+    /// The destination whose consumers use the retry topic, and its subscription on the broker.
+    pub fn retry_destination(&self) -> Option<(String, String)> {
+        let destination = self.unit.retry_topic_destination()?;
+        let subscription = self.names.destinations.get(destination)?;
+        Some((destination.to_owned(), subscription.clone()))
+    }
+
+    /// The interval for polling servers. In a long wait, frequent polls take CPU from the workers.
+    pub(super) fn poll_interval(&self) -> Duration {
+        if workload::is_large(&self.unit) {
+            return Duration::from_secs(1);
+        }
+        let is_long = self.unit.state_check().is_some() || feed::is_streamed(&self.unit);
+        Duration::from_millis(if is_long { 200 } else { 20 })
+    }
+
+    /// Starts a background task, which is aborted when the unit ends.
+    pub fn spawn<F>(self: &Arc<Self>, task: impl FnOnce(Arc<Self>) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let future = task(Arc::clone(self));
+        self.strikes.lock().unwrap_or_else(PoisonError::into_inner).spawn(future);
+    }
+
+    /// Aborts the background tasks, which would otherwise keep the context alive forever.
+    pub fn abort_tasks(&self) {
+        drop(std::mem::take(&mut *self.strikes.lock().unwrap_or_else(PoisonError::into_inner)));
+    }
+
+    /// Records how many connections of each worker go through a proxy, and which ones do not.
+    pub fn record_sockets_of(&self, workers: &[Arc<LiveWorker>], reason: &str) {
+        let nodes = self.server.nodes.iter().chain(&self.database.nodes);
+        let mut proxy_ports: Vec<u16> = nodes.clone().flat_map(|node| node.proxy_ports()).collect();
+        for program in self.unit.programs() {
+            proxy_ports.extend(program.broker_port.into_iter().chain(program.database_port));
+        }
+        proxy_ports.extend(self.provider.as_ref().map(PaymentProvider::port));
+        let mut published_ports: Vec<u16> = Vec::new();
+        for container in nodes.flat_map(|node| node.containers()) {
+            published_ports.extend(container.spec().ports.iter().map(|(host_port, _)| *host_port));
+        }
+        let is_local_port = |remote: &SocketAddr, ports: &[u16]| {
+            remote.ip().is_loopback() && ports.contains(&remote.port())
+        };
+        let socket_table = SocketTable::read();
+        for worker in workers {
+            let sockets = worker.pids().into_iter().flat_map(|pid| socket_table.sockets_of(pid));
+            let remotes = sockets.map(|socket| socket.remote);
+            let (proxied, mut direct): (Vec<SocketAddr>, Vec<SocketAddr>) =
+                remotes.partition(|remote| is_local_port(remote, &proxy_ports));
+            // A service may also connect to other systems, such as a cache.
+            if self.worker_spec(&worker.process).is_some_and(|spec| spec.program.is_some()) {
+                direct.retain(|remote| {
+                    SERVER_PORTS.contains(&remote.port()) || is_local_port(remote, &published_ports)
+                });
+            }
+            self.recorder.record(Event::Sockets {
+                why: reason.to_owned(),
+                process: worker.process.clone(),
+                through_links: u32::try_from(proxied.len()).unwrap_or(u32::MAX),
+                direct: direct.iter().map(ToString::to_string).collect(),
+            });
+        }
+    }
+
+    /// A process that was started, even if it has exited.
+    pub fn started_process(&self, process: &Process) -> Option<Arc<LiveWorker>> {
+        self.lock_processes().get(process).cloned()
+    }
+
+    pub fn started_processes(&self) -> Vec<Arc<LiveWorker>> {
+        self.lock_processes().values().cloned().collect()
+    }
+
+    /// The processes that have not been reaped yet.
+    pub fn running_processes(&self) -> Vec<Arc<LiveWorker>> {
+        let is_running =
+            |worker: &&Arc<LiveWorker>| self.progress().exit_status(&worker.process).is_none();
+        self.lock_processes().values().filter(is_running).cloned().collect()
+    }
+
     /// The running processes of one worker.
     pub(super) fn running_instances(&self, worker: &str) -> Vec<Process> {
         let running = self.running_processes().into_iter().map(|running| running.process.clone());
         running.filter(|process| self.worker_name(process) == worker).collect()
     }
 
-    /// Waits until a process can be signalled. It can send frames before its start has returned.
-    pub(super) async fn wait_until_registered(&self, process: &Process) {
-        // After a timeout, the fault reports that it cannot signal the process.
-        let _ =
-            wait::until("the start of a program", self.deadline.clone(), LOOK_EVERY, || async {
-                PollOutcome::when(self.started_process(process).is_some(), String::new)
-            })
-            .await;
+    /// Whether any process of a worker was started.
+    pub fn was_started(&self, worker: &str) -> bool {
+        self.lock_processes().keys().any(|process| self.worker_name(process) == worker)
     }
 
-    /// Does this beside the phases, and no longer than the unit goes on.
-    pub fn spawn<F>(self: &Arc<Self>, strike: impl FnOnce(Arc<Self>) -> F)
-    where
-        F: Future<Output = ()> + Send + 'static,
-    {
-        let strike = strike(Arc::clone(self));
-        self.strikes.lock().unwrap_or_else(PoisonError::into_inner).spawn(strike);
+    /// The incarnation number for the next start of a worker's n-th instance.
+    pub fn next_incarnation(&self, worker: &str, ordinal: u32) -> u32 {
+        let is_single = self.unit.workers.get(worker).is_none_or(|spec| spec.count == 1);
+        let instance = if is_single { worker.to_owned() } else { format!("{worker}-{ordinal}") };
+        let starts = self.lock_processes().keys().filter(|key| key.worker == instance).count();
+        u32::try_from(starts).unwrap_or(u32::MAX - 1) + 1
     }
 
-    /// The interval for polling servers. In a long wait, frequent polls take CPU from the workers.
-    pub(super) fn poll_interval(&self) -> Duration {
-        if super::workload::is_large(&self.unit) {
-            return Duration::from_secs(1);
-        }
-        let is_long = self.unit.state_check().is_some() || super::feed::is_streamed(&self.unit);
-        Duration::from_millis(if is_long { 200 } else { 20 })
-    }
-
-    /// Ends all strikes: they hold the context, and would wait for what no longer comes.
-    pub fn abort_tasks(&self) {
-        drop(std::mem::take(&mut *self.strikes.lock().unwrap_or_else(PoisonError::into_inner)));
-    }
-
-    /// Writes down where these workers are connected to.
-    pub fn record_sockets_of(&self, workers: &[Arc<LiveWorker>], why: &str) {
-        let nodes = self.server.nodes.iter().chain(&self.database.nodes);
-        let mut links: Vec<u16> = nodes.clone().flat_map(|node| node.link_ports()).collect();
-        links.extend(self.unit.programs().flat_map(|p| [p.broker_port, p.database_port]).flatten());
-        let containers = nodes.flat_map(|node| node.containers());
-        let published: Vec<_> = containers.flat_map(|own| own.spec().ports.clone()).collect();
-        let is_server = |remote: &std::net::SocketAddr| {
-            SERVER_PORTS.contains(&remote.port())
-                || remote.ip().is_loopback() && published.iter().any(|own| own.0 == remote.port())
-        };
-        let provider = self.provider.as_ref().map(PaymentProvider::port);
-        let connected = SocketTable::read();
-        for worker in workers {
-            let pids = worker.pids().into_iter();
-            let remotes =
-                pids.flat_map(|pid| connected.sockets_of(pid)).map(|socket| socket.remote);
-            let through = |port: u16| links.contains(&port) || provider == Some(port);
-            let (linked, mut direct): (Vec<_>, Vec<_>) =
-                remotes.partition(|remote| remote.ip().is_loopback() && through(remote.port()));
-            // A program may use other services, such as a cache.
-            if self.worker_spec(&worker.process).is_some_and(|spec| spec.program.is_some()) {
-                direct.retain(is_server);
-            }
-            self.recorder.record(Event::Sockets {
-                why: why.to_owned(),
-                process: worker.process.clone(),
-                through_links: u32::try_from(linked.len()).unwrap_or(u32::MAX),
-                direct: direct.iter().map(ToString::to_string).collect(),
-            });
-        }
-    }
-
-    /// A worker process that was started, dead or alive.
-    pub fn started_process(&self, process: &Process) -> Option<Arc<LiveWorker>> {
-        self.live.lock().unwrap_or_else(PoisonError::into_inner).get(process).cloned()
-    }
-
-    /// All worker processes that were ever started.
-    pub fn started_processes(&self) -> Vec<Arc<LiveWorker>> {
-        let live = self.live.lock().unwrap_or_else(PoisonError::into_inner);
-        live.values().cloned().collect()
-    }
-
-    /// All worker processes that are not reaped yet.
-    pub fn running_processes(&self) -> Vec<Arc<LiveWorker>> {
-        let live = self.live.lock().unwrap_or_else(PoisonError::into_inner);
-        live.values()
-            .filter(|worker| self.board.exit_status(&worker.process).is_none())
-            .cloned()
-            .collect()
-    }
-
-    /// The number that the next start of the n-th process of a worker gets.
-    pub fn next_incarnation(&self, name: &str, ordinal: u32) -> u32 {
-        let alone = self.unit.workers.get(name).is_none_or(|spec| spec.count == 1);
-        let worker = if alone { name.to_owned() } else { format!("{name}-{ordinal}") };
-        let live = self.live.lock().unwrap_or_else(PoisonError::into_inner);
-        let started = live.keys().filter(|process| process.worker == worker).count();
-        u32::try_from(started).unwrap_or(u32::MAX - 1) + 1
-    }
-
-    /// Name in the scenario of the worker that a process belongs to.
+    /// The scenario's name for the worker of a process, without the number of the instance.
     pub fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str {
         if self.unit.workers.contains_key(&process.worker) {
             return &process.worker;
@@ -234,79 +258,64 @@ impl UnitContext {
         process.worker.rsplit_once('-').map_or(&process.worker, |(name, _)| name)
     }
 
-    /// Whether any process of a worker was started.
-    pub fn was_started(&self, name: &str) -> bool {
-        let live = self.live.lock().unwrap_or_else(PoisonError::into_inner);
-        live.keys().any(|process| self.worker_name(process) == name)
+    pub fn worker_spec(&self, process: &Process) -> Option<&WorkerSpec> {
+        self.unit.workers.get(self.worker_name(process))
     }
 
-    /// The version that a process has to have loaded.
+    pub fn worker_build(&self, worker: &WorkerSpec) -> &WorkerBuild {
+        &self.hired[self.unit.manifest_name_for(worker)]
+    }
+
+    pub fn role(&self, process: &Process) -> Option<Role> {
+        self.worker_spec(process).map(|spec| spec.role)
+    }
+
+    /// The version of the client library that a process must have loaded.
     pub fn client_pin(&self, process: &Process) -> String {
         let pin = Pin::for_process(&self.unit.scope.pins, process, self.role(process));
         pin.map(|pin| pin.version.clone()).unwrap_or_default()
     }
 
-    /// What the processes of a worker are.
-    pub fn worker_build(&self, worker: &WorkerSpec) -> &WorkerBuild {
-        &self.hired[self.unit.manifest_name_for(worker)]
+    /// Waits until a process can be signalled. It can send frames before its start has returned.
+    pub(super) async fn wait_until_registered(&self, process: &Process) {
+        let condition = "the start of a program";
+        // After a timeout, the fault reports that it cannot signal the process.
+        let _ = wait::until(condition, self.deadline.clone(), LOOK_EVERY, || async {
+            PollOutcome::when(self.started_process(process).is_some(), String::new)
+        })
+        .await;
     }
 
-    /// The worker of the scenario that a process belongs to.
-    pub fn worker_spec(&self, process: &Process) -> Option<&WorkerSpec> {
-        self.unit.workers.get(self.worker_name(process))
-    }
-
-    /// Role of the worker that a process belongs to.
-    pub fn role(&self, process: &Process) -> Option<Role> {
-        self.worker_spec(process).map(|spec| spec.role)
-    }
-
-    /// The topics that belong to the story, in the order in which they are read.
-    pub fn topics(&self) -> Vec<TopicRole> {
-        let letters = self.unit.topology.dead_letter.is_some().then_some(TopicRole::DeadLetter);
-        let retries = self.unit.retry_topic_destination().map(|_| TopicRole::Retry);
-        [TopicRole::Source].into_iter().chain(letters).chain(retries).collect()
-    }
-
-    /// The destination whose consumers put events off, with its physical group.
-    pub fn retry_destination(&self) -> Option<(String, String)> {
-        let own = self.names.destinations.get_key_value(self.unit.retry_topic_destination()?);
-        own.map(|(destination, group)| (destination.clone(), group.clone()))
-    }
-
-    /// Waits until a process is reaped.
-    ///
-    /// # Errors
-    /// When it is not reaped by then.
+    /// Waits until a process has been reaped.
     pub async fn wait_for_exit(
         &self,
         process: &Process,
         deadline: Instant,
     ) -> Result<Exit, EnvError> {
-        let what = format!("{process} to exit");
-        wait::until(&what, deadline, LOOK_EVERY, || async {
-            match self.board.exit_status(process) {
+        let condition = format!("{process} to exit");
+        wait::until(&condition, deadline, LOOK_EVERY, || async {
+            match self.progress().exit_status(process) {
                 Some(exit) => PollOutcome::Done(exit),
                 None => PollOutcome::NotYet(String::from("the process is still running")),
             }
         })
         .await
-        .map_err(|e| EnvError::new("worker", e))
+        .map_err(|error| EnvError::new("worker", error))
     }
 }
 
-/// Records that the evidence is not complete, and ends the story early.
+/// Ends the scenario early, and records why its evidence is incomplete.
 pub fn abort(context: &UnitContext, cause: Cause, place: &str, detail: String) {
-    context.board.halt(format!("{place}: {detail}"));
+    context.progress().halt(format!("{place}: {detail}"));
     context.recorder.record(Event::Trouble { cause, place: place.to_owned(), detail });
 }
 
-/// A process was handed an event: ends a unit that is told the same thing without end.
+/// Counts a delivery, and halts the unit at its delivery cap, which ends endless redelivery.
 pub fn count_delivery(context: &UnitContext, process: Process, event: &str) {
-    let deliveries = context.board.note_received(event, process);
+    let deliveries = context.progress().note_received(event, process);
     let cap = context.unit.limits.deliveries;
-    if deliveries > cap && context.board.halt_reason().is_none() {
+    if deliveries > cap && context.progress().halt_reason().is_none() {
         context.recorder.record(Event::CapReached { deliveries, cap });
-        context.board.halt("the delivery cap was reached");
+        context.progress().halt("the delivery cap was reached");
     }
 }

@@ -1,85 +1,72 @@
-//! Executes a plan: servers boot side by side, units run side by side, each leaves a history.
-//! A plan and a setup come in; the run's own record comes out, also when it was interrupted.
-//! It must never let one unit's trouble cost another one its result.
+//! Runs a whole plan: boots the servers, runs the units in parallel, and removes the servers.
+//! Each unit is a task with its own history, so an error in one does not affect the others.
 
 pub(crate) mod checkpoint;
-mod worker_builds;
+mod unit_task;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::{Duration, Instant};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
-use self::checkpoint::{Checkpoint, describe, waits};
+use self::checkpoint::{Checkpoint, server_run};
+use super::ProgressSender;
 use super::admission::Admission;
-use super::context::UnitContext;
-use super::proxies::UnitProxies;
-use super::servers::{BootFailure, BootSetup, Lease, Server, Servers};
-use super::subjects::service::provision;
-use super::subjects::worker::messages;
-use super::triggers::chaos;
-use super::{ProgressSender, reads, runtime, workload};
+use super::servers::{BootSetup, Lease, Servers};
 use crate::containers::server_logs::ServerLogs;
-use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
-use crate::effects::postgres::source;
 use crate::env::EnvError;
-use crate::env::health::{self, HealthMonitor};
-use crate::evidence::Recorder;
-use crate::evidence::event::{Event, HISTORY_VERSION};
-use crate::evidence::hashing::sha256_of_file;
-use crate::names::{BrokerKind, Cause};
-use crate::plan::{LeaseKind, Plan, Unit};
+use crate::env::health::HealthMonitor;
+use crate::names::BrokerKind;
+use crate::plan::{Plan, Unit};
 use crate::process::spawner::{ProcessSpec, Spawner};
-use crate::reports::progress::{ProgressEvent, UnitEnding};
-use crate::suite::handler::EventSelector;
 use crate::verdict::{ServerRun, UnitRun, WorkerRun};
-use crate::wait::{Deadline, millis};
 
-/// What whoever started the run says when a unit has ended.
+/// The caller's decision after a unit has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Onward {
     Continue,
-    /// Units that run go on to their end; no other one is started.
+    /// Running units finish, but no other unit starts.
     StartNoMore,
 }
 
-/// Called with the id of a unit whose history is sealed, before another one takes its place.
+/// Called with the id of a unit whose history is sealed, before another unit takes its job slot.
 pub type AfterUnit = Box<dyn Fn(&str) -> Onward + Send + Sync>;
 
-/// Called once when every unit has ended: gives units that rest on what these have recorded. They
-/// run on the same servers.
+/// Called once when every unit has ended. Returns more units, which are derived from the recorded
+/// histories and run on the same servers.
 pub type Next = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
 
-/// What a run needs beside its plan.
+/// The inputs of a run, apart from its plan.
 pub struct Setup {
     pub boot: BootSetup,
+    /// The output directory.
     pub out: PathBuf,
     /// How many units run at once.
     pub jobs: usize,
-    /// By manifest name: the worker that can be started, or why it cannot.
+    /// The result of each worker's build, by manifest name.
     pub workers: BTreeMap<String, Result<ReadyWorker, EnvError>>,
-    /// Becomes true when the run is to end early.
+    /// Becomes true when the run must end early.
     pub cancel: watch::Receiver<bool>,
     pub after_unit: AfterUnit,
     pub next: Option<Next>,
+    /// The start of the run, from which the times in all histories are measured.
     pub epoch: Instant,
 }
 
-/// A worker that can be started, and what its manifest promises of it.
+/// A worker that is built and can be started.
 #[derive(Debug, Clone)]
 pub struct ReadyWorker {
     pub program: ProcessSpec,
-    /// Until it could be started.
     pub build_ms: u64,
-    /// Capabilities by broker, which its `hello` has to state alike.
+    /// The capabilities in its manifest. Its `hello` message must list the same ones.
     pub capabilities: BTreeMap<BrokerKind, BTreeSet<String>>,
 }
 
-/// What the runner can say about the run when it is over.
+/// The servers, workers and units that took part in a finished or interrupted run.
 #[derive(Debug)]
 pub struct Executed {
     pub servers: Vec<ServerRun>,
@@ -88,408 +75,126 @@ pub struct Executed {
     pub cancelled: bool,
 }
 
-/// Runs all units of a plan.
-///
-/// # Errors
-/// When not even a spawner or the output folders can be had.
+/// The state that the tasks of all units share.
+struct SharedState {
+    servers: Servers,
+    admission: Admission,
+    spawner: Spawner,
+    health: HealthMonitor,
+    job_slots: Semaphore,
+    setup: Setup,
+    progress: ProgressSender,
+    checkpoint: Mutex<Checkpoint>,
+    /// The peak memory of any one process of a worker, by manifest name.
+    peak_kib: Mutex<BTreeMap<String, u64>>,
+    start_no_more: AtomicBool,
+}
+
+impl SharedState {
+    fn checkpoint(&self) -> MutexGuard<'_, Checkpoint> {
+        self.checkpoint.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_cancelled(&self) -> bool {
+        *self.setup.cancel.borrow()
+    }
+}
+
+/// Runs all units of a plan. The error of a unit is recorded in its history, and is not returned.
 pub async fn execute(
     plan: &Plan,
     setup: Setup,
-    notices: ProgressSender,
+    progress: ProgressSender,
 ) -> Result<Executed, EnvError> {
-    execute_saving(plan, setup, notices, &|_| {}).await
+    execute_saving(plan, setup, progress, &|_| {}).await
 }
 
 /// Like [`execute`], and calls `save` whenever units have ended or the plan has grown.
 pub(crate) async fn execute_saving(
     plan: &Plan,
     mut setup: Setup,
-    notices: ProgressSender,
+    progress: ProgressSender,
     save: &impl Fn(Checkpoint),
 ) -> Result<Executed, EnvError> {
-    let out = setup.out.clone();
-    for folder in ["histories", "logs"] {
-        let path = out.join(folder);
-        std::fs::create_dir_all(&path)
-            .map_err(|e| EnvError::new(format!("cannot create {}", path.display()), e))?;
-    }
+    create_folder(&setup.out.join("histories"))?;
+    create_folder(&setup.out.join("logs"))?;
     let leases: BTreeSet<Lease> = plan.units.iter().flat_map(Unit::leases).collect();
-    let logs = ServerLogs::in_folder(out.join("logs"));
-    let servers = Servers::boot_with_logs(leases, &setup.boot, &notices, logs.clone());
-    let next = setup.next.take();
-    let shared = Arc::new(Shared {
+    let logs = ServerLogs::in_folder(setup.out.join("logs"));
+    let servers = Servers::boot_with_logs(leases, &setup.boot, &progress, logs.clone());
+    let next_stage = setup.next.take();
+    let shared = Arc::new(SharedState {
         servers: servers.clone(),
         admission: Admission::default(),
         spawner: Spawner::start()?.with_labels(setup.boot.labels.clone()),
         health: HealthMonitor::start(),
-        permits: Semaphore::new(setup.jobs.max(1)),
+        job_slots: Semaphore::new(setup.jobs.max(1)),
         setup,
-        notices,
-        done: Mutex::default(),
-        peaks: Default::default(),
-        closed: AtomicBool::new(false),
+        progress,
+        checkpoint: Mutex::default(),
+        peak_kib: Mutex::default(),
+        start_no_more: AtomicBool::new(false),
     });
+
     let mut units = longest_first(&plan.units);
-    side_by_side(&shared, &units, 0, save).await;
-    let next = next.filter(|_| !*shared.setup.cancel.borrow());
-    let more = next.map_or_else(|| Ok(Vec::new()), |next| next());
-    if let Ok(more) = &more {
+    run_in_parallel(&shared, &units, 0, save).await;
+    let next_stage = next_stage.filter(|_| !shared.is_cancelled());
+    let added_units = next_stage.map_or_else(|| Ok(Vec::new()), |plan_stage| plan_stage());
+    if let Ok(added_units) = &added_units {
         let first = units.len();
-        units.extend(longest_first(more));
-        side_by_side(&shared, &units, first, save).await;
+        units.extend(longest_first(added_units));
+        run_in_parallel(&shared, &units, first, save).await;
     }
-    let runs = shut_down(&servers, &logs).await;
-    let done = std::mem::take(&mut shared.done().units);
-    let workers = workers(&shared, &units, &done);
-    // Not before: the servers are gone by now.
-    more?;
-    Ok(Executed { servers: runs, workers, units: done, cancelled: *shared.setup.cancel.borrow() })
+
+    let server_runs = shut_down(&servers, &logs).await;
+    let unit_runs = std::mem::take(&mut shared.checkpoint().units);
+    let workers = worker_runs(&shared, &units, &unit_runs);
+    // This error is returned only now, after the servers were removed.
+    added_units?;
+    let cancelled = shared.is_cancelled();
+    Ok(Executed { servers: server_runs, workers, units: unit_runs, cancelled })
 }
 
-/// Runs these units from the given one on, until the last of them has ended.
-async fn side_by_side(
-    shared: &Arc<Shared>,
-    units: &[Unit],
-    first: usize,
-    save: &impl Fn(Checkpoint),
-) {
-    let snapshot = || shared.done().clone();
-    save(snapshot());
-    shared.admission.announce(&units[first..]);
-    let mut running = JoinSet::new();
-    for (index, unit) in units.iter().enumerate().skip(first) {
-        running.spawn(run_unit(Arc::clone(shared), unit.clone(), Turn { index, of: units.len() }));
-    }
-    while let Some(ended) = running.join_next().await {
-        let others = std::iter::from_fn(|| running.try_join_next());
-        for error in others.chain([ended]).filter_map(Result::err) {
-            tracing::error!(%error, "a unit's task failed; its history is not sealed");
-        }
-        save(snapshot());
-    }
+fn create_folder(path: &Path) -> Result<(), EnvError> {
+    std::fs::create_dir_all(path)
+        .map_err(|error| EnvError::new(format!("cannot create {}", path.display()), error))
 }
 
-/// What each kind of worker took; time and memory go to the one that a unit is about.
-fn workers(shared: &Shared, units: &[Unit], done: &BTreeMap<String, UnitRun>) -> Vec<WorkerRun> {
-    let peaks = shared.peaks.lock().unwrap_or_else(PoisonError::into_inner);
-    let ready = shared.setup.workers.iter().filter_map(|(name, worker)| {
-        let own = units.iter().filter(|unit| unit.worker_manifest == *name);
-        Some(WorkerRun {
-            name: name.clone(),
-            build_ms: worker.as_ref().ok()?.build_ms,
-            units_ms: own.filter_map(|unit| Some(done.get(&unit.id)?.duration_ms)).sum(),
-            peak_kib: peaks.get(name).copied(),
-        })
-    });
-    ready.collect()
-}
-
-struct Shared {
-    servers: Servers,
-    admission: Admission,
-    spawner: Spawner,
-    health: HealthMonitor,
-    permits: Semaphore,
-    setup: Setup,
-    notices: ProgressSender,
-    done: Mutex<Checkpoint>,
-    /// By manifest name: the most memory that one of its processes had, in KiB.
-    peaks: Mutex<BTreeMap<String, u64>>,
-    /// Set when no other unit is to be started.
-    closed: AtomicBool,
-}
-
-impl Shared {
-    fn done(&self) -> MutexGuard<'_, Checkpoint> {
-        self.done.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// The place of a unit among all that are known.
-#[derive(Clone, Copy)]
-struct Turn {
-    index: usize,
-    of: usize,
-}
-
-/// Units with long forced waits start first, so that none of them is alone at the end.
+/// Units with long fixed waits start first, so that none of them runs alone at the end.
 fn longest_first(units: &[Unit]) -> Vec<Unit> {
     let mut units = units.to_vec();
     units.sort_by_key(|unit| std::cmp::Reverse(unit.waits.iter().map(|wait| wait.ms).sum::<u64>()));
     units
 }
 
-async fn run_unit(shared: Arc<Shared>, mut unit: Unit, turn: Turn) {
-    provision::scope_ids(&mut unit, &shared.setup.boot.run, turn.index);
-    let _admitted = shared.admission.admit(&unit, &shared.setup.out).await;
-    // Before the permit: whoever waits for a server of its own must not hold up the others.
-    let _turn = shared.servers.turn(&unit).await;
-    let Ok(_permit) = shared.permits.acquire().await else { return };
-    if *shared.setup.cancel.borrow() || shared.closed.load(Ordering::SeqCst) {
-        return;
+/// Runs `units[first..]`, and returns when all of them have ended.
+async fn run_in_parallel(
+    shared: &Arc<SharedState>,
+    units: &[Unit],
+    first: usize,
+    save: &impl Fn(Checkpoint),
+) {
+    let snapshot = || shared.checkpoint().clone();
+    save(snapshot());
+    shared.admission.add_pending(&units[first..]);
+    let mut tasks = JoinSet::new();
+    for (index, unit) in units.iter().enumerate().skip(first) {
+        tasks.spawn(unit_task::run(Arc::clone(shared), unit.clone(), index, units.len()));
     }
-    let id = unit.id.clone();
-    let history = crate::evidence::store::history_path(&id, unit.workload.events);
-    let path = shared.setup.out.join(&history);
-    let recorder = match Recorder::create(&path, shared.setup.epoch) {
-        Ok(recorder) => recorder,
-        Err(error) => {
-            let why = format!("cannot write {}: {error}", path.display());
-            let ending = UnitEnding::Trouble(why);
-            let _ = shared.notices.send(ProgressEvent::UnitEnded { unit: id, ending, took_ms: 0 });
-            return;
+    while let Some(ended) = tasks.join_next().await {
+        let also_ended = std::iter::from_fn(|| tasks.try_join_next());
+        for error in also_ended.chain([ended]).filter_map(Result::err) {
+            tracing::error!(%error, "a unit's task failed; its history is not sealed");
         }
-    };
-    record_opening(&shared, &recorder, &unit);
-    let begun = Instant::now();
-    let steal = health::steal_ticks();
-    let on_stage = OnceLock::new();
-    let trouble = guarded(&shared, unit, turn, &recorder, &on_stage).await.err();
-    // Waiting for servers is the run's time, not the unit's.
-    let played = on_stage.get().map_or(Duration::ZERO, Instant::elapsed);
-    if let Some((cause, error)) = &trouble {
-        recorder.record(Event::Trouble {
-            cause: *cause,
-            place: error.what.clone(),
-            detail: error.detail.clone(),
-        });
-    }
-    record_health(&shared, &recorder, begun, steal);
-    let sealed = recorder.seal();
-    let duration_ms = millis(played);
-    let ending = match (&trouble, sealed) {
-        (Some((Cause::Cancelled, _)), _) => UnitEnding::Cancelled,
-        (Some((_, error)), _) => UnitEnding::Trouble(error.to_string()),
-        (None, Err(error)) => {
-            UnitEnding::Trouble(format!("cannot write {}: {error}", path.display()))
-        }
-        (None, Ok(())) => UnitEnding::Recorded,
-    };
-    let run = UnitRun {
-        history,
-        sha256: sha256_of_file(&path).unwrap_or_default(),
-        started_ms: millis(on_stage.get().unwrap_or(&begun).duration_since(shared.setup.epoch)),
-        duration_ms,
-        waits: waits(&path),
-    };
-    shared.done().units.insert(id.clone(), run);
-    shared.done().has_result |= matches!(ending, UnitEnding::Recorded);
-    if (shared.setup.after_unit)(&id) == Onward::StartNoMore {
-        shared.closed.store(true, Ordering::SeqCst);
-    }
-    // A unit that lacks a server or a worker never began: what it lacks has been said once.
-    if on_stage.get().is_some() {
-        let ended = ProgressEvent::UnitEnded { unit: id, ending, took_ms: duration_ms };
-        let _ = shared.notices.send(ended);
+        save(snapshot());
     }
 }
 
-/// What stands at the head of each history: whose it is, and what was planned.
-fn record_opening(shared: &Shared, recorder: &Recorder, unit: &Unit) {
-    recorder.record(Event::Unit {
-        version: HISTORY_VERSION,
-        unit: unit.id.clone(),
-        run: shared.setup.boot.run.clone(),
-        seed: unit.seed,
-        began_ms: Some(jiff::Timestamp::now().as_millisecond()),
-    });
-    super::feed::record_opening(unit, recorder);
-}
-
-/// Leases, plays and clears up; an interruption ends it wherever it is.
-async fn guarded(
-    shared: &Shared,
-    unit: Unit,
-    turn: Turn,
-    recorder: &Recorder,
-    on_stage: &OnceLock<Instant>,
-) -> Result<(), (Cause, EnvError)> {
-    let (mut cancel, is_chaos) = (shared.setup.cancel.clone(), unit.chaos().is_some());
-    let stop = async move {
-        let _ = cancel.wait_for(|cancelled| *cancelled).await;
-        // A running chaos unit settles after the first signal, and ends at the second.
-        if is_chaos && on_stage.get().is_some() {
-            let _ = cancel.changed().await;
-        }
-    };
-    let mut dedicated = Vec::new();
-    let outcome = tokio::select! {
-        () = stop => {
-            Err((Cause::Cancelled, EnvError::new("interrupted", "the run was stopped by a signal")))
-        }
-        outcome = run_on_servers(shared, unit, turn, recorder, on_stage, &mut dedicated) => outcome,
-    };
-    // Also after an error: later units need the memory and the networks.
-    for server in dedicated {
-        server.end().await;
-    }
-    outcome
-}
-
-/// Adds the servers that are started for this unit alone to `dedicated`.
-async fn run_on_servers(
-    shared: &Shared,
-    unit: Unit,
-    turn: Turn,
-    recorder: &Recorder,
-    on_stage: &OnceLock<Instant>,
-    dedicated: &mut Vec<Arc<Server>>,
-) -> Result<(), (Cause, EnvError)> {
-    let environment = |error| (Cause::Environment, error);
-    let boot_failed = |failure: BootFailure| (failure.cause, failure.error);
-    let [broker, database] = unit.leases();
-    let server = shared.servers.acquire(&broker).await.map_err(boot_failed)?;
-    dedicated.extend((unit.lease == LeaseKind::Own).then(|| Arc::clone(&server)));
-    let database = shared.servers.acquire(&database).await.map_err(boot_failed)?;
-    dedicated.extend((unit.database_lease == LeaseKind::Own).then(|| Arc::clone(&database)));
-    shared.done().add_servers([&*server, &*database]);
-    let hired = worker_builds::workers(&shared.setup, &unit)?;
-    let _ = on_stage.set(Instant::now());
-    let Turn { index, of } = turn;
-    let (started, ordinal) = (unit.id.clone(), index + 1);
-    let _ = shared.notices.send(ProgressEvent::UnitStarted { unit: started, ordinal, of });
-    let broker = Arc::clone(server.broker().map_err(environment)?);
-    let short = format!("u{index:03}");
-    let schema = format!("{short}_{}", shared.setup.boot.run.replace('-', "_"));
-    let ledger = database.ledger().map_err(environment)?;
-    let made = source::create_for_unit(ledger, &unit, &schema, &format!("{short}.")).await;
-    if made.is_err() {
-        // It may explain the error; where the log says nothing, the error stands for itself.
-        let _ = reads::full_disk(recorder, database.first()).await;
-    }
-    let ledger = made.map_err(environment)?;
-    let logs = shared.setup.out.join("logs").join(&unit.id);
-    std::fs::create_dir_all(&logs)
-        .map_err(|e| environment(EnvError::new(format!("cannot create {}", logs.display()), e)))?;
-    let (said, hearing) = mpsc::unbounded_channel();
-    let prefix = format!("ap-{}-{short}", shared.setup.boot.run);
-    let names = broker.names(
-        &server.prefix_or(&short, &prefix),
-        &unit.topology,
-        unit.retry_topic_destination(),
-    );
-    let context = Arc::new(UnitContext {
-        names: provision::names(&unit, names),
-        deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
-        provider: provider(&unit, recorder).await.map_err(environment)?,
-        unit: chaos::paced(unit, &hired),
-        mark: prefix,
-        short,
-        recorder: recorder.clone(),
-        server,
-        database,
-        broker,
-        ledger,
-        hired,
-        spawner: shared.spawner.clone(),
-        board: Default::default(),
-        logs,
-        notices: shared.notices.clone(),
-        said,
-        live: Default::default(),
-        lanes: Default::default(),
-        strikes: Default::default(),
-    });
-    UnitProxies::open(&context);
-    chaos::prepare(&context, shared.setup.cancel.clone());
-    let _guard = KillOnDrop(Arc::clone(&context));
-    let hearing = AbortOnDrop(tokio::spawn(messages::dispatch(Arc::clone(&context), hearing)));
-    context
-        .server
-        .watching(runtime::run_unit(&context, &shared.notices))
-        .await
-        .map_err(environment)?;
-    drop(hearing);
-    note_memory(shared, &context);
-    clear_up(&context).await;
-    Ok(())
-}
-
-/// Removes the unit's topics and schema from the servers that other units still use.
-async fn clear_up(context: &UnitContext) {
-    let unit = &context.unit;
-    if unit.lease != LeaseKind::Own
-        && let Err(error) = context.broker.remove(&context.names).await
-    {
-        tracing::warn!(%error, unit = unit.id, "topic cleanup failed; deferred to server removal");
-    }
-    if unit.database_lease != LeaseKind::Own
-        && let Err(error) = context.postgres().remove().await
-    {
-        tracing::warn!(%error, unit = unit.id, "schema cleanup failed; deferred to server removal");
-    }
-}
-
-/// The provider of a unit that has one.
-async fn provider(unit: &Unit, recorder: &Recorder) -> Result<Option<PaymentProvider>, EnvError> {
-    let Some(spec) = &unit.topology.provider else { return Ok(None) };
-    let workload = &unit.workload;
-    let ids = |of: &Option<EventSelector>| {
-        let ordinals = of.iter().flat_map(|of| of.ordinals(workload, workload.events));
-        ordinals.map(workload::event_id).collect()
-    };
-    let first = FirstChargeFaults { silent: ids(&spec.silent), late: ids(&spec.late) };
-    PaymentProvider::start(recorder.clone(), first).await.map(Some)
-}
-
-fn note_memory(shared: &Shared, context: &UnitContext) {
-    let mut peaks = shared.peaks.lock().unwrap_or_else(PoisonError::into_inner);
-    for worker in context.started_processes() {
-        if let (Some(kib), Some(spec)) =
-            (worker.peak_rss_kib(), context.worker_spec(&worker.process))
-        {
-            let peak = peaks.entry(context.unit.manifest_name_for(spec).clone()).or_default();
-            *peak = kib.max(*peak);
-        }
-    }
-}
-
-/// Whatever way a unit ends, none of its workers lives on, nor a strike that holds one.
-struct KillOnDrop(Arc<UnitContext>);
-
-impl Drop for KillOnDrop {
-    fn drop(&mut self) {
-        self.0.abort_tasks();
-        for worker in self.0.running_processes() {
-            self.0.board.note_signalled(worker.process.clone(), 9);
-            let _ = worker.kill();
-        }
-        for worker in self.0.started_processes() {
-            worker.kill_process_tree();
-        }
-    }
-}
-
-/// The hearing holds the context, whose sender keeps the hearing's channel open: ended by hand.
-struct AbortOnDrop(tokio::task::JoinHandle<()>);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
-fn record_health(shared: &Shared, recorder: &Recorder, begun: Instant, steal_before: u64) {
-    let gaps = shared.health.gaps_since(begun);
-    for gap in &gaps {
-        recorder.record(Event::Gap {
-            gap_us: micros(gap.length),
-            ended_us: micros(gap.ended.duration_since(shared.setup.epoch)),
-        });
-    }
-    recorder.record(Event::Health {
-        largest_gap_us: gaps.iter().map(|gap| micros(gap.length)).max().unwrap_or(0),
-        load_1m: health::load_1m(),
-        steal_ticks: health::steal_ticks().saturating_sub(steal_before),
-    });
-}
-
-/// Saves the servers' logs, says what ran, and removes everything.
+/// Saves the logs of the servers, removes them, and returns their entries for the run record.
 async fn shut_down(servers: &Servers, logs: &ServerLogs) -> Vec<ServerRun> {
     let mut runs = Vec::new();
     let mut removals = JoinSet::new();
     for server in servers.all().await {
-        runs.push(describe(&server));
+        runs.push(server_run(&server));
         for node in &server.nodes {
             logs.save(&node.containers()).await;
         }
@@ -499,6 +204,24 @@ async fn shut_down(servers: &Servers, logs: &ServerLogs) -> Vec<ServerRun> {
     runs
 }
 
-fn micros(duration: Duration) -> u64 {
-    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
+/// The time and memory of each built worker. A unit's time counts for the worker that it tests.
+fn worker_runs(
+    shared: &SharedState,
+    units: &[Unit],
+    unit_runs: &BTreeMap<String, UnitRun>,
+) -> Vec<WorkerRun> {
+    let peak_kib = shared.peak_kib.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut runs = Vec::new();
+    for (name, build) in &shared.setup.workers {
+        let Ok(worker) = build else { continue };
+        let worker_units = units.iter().filter(|unit| unit.worker_manifest == *name);
+        let finished_units = worker_units.filter_map(|unit| unit_runs.get(&unit.id));
+        runs.push(WorkerRun {
+            name: name.clone(),
+            build_ms: worker.build_ms,
+            units_ms: finished_units.map(|run| run.duration_ms).sum(),
+            peak_kib: peak_kib.get(name).copied(),
+        });
+    }
+    runs
 }

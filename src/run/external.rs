@@ -1,4 +1,4 @@
-//! Presents an existing cluster as a server that has no container.
+//! Connects to an existing Kafka or Pulsar cluster, and presents it as a server without containers.
 
 use std::io::{self, Error};
 use std::path::Path;
@@ -18,9 +18,9 @@ use crate::wait::millis;
 /// Tests access to the plan's cluster, if it has one, so that errors do not wait for any build.
 pub(crate) async fn check(plan: &Plan, setup: &BootSetup) -> Result<(), String> {
     reject_reserved_setting(plan)?;
-    let found =
+    let cluster =
         plan.units.iter().find_map(|unit| Some((&unit.server, cluster_file_of(&unit.server)?)));
-    let Some((key, file)) = found else { return Ok(()) };
+    let Some((key, file)) = cluster else { return Ok(()) };
     connect(key, file, setup).await.map(drop).map_err(|error| format!("{error}; nothing was run"))
 }
 
@@ -37,42 +37,40 @@ async fn open(key: &ServerKey, path: &Path, setup: &BootSetup) -> io::Result<Ser
     let started = Instant::now();
     let file = ClusterFile::read(path).map_err(Error::other)?;
     if key.kind != ServerKind::from(file.broker) || key.pin != file.version {
-        let (kind, pin) = (key.kind, &key.pin);
-        return Err(Error::other(format!("the plan is for {kind} {pin}; start a new run")));
+        let detail = format!("the plan is for {} {}; start a new run", key.kind, key.pin);
+        return Err(Error::other(detail));
     }
-    let (name, settings) = (file.vendor.clone(), serde_json::to_string(&file.settings)?);
+    let vendor = file.vendor.clone();
+    let settings = serde_json::to_string(&file.settings)?;
     let cluster = file.load(path.parent().unwrap_or(path)).map_err(Error::other)?;
     let session = ClusterSession::open(cluster, &setup.run, setup.ports.clone()).await?;
     let (broker, attested) = match session.observer().await {
-        Ok(found) => found,
+        Ok(observer) => observer,
         Err(error) => {
             session.clean_up().await;
             return Err(error);
         }
     };
-    let how = if attested.grade == EvidenceSource::Claimed { "declared" } else { "attested" };
+    let basis = if attested.grade == EvidenceSource::Claimed { "declared" } else { "attested" };
     let digest =
-        format!("declared vendor, {how} version {}, declared settings {settings}", key.pin);
+        format!("declared vendor, {basis} version {}, declared settings {settings}", key.pin);
     Ok(Server {
         key: key.clone(),
         nodes: vec![Node::external(key, session, broker, setup)?],
-        image: ResolvedImage { name, digest, source: EXTERNAL_SOURCE },
+        image: ResolvedImage { name: vendor, digest, source: EXTERNAL_SOURCE },
         attested,
         boot_ms: millis(started.elapsed()),
     })
 }
 
 impl Server {
-    /// The prefix of a unit's topics and groups on an existing cluster, or else `default`.
-    pub(super) fn prefix_or(&self, unit: &str, default: &str) -> String {
-        match self.first().session() {
-            Some(session) => format!("{}{unit}", session.prefix),
-            None => default.to_owned(),
-        }
+    /// The prefix of a unit's topics and groups, if this is an existing cluster.
+    pub(super) fn external_prefix(&self, short_id: &str) -> Option<String> {
+        self.first().session().map(|session| format!("{}{short_id}", session.prefix))
     }
 
     /// Stops a scenario if the gateway fails, which must not count against the client under test.
-    pub(super) async fn watching(
+    pub(super) async fn run_until_gateway_fails(
         &self,
         scenario: impl Future<Output = ()>,
     ) -> Result<(), EnvError> {
@@ -84,7 +82,7 @@ impl Server {
         };
         tokio::select! {
             biased;
-            why = failure => Err(EnvError::new("cluster connection", why)),
+            reason = failure => Err(EnvError::new("cluster connection", reason)),
             () = scenario => Ok(()),
         }
     }

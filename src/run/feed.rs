@@ -1,12 +1,12 @@
-//! Streams a workload to its producers, records events as planned when they are handed over, and
-//! ends a workload early.
+//! Streams a large or chaos workload to its producers in chunks. Each event is recorded as planned
+//! when it is sent to a producer, so the workload can be paced or ended early.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 
-use super::context::UnitContext;
+use super::context::{UnitContext, abort};
 use super::workload;
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, PlannedEvent};
@@ -22,24 +22,24 @@ use crate::workers::protocol::{STREAMED_WORKLOAD, ToWorker, WorkItem};
 const WINDOW_EVENTS: u64 = 10_000;
 const WINDOW_BYTES: u64 = 32 << 20;
 const CHUNKS_PER_WINDOW: u64 = 20;
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Default)]
 pub(super) struct Feed {
     state: Mutex<State>,
-    joined: Notify,
+    producer_added: Notify,
 }
 
 #[derive(Debug, Default)]
 struct State {
     /// Events up to this ordinal have their `Planned` record.
     planned: u32,
-    /// The last ordinal that may be handed over for now.
+    /// The last ordinal that may be sent for now.
     allowed: Option<u32>,
-    is_ended: bool,
-    is_over: bool,
-    /// Producers that are not being served yet.
-    waiting: Vec<Arc<LiveWorker>>,
+    ended_early: bool,
+    is_fully_sent: bool,
+    /// Producers whose stream has not started yet.
+    new_producers: Vec<Arc<LiveWorker>>,
 }
 
 impl Feed {
@@ -54,12 +54,12 @@ impl Feed {
 
     /// Ends the workload after the events that are already recorded as planned.
     pub(super) fn end(&self) {
-        self.lock().is_ended = true;
+        self.lock().ended_early = true;
     }
 
-    /// Whether a producer has been given its last event.
+    /// Whether a producer has been sent its last event.
     pub(super) fn is_over(&self) -> bool {
-        self.lock().is_over
+        self.lock().is_fully_sent
     }
 
     pub(super) fn planned(&self) -> u32 {
@@ -69,25 +69,25 @@ impl Feed {
     /// The ordinal of the last event, which is lower after an early end.
     pub(super) fn last(&self, unit: &Unit) -> u32 {
         let state = self.lock();
-        if state.is_ended { state.planned } else { unit.workload.events }
+        if state.ended_early { state.planned } else { unit.workload.events }
     }
 
     /// Starts streaming to a producer process, from its first event.
     pub(super) fn join(&self, producer: Arc<LiveWorker>) {
-        self.lock().waiting.push(producer);
-        self.joined.notify_one();
+        self.lock().new_producers.push(producer);
+        self.producer_added.notify_one();
     }
 
     fn holds_back(&self, ordinal: u32) -> bool {
         let state = self.lock();
-        !state.is_ended && state.allowed.is_some_and(|allowed| ordinal > allowed)
+        !state.ended_early && state.allowed.is_some_and(|allowed| ordinal > allowed)
     }
 
     /// Calls `record` for each ordinal up to this one that is not planned yet. Returns whether the
     /// event is part of the workload.
-    fn plan(&self, ordinal: u32, record: impl FnMut(u32)) -> bool {
+    fn plan_up_to(&self, ordinal: u32, record: impl FnMut(u32)) -> bool {
         let mut state = self.lock();
-        if !state.is_ended && ordinal > state.planned {
+        if !state.ended_early && ordinal > state.planned {
             (state.planned + 1..=ordinal).for_each(record);
             state.planned = ordinal;
         }
@@ -100,93 +100,93 @@ pub(super) fn is_streamed(unit: &Unit) -> bool {
     workload::is_large(unit) || unit.chaos().is_some()
 }
 
-/// Whether events are recorded as they are handed over. Only then can the workload end early.
-fn plans_late(unit: &Unit) -> bool {
+pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
+    let attribute_rules = &context.unit.workload.attributes;
+    spec.role == Role::Producer
+        && spec.program.is_none()
+        && is_streamed(&context.unit)
+        && context.worker_build(spec).capabilities.contains(STREAMED_WORKLOAD)
+        && attribute_rules.iter().all(|rule| rule.has != PublishAttribute::AbortedCopy)
+}
+
+/// Whether events are recorded only as they are sent. Only then can the workload end early.
+fn plans_lazily(unit: &Unit) -> bool {
     let mut publishers = unit.workers.values().filter(|spec| spec.role.has_workload());
     is_streamed(unit)
         && unit.workload.again.is_empty()
         && publishers.all(|spec| spec.publishes.is_none())
 }
 
-/// Records the workload at the start of a history, unless that happens as it is handed over.
-pub(super) fn record_opening(unit: &Unit, recorder: &Recorder) {
-    if plans_late(unit) {
+/// Records the whole workload at the start of a history, unless it is planned lazily.
+pub(super) fn record_workload(unit: &Unit, recorder: &Recorder) {
+    if plans_lazily(unit) {
         return;
     }
     for ordinal in 1..=unit.workload.events {
-        recorder.record(Event::Planned(workload::event(unit, ordinal).0));
+        recorder.record(Event::Planned(workload::generate(unit, ordinal).0));
     }
     for (planned, _) in workload::again(unit) {
         recorder.record(Event::PlannedAgain(planned));
     }
 }
 
-pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
-    spec.role == Role::Producer
-        && spec.program.is_none()
-        && is_streamed(&context.unit)
-        && context.worker_build(spec).capabilities.contains(STREAMED_WORKLOAD)
-        && context
-            .unit
-            .workload
-            .attributes
-            .iter()
-            .all(|rule| rule.has != PublishAttribute::AbortedCopy)
-}
-
-/// Serves each producer that joins, until the unit ends.
+/// Streams to each producer that is added, until the unit ends.
 pub(super) fn open(context: &Arc<UnitContext>) {
-    if !plans_late(&context.unit) {
+    if !plans_lazily(&context.unit) {
         context.progress().feed.lock().planned = context.unit.workload.events;
     }
     context.spawn(|context| async move {
         loop {
-            context.progress().feed.joined.notified().await;
-            let waiting = std::mem::take(&mut context.progress().feed.lock().waiting);
-            for producer in waiting {
-                context.spawn(|context| serve(context, producer));
+            context.progress().feed.producer_added.notified().await;
+            let producers = std::mem::take(&mut context.progress().feed.lock().new_producers);
+            for producer in producers {
+                context.spawn(|context| send_chunks(context, producer));
             }
         }
     });
 }
 
-async fn serve(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
-    let (UnitContext { unit, board, .. }, process) = (context.as_ref(), &producer.process);
+async fn send_chunks(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
+    let unit = &context.unit;
+    let progress = context.progress();
+    let process = &producer.process;
     let Some(spec) = context.worker_spec(process) else { return };
-    let window = window(unit, spec);
-    let chunk = window.div_ceil(CHUNKS_PER_WINDOW);
+    let window = window_size(unit, spec);
+    let chunk_size = window.div_ceil(CHUNKS_PER_WINDOW);
     // Repeating a confirmed event would hide its loss.
-    let resends = unit.chaos().is_some() && process.incarnation > 1;
+    let skips_confirmed = unit.chaos().is_some() && process.incarnation > 1;
     let mut publishes = workload::publishes(unit, spec.publishes.as_ref())
-        .filter(|own| !resends || board.confirmations(&own.2.event) == 0);
-    let (mut next, mut sent, mut last) = (publishes.next(), 0, false);
-    while !last && board.exit_status(process).is_none() {
-        let has_room = sent + chunk <= board.publish_results(process) + window;
+        .filter(|publish| !skips_confirmed || progress.confirmations(&publish.item.event) == 0);
+    let mut next = publishes.next();
+    let mut sent = 0;
+    let mut is_last = false;
+    while !is_last && progress.exit_status(process).is_none() {
+        let has_room = sent + chunk_size <= progress.publish_results(process) + window;
         let mut items = Vec::new();
         while has_room
-            && (items.len() as u64) < chunk
-            && let Some((n, planned, item)) = next.take_if(|own| !board.feed.holds_back(own.0))
+            && (items.len() as u64) < chunk_size
+            && let Some(publish) = next.take_if(|next| !progress.feed.holds_back(next.ordinal))
         {
-            if !plan(&context, n, Some(planned)) {
+            if !record_planned(&context, publish.ordinal, Some(publish.planned)) {
                 break;
             }
-            items.push(item);
+            items.push(publish.item);
             next = publishes.next();
         }
-        last = next.as_ref().is_none_or(|next| next.0 > board.feed.last(unit));
-        if items.is_empty() && !last {
-            wait::sleep_until(Instant::now() + LOOK_EVERY).await;
+        is_last = next.as_ref().is_none_or(|next| next.ordinal > progress.feed.last(unit));
+        if items.is_empty() && !is_last {
+            wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
             continue;
         }
         sent += items.len() as u64;
-        producer.send(&ToWorker::Work { items, last });
+        producer.send(&ToWorker::Work { items, last: is_last });
         tokio::task::yield_now().await;
     }
-    board.feed.lock().is_over |= last;
+    progress.feed.lock().is_fully_sent |= is_last;
 }
 
 /// A paced producer holds about two seconds of events, so that an early end is prompt.
-fn window(unit: &Unit, spec: &WorkerSpec) -> u64 {
+fn window_size(unit: &Unit, spec: &WorkerSpec) -> u64 {
     let option = |name: &str| spec.options.get(&unit.broker)?.get(name)?.parse::<u64>().ok();
     let limits = [
         option("publish_rate").map(|rate| rate.saturating_mul(2)),
@@ -196,39 +196,39 @@ fn window(unit: &Unit, spec: &WorkerSpec) -> u64 {
     limits.into_iter().flatten().fold(WINDOW_EVENTS, u64::min).max(2)
 }
 
-/// `built` saves generating the event at `ordinal` again.
-fn plan(context: &UnitContext, ordinal: u32, mut built: Option<PlannedEvent>) -> bool {
-    context.progress().feed.plan(ordinal, |n| {
-        let planned = built.take_if(|_| n == ordinal);
-        let planned = planned.unwrap_or_else(|| workload::event(&context.unit, n).0);
+/// Records the events up to `last` as planned. Passing `last_event` saves generating it again.
+fn record_planned(context: &UnitContext, last: u32, mut last_event: Option<PlannedEvent>) -> bool {
+    context.progress().feed.plan_up_to(last, |ordinal| {
+        let planned = last_event.take_if(|_| ordinal == last);
+        let planned = planned.unwrap_or_else(|| workload::generate(&context.unit, ordinal).0);
         context.recorder.record(Event::Planned(planned));
     })
 }
 
 /// Records the remaining events as planned, unless the workload has ended. Returns the last one.
-fn plan_rest(context: &UnitContext) -> u32 {
-    plan(context, context.unit.workload.events, None);
-    context.progress().feed.lock().is_over = true;
+fn plan_remaining(context: &UnitContext) -> u32 {
+    record_planned(context, context.unit.workload.events, None);
+    context.progress().feed.lock().is_fully_sent = true;
     context.progress().feed.planned()
 }
 
-/// The rest of a producer's workload, for one that gets it all at once.
+/// The workload of a producer that gets it all at once.
 pub(super) fn all_items(context: &UnitContext, spec: &WorkerSpec) -> Vec<WorkItem> {
-    let last = plan_rest(context);
+    let last = plan_remaining(context);
     let publishes = workload::publishes(&context.unit, spec.publishes.as_ref());
-    publishes.take_while(|(ordinal, ..)| *ordinal <= last).map(|(_, _, item)| item).collect()
+    publishes.take_while(|publish| publish.ordinal <= last).map(|publish| publish.item).collect()
 }
 
 /// Completes the history's list of planned events.
 pub(super) fn close(context: &UnitContext) {
-    let events = plan_rest(context);
+    let events = plan_remaining(context);
     if events == context.unit.workload.events {
         return;
     }
     context.recorder.record(Event::WorkloadEnded { events });
     if context.unit.state_check().is_some() {
         let detail = format!("ended after {events} events, but the `state` check needs all");
-        super::context::abort(context, Cause::Cancelled, "workload", detail);
+        abort(context, Cause::Cancelled, "workload", detail);
     }
 }
 
@@ -238,13 +238,15 @@ mod tests {
 
     #[test]
     fn each_event_is_planned_once_and_none_after_the_end() {
-        let (feed, mut recorded) = (Feed::default(), Vec::new());
-        for ordinal in [1, 3, 1] {
-            assert!(feed.plan(ordinal, |n| recorded.push(n)));
+        let feed = Feed::default();
+        let mut recorded = Vec::new();
+        let mut plan = |last: u32| feed.plan_up_to(last, |ordinal| recorded.push(ordinal));
+        for last in [1, 3, 1] {
+            assert!(plan(last));
         }
         feed.end();
-        assert!(feed.plan(3, |n| recorded.push(n)), "a restarted producer repeats it");
-        assert!(!feed.plan(4, |n| recorded.push(n)));
+        assert!(plan(3), "a restarted producer repeats it");
+        assert!(!plan(4));
         assert_eq!(recorded, [1, 2, 3]);
     }
 }

@@ -1,6 +1,5 @@
-//! Messages that passed the link to the broker, and the choice of those around a unit's faults.
-//! Frames come in with their time, the triggers at the end; the few that lie around them come out.
-//! It must never keep more than a bounded number of them, nor hold a connection up.
+//! Buffers the latest frames between a unit and its broker, and selects those around each fault for
+//! the history. The buffer is bounded and drops old frames, so it never blocks a connection.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, PoisonError};
@@ -8,60 +7,59 @@ use std::sync::{Mutex, PoisonError};
 use crate::evidence::event::ObservedFrame;
 use crate::evidence::recorder::RecordedTrigger;
 
-/// Event ids in the frames that are kept while the unit runs. One frame can have thousands.
-const KEPT: usize = 30_000;
-/// Frames that are told before a trigger, and as many behind it.
-const AROUND: usize = 5;
-/// The same for frames about the event that triggered the fault, however far away they are.
-const ABOUT: usize = 5;
-/// Frames that are told of a unit, however many faults it has.
-const TOLD: usize = 64;
-
-/// What was read on the links of a unit.
-#[derive(Debug, Default)]
-pub struct Frames(Mutex<Kept>);
+/// The limit on event ids in the buffered frames. One frame can have thousands.
+const MAX_BUFFERED_EVENTS: usize = 30_000;
+/// Frames that are selected on each side of a trigger.
+const NEAREST: usize = 5;
+/// The same for frames with the event that triggered the fault, however far away they are.
+const WITH_EVENT: usize = 5;
+/// Frames that are selected for a unit, however many faults it has.
+const MAX_SELECTED: usize = 64;
 
 #[derive(Debug, Default)]
-struct Kept {
+pub struct Frames(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
     frames: VecDeque<ObservedFrame>,
-    events: usize,
+    event_count: usize,
     /// The time of the last frame that was dropped.
     dropped_us: u64,
 }
 
 impl Frames {
-    /// Keeps a frame that was read now; `seen_us` is set here, so that their order is that of time.
+    /// Sets the frame's `seen_us` under the lock, so that the frames stay sorted by time.
     pub fn keep(&self, now_us: impl Fn() -> u64, frame: ObservedFrame) {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.events += frame.events.len();
-        kept.frames.push_back(ObservedFrame { seen_us: now_us(), ..frame });
-        while kept.events > KEPT
-            && let Some(oldest) = kept.frames.pop_front()
+        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        state.event_count += frame.events.len();
+        state.frames.push_back(ObservedFrame { seen_us: now_us(), ..frame });
+        while state.event_count > MAX_BUFFERED_EVENTS
+            && let Some(oldest) = state.frames.pop_front()
         {
-            kept.events -= oldest.events.len();
-            kept.dropped_us = oldest.seen_us;
+            state.event_count -= oldest.events.len();
+            state.dropped_us = oldest.seen_us;
         }
     }
 
-    /// Those around these triggers, in their order.
+    /// The frames around these triggers, in the order in which they were seen.
     pub fn around(&self, triggers: &[RecordedTrigger]) -> Vec<ObservedFrame> {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let too_old = triggers.partition_point(|trigger| trigger.at_us < kept.dropped_us);
-        around(kept.frames.make_contiguous(), &triggers[too_old..])
+        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let too_old = triggers.partition_point(|trigger| trigger.at_us < state.dropped_us);
+        select(state.frames.make_contiguous(), &triggers[too_old..])
     }
 }
 
-fn around(frames: &[ObservedFrame], triggers: &[RecordedTrigger]) -> Vec<ObservedFrame> {
-    let mut chosen = BTreeSet::new();
+fn select(frames: &[ObservedFrame], triggers: &[RecordedTrigger]) -> Vec<ObservedFrame> {
+    let mut selected = BTreeSet::new();
     for RecordedTrigger { at_us, event } in triggers {
-        let at = frames.partition_point(|frame| frame.seen_us <= *at_us);
-        chosen.extend(at.saturating_sub(AROUND)..(at + AROUND).min(frames.len()));
+        let split = frames.partition_point(|frame| frame.seen_us <= *at_us);
+        selected.extend(split.saturating_sub(NEAREST)..(split + NEAREST).min(frames.len()));
         let Some(event) = event else { continue };
-        let is_about = |index: &usize| frames[*index].events.contains(event);
-        chosen.extend((0..at).rev().filter(is_about).take(ABOUT));
-        chosen.extend((at..frames.len()).filter(is_about).take(ABOUT));
+        let has_event = |index: &usize| frames[*index].events.contains(event);
+        selected.extend((0..split).rev().filter(has_event).take(WITH_EVENT));
+        selected.extend((split..frames.len()).filter(has_event).take(WITH_EVENT));
     }
-    chosen.into_iter().take(TOLD).map(|index| frames[index].clone()).collect()
+    selected.into_iter().take(MAX_SELECTED).map(|index| frames[index].clone()).collect()
 }
 
 #[cfg(test)]
@@ -71,8 +69,8 @@ mod tests {
 
     fn frames(events: &[&str]) -> Vec<ObservedFrame> {
         let process = Process { worker: "consumer".into(), incarnation: 1 };
-        let frame = |(at, event): (u64, &&str)| ObservedFrame {
-            seen_us: at,
+        let frame = |(seen_us, event): (u64, &&str)| ObservedFrame {
+            seen_us,
             process: process.clone(),
             to_server: false,
             frame: "Message".into(),
@@ -82,20 +80,22 @@ mod tests {
         (0..).zip(events).map(frame).collect()
     }
 
-    fn times(frames: &[ObservedFrame], at_us: u64, event: Option<&str>) -> Vec<u64> {
+    fn selected_times(frames: &[ObservedFrame], at_us: u64, event: Option<&str>) -> Vec<u64> {
         let trigger = RecordedTrigger { at_us, event: event.map(str::to_owned) };
-        around(frames, &[trigger]).iter().map(|frame| frame.seen_us).collect()
+        select(frames, &[trigger]).iter().map(|frame| frame.seen_us).collect()
     }
 
     #[test]
-    fn the_nearest_are_told_and_those_about_the_event_however_far() {
+    fn the_nearest_frames_and_distant_ones_with_the_event_are_selected() {
         let mut events = vec!["other"; 40];
-        (events[2], events[39]) = ("struck", "struck");
+        events[2] = "affected";
+        events[39] = "affected";
         let frames = frames(&events);
-        let near: Vec<u64> = (16..26).collect();
-        assert_eq!(times(&frames, 20, None), near);
-        assert_eq!(times(&frames, 20, Some("struck")), [vec![2], near, vec![39]].concat());
-        assert_eq!(times(&frames, 99, None), [35, 36, 37, 38, 39]);
-        assert_eq!(times(&[], 1, Some("struck")), [0; 0]);
+        let nearest: Vec<u64> = (16..26).collect();
+        assert_eq!(selected_times(&frames, 20, None), nearest);
+        let with_event = [vec![2], nearest, vec![39]].concat();
+        assert_eq!(selected_times(&frames, 20, Some("affected")), with_event);
+        assert_eq!(selected_times(&frames, 99, None), [35, 36, 37, 38, 39]);
+        assert_eq!(selected_times(&[], 1, Some("affected")), [0; 0]);
     }
 }

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use super::context::{UnitContext, abort};
 use super::feed;
+use super::subjects::service;
 use super::subjects::service::quiescence::PAUSE_MAX;
-use super::subjects::service::{self};
 use crate::checks::ExtraEvidence;
 use crate::effects::postgres::audit::EffectCounter;
 use crate::evidence::event::Event;
@@ -17,118 +17,131 @@ use crate::reports::progress::ProgressEvent;
 use crate::reports::status::UnitStatus;
 use crate::wait;
 
-/// Seconds over which the rate is averaged.
-const RATE_S: usize = 5;
-const SAMPLE_EVERY: Duration = Duration::from_millis(250);
+/// Seconds over which the delivery rate is averaged.
+const RATE_WINDOW_S: usize = 5;
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs until the unit ends.
 pub(super) async fn watch(context: Arc<UnitContext>) {
-    tokio::join!(report(&context), sample(&context), sample_progress(&context));
+    tokio::join!(report_status(&context), watch_offsets(&context), watch_progress(&context));
 }
 
-async fn report(context: &UnitContext) {
+async fn report_status(context: &UnitContext) {
     let unit = &context.unit;
     if !feed::is_streamed(unit) {
         return;
     }
-    let (began, mut recent) = (Instant::now(), VecDeque::from([0]));
+    let started = Instant::now();
+    let mut recent_counts = VecDeque::from([0]);
     for elapsed_s in 1.. {
-        wait::sleep_until(began + Duration::from_secs(elapsed_s)).await;
+        wait::sleep_until(started + Duration::from_secs(elapsed_s)).await;
         let delivered = context.progress().counters().received;
-        let per_s = delivered.saturating_sub(recent[recent.len() - 1]) / recent.len() as u64;
-        recent.push_front(delivered);
-        recent.truncate(RATE_S);
-        let (faults_started, faults) = match unit.chaos() {
-            Some(spec) => {
-                (context.recorder.triggers().len().min(spec.steps.len()), spec.steps.len())
-            }
-            None => {
-                let fired =
-                    unit.faults.iter().filter(|fault| context.progress().is_triggered(fault.id()));
-                (fired.count(), unit.faults.len())
-            }
-        };
+        let window_s = recent_counts.len();
+        let per_s = delivered.saturating_sub(recent_counts[window_s - 1]) / window_s as u64;
+        recent_counts.push_front(delivered);
+        recent_counts.truncate(RATE_WINDOW_S);
+        let (faults_started, faults) = count_faults(context);
         let events = unit.workload.events.into();
         let status = UnitStatus { elapsed_s, delivered, events, per_s, faults_started, faults };
         let _ = context.notices.send(ProgressEvent::UnitStatus { unit: unit.id.clone(), status });
     }
 }
 
-async fn sample(context: &UnitContext) {
-    let every = match &context.unit {
+/// How many faults or chaos steps have started, and how many there are.
+fn count_faults(context: &UnitContext) -> (usize, usize) {
+    if let Some(chaos) = context.unit.chaos() {
+        return (context.recorder.triggers().len().min(chaos.steps.len()), chaos.steps.len());
+    }
+    let faults = &context.unit.faults;
+    let triggered = faults.iter().filter(|fault| context.progress().is_triggered(fault.id()));
+    (triggered.count(), faults.len())
+}
+
+async fn watch_offsets(context: &UnitContext) {
+    let interval = match &context.unit {
         // A chaos schedule takes its own samples.
         unit if unit.chaos().is_some() => return,
         unit if unit.needs_evidence(ExtraEvidence::Samples) => Duration::from_millis(100),
         unit if feed::is_streamed(unit) => Duration::from_secs(1),
         _ => return,
     };
-    sample_offsets(context, every).await;
+    sample_offsets(context, interval).await;
 }
 
-pub(super) async fn sample_offsets(context: &UnitContext, every: Duration) {
-    let began = Instant::now();
+/// Records the position of each group until it is cancelled. A broker that is down leaves a gap.
+pub(super) async fn sample_offsets(context: &UnitContext, interval: Duration) {
+    let names = &context.names;
+    let started = Instant::now();
     loop {
-        record_offsets(context).await;
-        // The interval grows, which limits the number of records.
-        wait::sleep_until(Instant::now() + every.max(began.elapsed() / 1000)).await;
-    }
-}
-
-/// Records the position of each group. A broker that is down leaves a gap.
-async fn record_offsets(context: &UnitContext) {
-    let (broker, names) = (&context.broker, &context.names);
-    for (destination, group) in &names.destinations {
-        if let Ok(backlog) = broker.backlog(names, TopicRole::Source, group).await
-            && let Ok(cursor) = broker.cursor(names, TopicRole::Source, group).await
-        {
-            let (counters, destination) = (context.progress().counters(), destination.clone());
-            let (published, received) = (counters.confirmed, counters.received);
-            let sample = Event::Sampled { destination, cursor, backlog, published, received };
-            context.recorder.record(sample);
+        for (destination, group) in &names.destinations {
+            if let Ok(backlog) = context.broker.backlog(names, TopicRole::Source, group).await
+                && let Ok(cursor) = context.broker.cursor(names, TopicRole::Source, group).await
+            {
+                let counts = context.progress().counters();
+                context.recorder.record(Event::Sampled {
+                    destination: destination.clone(),
+                    cursor,
+                    backlog,
+                    published: counts.confirmed,
+                    received: counts.received,
+                });
+            }
         }
+        wait_for_next_sample(started, interval).await;
     }
 }
 
-/// Samples the database and the broker until the unit ends, for programs and streamed workloads.
-async fn sample_progress(context: &UnitContext) {
-    let has_programs = context.unit.programs().next().is_some();
-    if !has_programs && !feed::is_streamed(&context.unit) {
+/// The interval grows with the elapsed time, so that even a day has fewer than 10,000 samples.
+async fn wait_for_next_sample(started: Instant, min_interval: Duration) {
+    wait::sleep_until(Instant::now() + min_interval.max(started.elapsed() / 1000)).await;
+}
+
+/// Samples effects and ACKs, and extends the deadline while they grow. Only services and streamed
+/// workloads need this.
+async fn watch_progress(context: &UnitContext) {
+    let has_services = context.unit.programs().next().is_some();
+    if !has_services && !feed::is_streamed(&context.unit) {
         return;
     }
-    let (mut best, mut last) = ((0, 0), Instant::now());
-    let (started, mut count) = (Instant::now(), EffectCounter::default());
-    // Recovery times and a program's quiet period are measured with these samples.
-    let is_timed = has_programs || !context.unit.faults.is_empty();
-    let every = if is_timed { SAMPLE_EVERY } else { context.poll_interval() };
-    while context.progress().halt_reason().is_none() {
-        // The interval grows, so that even a day has fewer than 10,000 samples.
-        wait::sleep_until(Instant::now() + every.max(started.elapsed() / 1000)).await;
-        if has_programs && context.unit.workers.values().any(|spec| spec.redrive.is_some()) {
+    let progress = context.progress();
+    let started = Instant::now();
+    let mut stalled_since = started;
+    let mut recorded_effects = 0;
+    let mut recorded_acks = 0;
+    let mut effect_counter = EffectCounter::default();
+    // Recovery times and a service's quiet period are measured with these samples.
+    let is_timed = has_services || !context.unit.faults.is_empty();
+    let interval = if is_timed { PROGRESS_INTERVAL } else { context.poll_interval() };
+    while progress.halt_reason().is_none() {
+        wait_for_next_sample(started, interval).await;
+        if has_services && context.unit.workers.values().any(|spec| spec.redrive.is_some()) {
             // The next sample catches up if the database is down.
             let _ = context.postgres().mirror_effects().await;
         }
         // A server that a fault has taken down shows no progress.
         let effects =
-            context.postgres().update_effect_count(&mut count).await.unwrap_or(0).max(best.0);
-        let now = acknowledged(context).await;
-        let acknowledged = now.max(best.1);
-        context.progress().note_sampled(effects, acknowledged);
-        let supervised = context.progress().programs.supervised.lock().await;
+            context.postgres().update_effect_count(&mut effect_counter).await.unwrap_or(0);
+        let effects = effects.max(recorded_effects);
+        let current_acks = count_acknowledged(context).await;
+        let acknowledged = current_acks.max(recorded_acks);
+        progress.note_sampled(effects, acknowledged);
+        let supervised = progress.programs.supervised.lock().await;
         if supervised.is_empty() {
             continue;
         }
-        if (effects, acknowledged) != best {
-            (best, last) = ((effects, acknowledged), Instant::now());
+        if effects != recorded_effects || acknowledged != recorded_acks {
+            recorded_effects = effects;
+            recorded_acks = acknowledged;
+            stalled_since = Instant::now();
             context.recorder.record(Event::Progressed { effects, acknowledged });
             context.deadline.note_progress();
-            context.progress().programs.forgive_exits();
-            context.progress().programs.note_progress();
+            progress.programs.forgive_exits();
+            progress.programs.note_progress();
         }
-        let owed = u64::from(context.progress().events_received())
-            * context.names.destinations.len() as u64;
-        if now >= owed {
-            last = Instant::now();
-        } else if has_programs && context.deadline.at() < last + PAUSE_MAX {
+        let destinations = context.names.destinations.len() as u64;
+        if current_acks >= u64::from(progress.events_received()) * destinations {
+            stalled_since = Instant::now();
+        } else if has_services && context.deadline.at() < stalled_since + PAUSE_MAX {
             context.deadline.note_progress();
         }
         if let Some(detail) = service::wrong_topic_or_group(context) {
@@ -138,12 +151,12 @@ async fn sample_progress(context: &UnitContext) {
 }
 
 /// How many of the confirmed events are acknowledged, summed over the destinations.
-async fn acknowledged(context: &UnitContext) -> u64 {
-    let mut sum = 0;
+async fn count_acknowledged(context: &UnitContext) -> u64 {
+    let mut count = 0;
     for group in context.names.destinations.values() {
         if let Ok(cursor) = context.broker.cursor(&context.names, TopicRole::Source, group).await {
-            sum += context.progress().count_acknowledged(&cursor);
+            count += context.progress().count_acknowledged(&cursor);
         }
     }
-    sum
+    count
 }

@@ -1,9 +1,7 @@
-//! A node: one container of a server behind its own link, with the observer's way into it.
-//! A server key and a seat in its cluster come in; a running node comes out, or why there is none.
-//! It must never call a node ready because a port answers or a log line appeared.
+//! Runs one node of a server: its container, the proxy in front of it, and the runner's own client.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::servers::layout::probe_version;
@@ -20,25 +18,27 @@ use crate::plan::ServerKey;
 use crate::proxy::{ProxyListener, TcpProxy};
 use crate::wait::{self, PollOutcome};
 
-const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// Tries with other ports when somebody was quicker.
-const PORT_TRIES: u32 = 5;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Another process can take a port between its allocation and its use.
+const PORT_ATTEMPTS: u32 = 5;
 
-/// Images of the versions that a server has in the course of its units, by pin.
+/// The image of each version that a server will run.
 pub type Images = Arc<BTreeMap<String, ResolvedImage>>;
 
-/// A server, or one of several that make a cluster.
+/// A single server, or one broker of a cluster.
 pub struct Node {
-    /// Those that had its place, and last the one that has it. Empty for an existing cluster.
+    /// One for each version that it has run, oldest first. Empty for an existing cluster.
     containers: Mutex<Vec<Arc<ServerContainer>>>,
+    /// The proxy through which workers connect.
     pub link: TcpProxy,
+    /// The runner's own client, which bypasses the proxy.
     pub port: Port,
-    place: Place,
+    config: NodeConfig,
     session: Option<ClusterSession>,
 }
 
-/// What stays where another version comes.
-struct Place {
+/// The settings that stay the same when another version replaces the container.
+struct NodeConfig {
     key: ServerKey,
     name: String,
     addresses: ServerAddresses,
@@ -46,111 +46,113 @@ struct Place {
     setup: BootSetup,
 }
 
-/// The observer's way to a server.
+/// The client with which the runner reads and administers a server.
 pub enum Port {
     Broker(Arc<dyn Broker>),
+    /// The client for PostgreSQL.
     Ledger(EffectsDatabase),
 }
 
 impl Port {
-    /// The observer reads a database on the port behind its link.
-    fn of(key: &ServerKey, addresses: &ServerAddresses) -> Result<Self, EnvError> {
-        let observer = |e| EnvError::new("observer", e);
-        Ok(match broker_kind(key.kind) {
-            Some(kind) => Self::Broker(brokers::connect(kind, addresses).map_err(observer)?),
-            None => Self::Ledger(EffectsDatabase::connect_lazy(addresses.behind_link)),
-        })
+    fn connect(key: &ServerKey, addresses: &ServerAddresses) -> Result<Self, EnvError> {
+        let Some(kind) = broker_kind(key.kind) else {
+            return Ok(Self::Ledger(EffectsDatabase::connect_lazy(addresses.behind_link)));
+        };
+        let broker = brokers::connect(kind, addresses);
+        broker.map(Self::Broker).map_err(|error| EnvError::new("observer", error))
     }
 
-    async fn probe(&self) -> Result<(), String> {
+    /// A real request is the only proof of readiness. An open port or a log line is not.
+    async fn probe_ready(&self) -> Result<(), String> {
         match self {
             Self::Broker(broker) => broker.probe_ready().await.map_err(|e| e.to_string()),
-            Self::Ledger(ledger) => ledger.probe_ready().await.map_err(|e| e.to_string()),
+            Self::Ledger(database) => database.probe_ready().await.map_err(|e| e.to_string()),
         }
     }
 }
 
 impl Node {
-    /// Starts its container under this name; one that is alone has no seat.
-    ///
-    /// # Errors
-    /// When it does not start, or no choice of ports was free.
+    /// Starts the container and its proxy. `member` is `None` for a single server.
     pub async fn start(
         key: &ServerKey,
         name: &str,
-        seat: Option<ClusterMember>,
+        member: Option<ClusterMember>,
         images: &Images,
         setup: &BootSetup,
     ) -> Result<Self, EnvError> {
         let engine = setup.engine.as_ref().map_err(Clone::clone)?;
-        let name = seat.as_ref().map_or_else(|| name.to_owned(), ClusterMember::host_name);
-        let mut last = None;
-        for _ in 0..PORT_TRIES {
+        let name = member.as_ref().map_or_else(|| name.to_owned(), ClusterMember::host_name);
+        let mut last_error = String::new();
+        for _ in 0..PORT_ATTEMPTS {
             if *setup.cancel.borrow() {
                 return Err(interrupted());
             }
-            let link = match ProxyListener::bind(setup.ports.allocate_for_listener()?).await {
-                Ok(link) => link,
+            let listener = match ProxyListener::bind(setup.ports.allocate_for_listener()?).await {
+                Ok(listener) => listener,
                 Err(error) => {
-                    last = Some(error.to_string());
+                    last_error = error.to_string();
                     continue;
                 }
             };
-            let behind_link = setup.ports.allocate()?;
-            let observer = match broker_kind(key.kind) {
+            let upstream_port = setup.ports.allocate()?;
+            let observer_port = match broker_kind(key.kind) {
                 Some(_) => setup.ports.allocate()?,
-                None => behind_link,
+                None => upstream_port,
             };
-            let addresses =
-                ServerAddresses { link: link.port(), behind_link, observer, seat: seat.clone() };
-            let port = Port::of(key, &addresses)?;
+            let addresses = ServerAddresses {
+                link: listener.port(),
+                behind_link: upstream_port,
+                observer: observer_port,
+                seat: member.clone(),
+            };
+            let client = Port::connect(key, &addresses)?;
             let spec = server_spec(key, addresses.clone())?;
-            let image = image_of(images, &key.pin)?;
-            // Not cut off by an interruption: what the engine is about to create must be known by
-            // its handle, or nobody would remove it.
-            let container = engine.start_server(
-                &spec,
-                image,
-                &name,
-                &setup.labels,
-                &setup.settings,
-                setup.keep,
-            );
-            match container.await {
+            let image = image_name(images, &key.pin)?;
+            // An interrupt does not cancel this: without its handle, the container would leak.
+            let BootSetup { labels, settings, keep, .. } = setup;
+            match engine.start_server(&spec, image, &name, labels, settings, *keep).await {
                 Ok(container) => {
-                    let link = link.start(key.kind, behind_link);
-                    let (key, images, setup) = (key.clone(), Arc::clone(images), setup.clone());
-                    let containers = Mutex::new(vec![Arc::new(container)]);
-                    let place = Place { key, name, addresses, images, setup };
-                    return Ok(Self { containers, link, port, place, session: None });
+                    return Ok(Self {
+                        containers: Mutex::new(vec![Arc::new(container)]),
+                        link: listener.start(key.kind, upstream_port),
+                        port: client,
+                        config: NodeConfig {
+                            key: key.clone(),
+                            name,
+                            addresses,
+                            images: Arc::clone(images),
+                            setup: setup.clone(),
+                        },
+                        session: None,
+                    });
                 }
-                Err(ContainerStartError::PortTaken(why)) => last = Some(why),
+                Err(ContainerStartError::PortTaken(reason)) => last_error = reason,
                 Err(ContainerStartError::Env(error)) => return Err(error),
             }
         }
-        let last = last.unwrap_or_default();
         Err(EnvError::new(
             format!("cannot start {} {}", key.kind, key.pin),
-            format!("the chosen ports were in use in all {PORT_TRIES} attempts: {last}"),
+            format!("the chosen ports were in use in all {PORT_ATTEMPTS} attempts: {last_error}"),
         ))
     }
 
-    /// A node that stands for a whole existing cluster.
+    /// A node that represents a whole existing cluster.
     pub(super) fn external(
         key: &ServerKey,
         session: ClusterSession,
         broker: Arc<dyn Broker>,
         setup: &BootSetup,
     ) -> std::io::Result<Self> {
-        let place = Place {
+        let config = NodeConfig {
             key: key.clone(),
             name: session.prefix.clone(),
             addresses: NO_ADDRESSES,
             images: Images::default(),
             setup: setup.clone(),
         };
-        let (link, port) = (session.open_proxy()?, Port::Broker(broker));
-        Ok(Self { containers: Mutex::default(), link, port, place, session: Some(session) })
+        let link = session.open_proxy()?;
+        let port = Port::Broker(broker);
+        Ok(Self { containers: Mutex::default(), link, port, config, session: Some(session) })
     }
 
     /// Set for an existing cluster, which has no container.
@@ -158,51 +160,48 @@ impl Node {
         self.session.as_ref()
     }
 
-    /// The ports of all proxies that lead to it.
-    pub(super) fn link_ports(&self) -> Vec<u16> {
-        let discovered = self.session.iter().flat_map(|session| session.gateway.proxy_ports());
-        discovered.chain([self.link.port()]).collect()
+    pub(super) fn proxy_ports(&self) -> Vec<u16> {
+        let gateway_ports = self.session.iter().flat_map(|session| session.gateway.proxy_ports());
+        gateway_ports.chain([self.link.port()]).collect()
     }
 
-    /// Every container that it had, in their order.
+    fn lock_containers(&self) -> MutexGuard<'_, Vec<Arc<ServerContainer>>> {
+        self.containers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Every container that the node has had, oldest first.
     pub fn containers(&self) -> Vec<Arc<ServerContainer>> {
-        self.containers.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.lock_containers().clone()
     }
 
-    /// The container that it has now.
-    ///
-    /// # Panics
-    /// For an existing cluster.
+    /// The current container. Panics for an existing cluster.
     pub fn container(&self) -> Arc<ServerContainer> {
-        let containers = self.containers.lock().unwrap_or_else(PoisonError::into_inner);
+        let containers = self.lock_containers();
         Arc::clone(&containers[containers.len() - 1])
     }
 
-    /// Starts another version on the data of the container that has ended.
-    ///
-    /// # Errors
-    /// When there is no image of it, or the engine refuses.
+    /// Starts another version on the data of the current container, which must have stopped.
     pub async fn become_another(&self, pin: &str) -> Result<(), EnvError> {
-        let Place { key, name, addresses, images, setup } = &self.place;
+        let NodeConfig { key, name, addresses, images, setup } = &self.config;
         let key = ServerKey { pin: pin.to_owned(), ..key.clone() };
-        let (spec, image) = (server_spec(&key, addresses.clone())?, image_of(images, pin)?);
-        let (labels, settings) = (&setup.labels, &setup.settings);
+        let spec = server_spec(&key, addresses.clone())?;
+        let image = image_name(images, pin)?;
+        let BootSetup { labels, settings, .. } = setup;
         let next = self.container().start_replacement(&spec, image, name, labels, settings).await?;
-        let mut containers = self.containers.lock().unwrap_or_else(PoisonError::into_inner);
-        containers.push(Arc::new(next));
+        self.lock_containers().push(Arc::new(next));
         Ok(())
     }
 
-    /// What names the software, with the digest of the image that runs now.
+    /// Adds the digest of the current image to the description of the server's software.
     pub fn with_image(&self, artifact: Option<String>) -> Option<String> {
-        let image = self.place.images.get(&self.containers().last()?.spec().pin)?;
+        let image = self.config.images.get(&self.containers().last()?.spec().pin)?;
         Some(match artifact {
             Some(artifact) => format!("{artifact}; image {}", image.digest),
             None => format!("image {}", image.digest),
         })
     }
 
-    /// Removes all of its containers, and its data with the first of them.
+    /// Removes its containers. The oldest goes last, because it owns the data volume.
     pub async fn remove(&self) {
         if let Some(session) = &self.session {
             session.clean_up().await;
@@ -212,61 +211,54 @@ impl Node {
         }
     }
 
-    /// Waits until the readiness probe succeeds, or the container has ended.
-    ///
-    /// # Errors
-    /// When it is not ready so soon; the error has the end of its log.
-    pub async fn probed(&self, patience: Duration) -> Result<(), EnvError> {
-        let (container, port) = (self.container(), &self.port);
+    /// Waits until the readiness probe succeeds. If the container exits or the time runs out, the
+    /// error includes the end of its log.
+    pub async fn probed(&self, timeout: Duration) -> Result<(), EnvError> {
+        let container = self.container();
         let name = format!("{} {}", container.spec().kind, container.spec().pin);
-        let what = format!("{name} to be ready");
-        let outcome = wait::until(&what, Instant::now() + patience, LOOK_EVERY, || async {
-            if let Some(end) = ended(&container).await {
-                return PollOutcome::Done(Err(end));
+        let condition = format!("{name} to be ready");
+        let outcome = wait::until(&condition, Instant::now() + timeout, POLL_INTERVAL, || async {
+            if let Some(exit) = describe_exit(&container).await {
+                return PollOutcome::Done(Err(exit));
             }
-            match port.probe().await {
+            match self.port.probe_ready().await {
                 Ok(()) => PollOutcome::Done(Ok(())),
-                Err(why) => PollOutcome::NotYet(why),
+                Err(reason) => PollOutcome::NotYet(reason),
             }
         })
         .await;
-        let why = match outcome {
+        let reason = match outcome {
             Ok(Ok(())) => return Ok(()),
-            Ok(Err(end)) => end,
+            Ok(Err(exit)) => exit,
             Err(error) => error.to_string(),
         };
-        let what = format!("{name} never became ready");
+        let context = format!("{name} never became ready");
         if let Ok(Some(line)) = container.disk_full_line().await {
-            return Err(EnvError::new(
-                what,
-                format!("{why}; the server ran out of disk space: {line}"),
-            ));
+            let detail = format!("{reason}; the server ran out of disk space: {line}");
+            return Err(EnvError::new(context, detail));
         }
         let tail = container.log_tail(12).await;
-        Err(EnvError::new(what, format!("{why}; last log lines: {tail}")))
+        Err(EnvError::new(context, format!("{reason}; last log lines: {tail}")))
     }
 
-    /// Asks for its version.
-    ///
-    /// # Errors
-    /// When it does not say.
+    /// Reads the version of the running server.
     pub async fn attest(&self) -> Result<Attestation, EnvError> {
         match &self.port {
             Port::Broker(broker) => {
                 let container = self.container();
-                let limit = self.place.setup.settings.boot_deadline;
-                if let Some(attested) = probe_version(&self.place.key, &container, limit).await? {
-                    return Ok(attested);
+                let timeout = self.config.setup.settings.boot_deadline;
+                if let Some(probed) = probe_version(&self.config.key, &container, timeout).await? {
+                    return Ok(probed);
                 }
                 let artifact = match &container.spec().attest_command {
                     Some(command) => Some(container.exec(command).await?),
                     None => None,
                 };
                 let attested = broker.attest(artifact.as_deref()).await;
-                attested.map_err(|e| EnvError::new("version check", e))
+                attested.map_err(|error| EnvError::new("version check", error))
             }
-            Port::Ledger(ledger) => Ok(Attestation {
-                version: ledger.version().await?,
+            Port::Ledger(database) => Ok(Attestation {
+                version: database.version().await?,
                 grade: EvidenceSource::Ledger,
                 artifact: None,
                 plausibility: None,
@@ -275,14 +267,14 @@ impl Node {
     }
 }
 
-fn image_of<'a>(images: &'a Images, pin: &str) -> Result<&'a str, EnvError> {
+fn image_name<'a>(images: &'a Images, pin: &str) -> Result<&'a str, EnvError> {
     let unknown =
         || EnvError::new(format!("no image for {pin}"), "this version is not in the plan");
     images.get(pin).map(|image| image.name.as_str()).ok_or_else(unknown)
 }
 
-/// Why a container is not running any more, if so.
-async fn ended(container: &ServerContainer) -> Option<String> {
+/// `None` unless the container is known to have exited.
+async fn describe_exit(container: &ServerContainer) -> Option<String> {
     let state = container.state().await.ok()?;
     if state.running {
         return None;

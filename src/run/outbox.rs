@@ -1,6 +1,5 @@
-//! Applications and their outboxes while a unit runs: who is asked for what, and what still waits.
-//! A context comes in; requests of a process, and whether all that was ordered is out, come out.
-//! It must never ask twice for an event: what a death has cut short stays undone.
+//! Divides the workload among the processes of an outbox application, and detects when its outbox
+//! has been published completely.
 
 use super::context::UnitContext;
 use super::waiting::has_exited;
@@ -9,54 +8,55 @@ use crate::suite::outbox::{applications, outbox_owner};
 use crate::wait::PollOutcome;
 use crate::workers::protocol::WorkItem;
 
-/// The part of the workload that one process of an application is asked for: the processes take
-/// turns, and a new incarnation goes on behind what the last one had in hand.
+/// The items for one process of an application, assigned round-robin. A restarted process continues
+/// after the item that its predecessor was handling, so a request that a crash cut short is never
+/// repeated.
 pub(super) fn requests(
     context: &UnitContext,
-    name: &str,
+    application: &str,
     process: &Process,
-    all: Vec<WorkItem>,
+    workload: Vec<WorkItem>,
 ) -> Vec<WorkItem> {
-    let count = context.unit.workers.get(name).map_or(1, |spec| spec.count as usize);
-    let ordinal = process.worker.strip_prefix(name).and_then(|rest| rest.strip_prefix('-'));
-    let ordinal = ordinal.and_then(|rest| rest.parse().ok()).unwrap_or(1_usize);
-    let own = all.into_iter().skip(ordinal - 1).step_by(count.max(1));
-    let earlier = |incarnation| Process { worker: process.worker.clone(), incarnation };
-    let mut earlier = (1..process.incarnation).rev().map(earlier);
-    match earlier.find_map(|process| context.progress().last_failpoint(&process)) {
-        Some(last) => own.skip_while(|item| item.event != last.event).skip(1).collect(),
-        None => own.collect(),
+    let instances = context.unit.workers.get(application).map_or(1, |spec| spec.count as usize);
+    let suffix = process.worker.strip_prefix(application).and_then(|rest| rest.strip_prefix('-'));
+    let ordinal = suffix.and_then(|suffix| suffix.parse().ok()).unwrap_or(1_usize);
+    let assigned = workload.into_iter().skip(ordinal - 1).step_by(instances.max(1));
+    for incarnation in (1..process.incarnation).rev() {
+        let predecessor = Process { worker: process.worker.clone(), incarnation };
+        if let Some(last_hit) = context.progress().last_failpoint(&predecessor) {
+            return assigned.skip_while(|item| item.event != last_hit.event).skip(1).collect();
+        }
     }
+    assigned.collect()
 }
 
-/// The outbox that a worker of the scenario is at.
-pub(super) fn of<'a>(context: &'a UnitContext, name: &'a str) -> Option<&'a str> {
+/// The application whose outbox a worker uses.
+pub(super) fn of<'a>(context: &'a UnitContext, worker: &'a str) -> Option<&'a str> {
     let workers = &context.unit.workers;
-    outbox_owner(name, workers.get(name)?, applications(workers))
+    outbox_owner(worker, workers.get(worker)?, applications(workers))
 }
 
-/// Every application that was started has come to its end, and no row of an outbox waits.
+/// Whether every application that was started has exited, and has no pending outbox rows.
 pub(super) async fn published(context: &UnitContext) -> PollOutcome<()> {
     for application in applications(&context.unit.workers) {
         if context.was_started(application)
-            && let PollOutcome::NotYet(seen) = published_of(context, application).await
+            && let PollOutcome::NotYet(observation) = published_of(context, application).await
         {
-            return PollOutcome::NotYet(seen);
+            return PollOutcome::NotYet(observation);
         }
     }
     PollOutcome::Done(())
 }
 
-/// The same of one application.
 pub(super) async fn published_of(context: &UnitContext, application: &str) -> PollOutcome<()> {
-    if let PollOutcome::NotYet(seen) = has_exited(context, application) {
-        return PollOutcome::NotYet(seen);
+    if let PollOutcome::NotYet(observation) = has_exited(context, application) {
+        return PollOutcome::NotYet(observation);
     }
     let outbox = of(context, application).unwrap_or(application);
     match context.postgres().count_pending_rows(outbox).await {
         Ok(0) => PollOutcome::Done(()),
-        Ok(waiting) => {
-            PollOutcome::NotYet(format!("{waiting} rows are pending in the outbox of {outbox}"))
+        Ok(count) => {
+            PollOutcome::NotYet(format!("{count} rows are pending in the outbox of {outbox}"))
         }
         Err(error) => PollOutcome::NotYet(error.to_string()),
     }

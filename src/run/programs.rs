@@ -1,4 +1,5 @@
-//! What the supervisor remembers about the black-box programs of a unit.
+//! The supervisor's state for one unit: which workers should be running, how often they exited,
+//! and what the runner has observed of unmodified services, which report nothing themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,8 +11,8 @@ use super::subjects::service::consumption::Consumption;
 use crate::evidence::event::Process;
 use crate::wire::Resource;
 
-/// Topics and groups that are remembered for one program.
-const RESOURCES_MAX: usize = 1 << 10;
+/// The number of topics and groups that are remembered for one service.
+const MAX_RESOURCES: usize = 1 << 10;
 
 #[derive(Debug, Default)]
 pub(super) struct Programs {
@@ -26,14 +27,14 @@ pub(super) struct Programs {
 #[derive(Debug, Default)]
 struct State {
     /// Exits of each instance since the last progress.
-    exits: BTreeMap<String, u32>,
+    exit_counts: BTreeMap<String, u32>,
     restarting: BTreeSet<Process>,
     /// Instances that another one has replaced.
     retired: BTreeSet<Process>,
-    progressed: Option<Instant>,
-    is_audited: bool,
-    /// By worker: what it has asked the broker for, and when it last asked for something new.
-    asked: BTreeMap<String, (BTreeSet<Resource>, Instant)>,
+    last_progress: Option<Instant>,
+    has_audit_begun: bool,
+    /// The topics and groups in each worker's requests, and when the last new one appeared.
+    requested: BTreeMap<String, (BTreeSet<Resource>, Instant)>,
 }
 
 impl Programs {
@@ -45,13 +46,13 @@ impl Programs {
     pub(super) fn note_exit(&self, process: &Process) -> u32 {
         let mut state = self.lock();
         state.restarting.insert(process.clone());
-        let exits = state.exits.entry(process.worker.clone()).or_default();
-        *exits += 1;
-        *exits
+        let count = state.exit_counts.entry(process.worker.clone()).or_default();
+        *count += 1;
+        *count
     }
 
     pub(super) fn forgive_exits(&self) {
-        self.lock().exits.clear();
+        self.lock().exit_counts.clear();
     }
 
     pub(super) fn note_restarted(&self, process: &Process) {
@@ -71,40 +72,44 @@ impl Programs {
     }
 
     pub(super) fn note_progress(&self) {
-        self.lock().progressed = Some(Instant::now());
+        self.lock().last_progress = Some(Instant::now());
     }
 
     /// The time since the last start, first delivery, write or ACK.
     pub(super) fn idle_for(&self) -> Duration {
-        self.lock().progressed.map(|at| at.elapsed()).unwrap_or_default()
+        self.lock().last_progress.map(|time| time.elapsed()).unwrap_or_default()
     }
 
-    /// Returns true the first time.
+    /// Returns true only the first time.
     pub(super) fn begin_audit(&self) -> bool {
-        !std::mem::replace(&mut self.lock().is_audited, true)
-    }
-
-    /// The groups or subscriptions that a worker has used.
-    pub(super) fn groups(&self, worker: &str) -> Vec<String> {
-        let groups = self.asked(worker, Duration::ZERO).into_iter().filter_map(|own| match own {
-            Resource::Group(group) => Some(group),
-            Resource::Topic(_) => None,
-        });
-        groups.collect()
+        !std::mem::replace(&mut self.lock().has_audit_begun, true)
     }
 
     pub(super) fn note_asked(&self, worker: &str, resource: Resource) {
-        let (mut state, now) = (self.lock(), Instant::now());
-        let (asked, since) = state.asked.entry(worker.to_owned()).or_insert((BTreeSet::new(), now));
-        if asked.len() < RESOURCES_MAX && asked.insert(resource) {
-            *since = now;
+        let requested = &mut self.lock().requested;
+        let now = Instant::now();
+        let (resources, changed) =
+            requested.entry(worker.to_owned()).or_insert((BTreeSet::new(), now));
+        if resources.len() < MAX_RESOURCES && resources.insert(resource) {
+            *changed = now;
         }
     }
 
-    /// What a worker has asked for, once that has not changed for `settled`.
-    pub(super) fn asked(&self, worker: &str, settled: Duration) -> BTreeSet<Resource> {
-        let state = self.lock();
-        let asked = state.asked.get(worker).filter(|(_, since)| since.elapsed() >= settled);
-        asked.map(|(asked, _)| asked.clone()).unwrap_or_default()
+    /// The topics and groups that a worker has requested. It is empty until they have been
+    /// unchanged for `stable_for`.
+    pub(super) fn asked(&self, worker: &str, stable_for: Duration) -> BTreeSet<Resource> {
+        match self.lock().requested.get(worker) {
+            Some((resources, changed)) if changed.elapsed() >= stable_for => resources.clone(),
+            _ => BTreeSet::new(),
+        }
+    }
+
+    /// The groups or subscriptions that a worker has requested.
+    pub(super) fn groups(&self, worker: &str) -> Vec<String> {
+        let group_name = |resource: Resource| match resource {
+            Resource::Group(group) => Some(group),
+            Resource::Topic(_) => None,
+        };
+        self.asked(worker, Duration::ZERO).into_iter().filter_map(group_name).collect()
     }
 }

@@ -1,6 +1,5 @@
-//! A node as a fault sees it: a container that goes down and comes back, and a way to ask it.
-//! How it shall go down comes in; the engine's word, an answer or the probe's result come out.
-//! It must never ask through a link: what a worker's way there looks like is another matter.
+//! Lets faults stop, restart, upgrade and probe a node. The probes bypass the proxy, so they show
+//! the state of the server and not that of the workers' connections.
 
 use std::time::Duration;
 
@@ -20,16 +19,16 @@ impl ServerControl for Node {
         self.container().state().await
     }
 
-    async fn take_down(&self, how: ShutdownMode) -> Result<ContainerState, EnvError> {
-        match how {
+    async fn take_down(&self, mode: ShutdownMode) -> Result<ContainerState, EnvError> {
+        match mode {
             ShutdownMode::Stopped => self.container().stop().await,
             ShutdownMode::Killed => self.container().kill().await,
             ShutdownMode::Paused => self.container().pause().await,
         }
     }
 
-    async fn bring_back(&self, how: ShutdownMode) -> Result<ContainerState, EnvError> {
-        match how {
+    async fn bring_back(&self, mode: ShutdownMode) -> Result<ContainerState, EnvError> {
+        match mode {
             ShutdownMode::Stopped | ShutdownMode::Killed => self.container().start().await,
             ShutdownMode::Paused => self.container().unpause().await,
         }
@@ -41,14 +40,14 @@ impl ServerControl for Node {
     }
 
     async fn write_down(&self) -> Result<Option<String>, EnvError> {
-        let Port::Ledger(ledger) = &self.port else { return Ok(None) };
-        ledger.disconnect_workers().await?;
+        let Port::Ledger(database) = &self.port else { return Ok(None) };
+        database.disconnect_workers().await?;
         self.container().exec(&dump::dump_command()).await.map(Some)
     }
 
     async fn take_in(&self, data: &str) -> Result<(), EnvError> {
         match &self.port {
-            Port::Ledger(ledger) => ledger.restore_dump(data).await,
+            Port::Ledger(database) => database.restore_dump(data).await,
             Port::Broker(_) => Ok(()),
         }
     }
@@ -61,11 +60,11 @@ impl ServerControl for Node {
     async fn ask(&self) -> Result<String, String> {
         match &self.port {
             Port::Broker(broker) => broker.ask().await.map_err(|e| e.to_string()),
-            Port::Ledger(ledger) => ledger.version().await.map_err(|e| e.to_string()),
+            Port::Ledger(database) => database.version().await.map_err(|e| e.to_string()),
         }
     }
 
-    async fn ready(&self, patience: Duration) -> Result<(), EnvError> {
-        self.probed(patience).await
+    async fn ready(&self, timeout: Duration) -> Result<(), EnvError> {
+        self.probed(timeout).await
     }
 }

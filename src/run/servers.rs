@@ -1,6 +1,5 @@
-//! Servers of a run: booted side by side, ready by a probe, attested, leased to units.
-//! What units need comes in; running servers behind links come out, or why there is none.
-//! It must never call a server ready because a port answers or a log line appeared.
+//! Boots the brokers and databases of a run in parallel, waits until they are ready, reads their
+//! versions and leases them to units.
 
 pub(super) mod layout;
 
@@ -18,12 +17,10 @@ use super::ProgressSender;
 use super::node::{Images, Node, Port};
 use crate::brokers::{self, Attestation, Broker};
 use crate::containers::engine::DockerEngine;
-use crate::containers::image;
-use crate::containers::image::{ImageChoice, ResolvedImage};
+use crate::containers::image::{self, ImageChoice, ResolvedImage};
 use crate::containers::server_logs::ServerLogs;
 use crate::containers::spec::{ClusterMember, ServerAddresses, ServerSpec};
-use crate::effects::postgres;
-use crate::effects::postgres::EffectsDatabase;
+use crate::effects::postgres::{self, EffectsDatabase};
 use crate::env::EnvError;
 use crate::env::ports::PortAllocator;
 use crate::env::run_lock::Keep;
@@ -36,184 +33,167 @@ use crate::proxy::{ProxyHooks, UnitConnections};
 use crate::reports::progress::ProgressEvent;
 use crate::wait::millis;
 
-/// What every boot of a run shares.
+/// The settings with which all servers of a run boot.
 #[derive(Debug, Clone)]
 pub struct BootSetup {
-    /// The engine, or why there is none: then no server boots, and every unit says so.
+    /// If this is an error, no server boots, and every unit records the error.
     pub engine: Result<DockerEngine, EnvError>,
     pub images: ImageChoice,
+    /// The folder with the build recipes of local images.
     pub recipes: Option<PathBuf>,
+    /// The id of the run.
     pub run: String,
     pub labels: BTreeMap<String, String>,
     pub keep: Keep,
     pub settings: ServerSettings,
-    /// Shared by all servers of the run.
     pub ports: PortAllocator,
-    /// Becomes true when the run is to end early: what boots then is given up. Its sender has to
-    /// live as long as the run.
+    /// Becomes true to cancel the boots in progress. Its sender must live as long as the run.
     pub cancel: watch::Receiver<bool>,
 }
 
 impl BootSetup {
     async fn cancelled(&self) {
-        let _ = self.cancel.clone().wait_for(|cancelled| *cancelled).await;
+        let _ = self.cancel.clone().wait_for(|is_cancelled| *is_cancelled).await;
     }
 }
 
-/// A running, ready and attested server.
+/// A broker, cluster or database that is ready for use.
 pub struct Server {
     pub key: ServerKey,
-    /// One, or the brokers of a cluster: never none.
+    /// The single node, or the brokers of a cluster. Never empty.
     pub nodes: Vec<Node>,
     pub image: ResolvedImage,
+    /// The version that it reported.
     pub attested: Attestation,
     pub boot_ms: u64,
 }
 
-/// A server and how it is held: one that a fault takes down is never one that others share.
+/// Identifies a server in the pool. Each kind of lease has a separate server, so that a unit that
+/// takes one down does not disturb the units that share another.
 pub type Lease = (ServerKey, LeaseKind);
 
-/// All servers of a run; each boots once, and whoever needs it waits for it.
+/// All servers of a run. Each boots once, and the units that need it wait for it.
 #[derive(Clone)]
 pub struct Servers {
-    boots: Arc<BTreeMap<Lease, Boot>>,
-    /// Those that one unit alone has, booted when it needs them.
-    own: Arc<std::sync::Mutex<Vec<Boot>>>,
-    /// For units with servers of their own: one for each core, which a server needs to start in
-    /// time.
-    room: Arc<Semaphore>,
+    boots: Arc<BTreeMap<Lease, BootTask>>,
+    /// Servers for a single unit, which boot when that unit needs them.
+    dedicated: Arc<std::sync::Mutex<Vec<BootTask>>>,
+    /// Admits one unit with dedicated servers per core, which a server needs to start in time.
+    dedicated_slots: Arc<Semaphore>,
+    launcher: Launcher,
+}
+
+/// Boots servers in background tasks.
+#[derive(Clone)]
+struct Launcher {
     setup: BootSetup,
-    notices: ProgressSender,
+    progress: ProgressSender,
     logs: ServerLogs,
 }
 
-/// Why a server did not boot.
+/// An error, with the cause that the history records for it.
 #[derive(Debug, Clone)]
-pub(crate) struct BootFailure {
+pub(crate) struct ClassifiedError {
     pub(crate) cause: Cause,
     pub(crate) error: EnvError,
 }
 
-impl From<EnvError> for BootFailure {
+impl From<EnvError> for ClassifiedError {
     fn from(error: EnvError) -> Self {
         Self { cause: Cause::Environment, error }
     }
 }
 
+type BootResult<T> = Result<T, ClassifiedError>;
+
 #[derive(Clone)]
-struct Boot {
-    outcome: watch::Receiver<Option<Result<Arc<Server>, BootFailure>>>,
-    /// First come, first served; only units that want a server to themselves pass it.
-    gate: Arc<Mutex<()>>,
+struct BootTask {
+    outcome: watch::Receiver<Option<BootResult<Arc<Server>>>>,
+    /// Units with an exclusive lease take this in the order of their arrival.
+    exclusive_use: Arc<Mutex<()>>,
 }
 
-/// A unit's time on the servers that it wants to itself; it ends when this is dropped.
+/// A unit's right to its exclusive and dedicated servers, until this is dropped.
 pub struct Turn {
-    _alone: Vec<OwnedMutexGuard<()>>,
-    _room: Option<OwnedSemaphorePermit>,
+    _exclusive_locks: Vec<OwnedMutexGuard<()>>,
+    _dedicated_slot: Option<OwnedSemaphorePermit>,
 }
 
 impl Servers {
-    /// Starts to boot every server that more than one unit may have, side by side.
+    /// Starts to boot all servers in parallel, except the dedicated ones.
     pub fn boot(
         leases: impl IntoIterator<Item = Lease>,
         setup: &BootSetup,
-        notices: &ProgressSender,
+        progress: &ProgressSender,
     ) -> Self {
-        Self::boot_with_logs(leases, setup, notices, ServerLogs::default())
+        Self::boot_with_logs(leases, setup, progress, ServerLogs::default())
     }
 
     /// Like [`Self::boot`], and saves the log of each server that fails to boot.
     pub(crate) fn boot_with_logs(
         leases: impl IntoIterator<Item = Lease>,
         setup: &BootSetup,
-        notices: &ProgressSender,
+        progress: &ProgressSender,
         logs: ServerLogs,
     ) -> Self {
-        let boots = leases
-            .into_iter()
-            .filter(|(_, kind)| *kind != LeaseKind::Own)
-            .enumerate()
-            .map(|(index, lease)| {
-                let boot = Boot::begin(&lease.0, index.to_string(), setup, notices, logs.clone());
-                (lease, boot)
-            })
-            .collect();
-        let (setup, notices) = (setup.clone(), notices.clone());
+        let launcher = Launcher { setup: setup.clone(), progress: progress.clone(), logs };
+        let mut boots = BTreeMap::new();
+        let reusable = leases.into_iter().filter(|(_, kind)| *kind != LeaseKind::Own);
+        for (index, (key, kind)) in reusable.enumerate() {
+            boots.insert((key.clone(), kind), launcher.spawn(key, index.to_string()));
+        }
         let cores = available_parallelism().map_or(1, NonZeroUsize::get);
-        let room = Arc::new(Semaphore::new(cores));
-        Self { boots: Arc::new(boots), own: Arc::default(), room, setup, notices, logs }
+        let dedicated_slots = Arc::new(Semaphore::new(cores));
+        Self { boots: Arc::new(boots), dedicated: Arc::default(), dedicated_slots, launcher }
     }
 
-    /// Waits until nobody else is on the servers that the unit wants to itself, or until there is
-    /// room for those that are to be booted for it alone.
+    /// Waits until the unit's exclusive servers are free, and its dedicated servers may boot.
     pub async fn turn(&self, unit: &Unit) -> Turn {
-        let mut alone = Vec::new();
-        // Everybody asks for the broker first, so that no two units wait for each other.
+        let mut locks = Vec::new();
+        // Every unit locks the broker first, which prevents deadlocks.
         for lease in unit.leases() {
             if lease.1 == LeaseKind::Exclusive
-                && let Some(boot) = self.boots.get(&lease)
+                && let Some(task) = self.boots.get(&lease)
             {
-                alone.push(Arc::clone(&boot.gate).lock_owned().await);
+                locks.push(Arc::clone(&task.exclusive_use).lock_owned().await);
             }
         }
-        let has_own = unit.leases().iter().any(|(_, kind)| *kind == LeaseKind::Own);
-        // The semaphore is never closed.
-        let room = match has_own {
-            true => Arc::clone(&self.room).acquire_owned().await.ok(),
-            false => None,
-        };
-        Turn { _alone: alone, _room: room }
+        let mut slot = None;
+        if unit.lease == LeaseKind::Own || unit.database_lease == LeaseKind::Own {
+            // The semaphore is never closed.
+            slot = Arc::clone(&self.dedicated_slots).acquire_owned().await.ok();
+        }
+        Turn { _exclusive_locks: locks, _dedicated_slot: slot }
     }
 
-    /// Waits for a server.
-    ///
-    /// # Errors
-    /// When it could not be booted.
+    /// Waits until a server has booted. A dedicated server starts to boot only now.
     pub async fn server(&self, lease: &Lease) -> Result<Arc<Server>, EnvError> {
         self.acquire(lease).await.map_err(|failure| failure.error)
     }
 
-    /// Like [`Self::server`], with the cause of a failure.
-    pub(crate) async fn acquire(&self, lease: &Lease) -> Result<Arc<Server>, BootFailure> {
-        if lease.1 == LeaseKind::Own {
-            let boot = {
-                let mut own = self.own.lock().unwrap_or_else(PoisonError::into_inner);
-                let name = format!("own-{}", own.len());
-                own.push(Boot::begin(
-                    &lease.0,
-                    name,
-                    &self.setup,
-                    &self.notices,
-                    self.logs.clone(),
-                ));
-                own[own.len() - 1].clone()
-            };
-            return self.booted(&boot).await;
+    /// Like [`Self::wait_for_server`], with the cause of a failure.
+    pub(crate) async fn acquire(&self, lease: &Lease) -> Result<Arc<Server>, ClassifiedError> {
+        let (key, kind) = lease;
+        if *kind == LeaseKind::Own {
+            return self.boot_dedicated(key).wait().await;
         }
-        let unknown = || {
-            let name = format!("{} {}", lease.0.kind, lease.0.pin);
-            EnvError::new(name, "this server is not in the plan")
-        };
-        self.booted(self.boots.get(lease).ok_or_else(unknown)?).await
+        let unknown = || EnvError::new(display_name(key), "this server is not in the plan");
+        self.boots.get(lease).ok_or_else(unknown)?.wait().await
     }
 
-    async fn booted(&self, boot: &Boot) -> Result<Arc<Server>, BootFailure> {
-        let mut outcome = boot.outcome.clone();
-        let value = outcome.wait_for(Option::is_some).await.map_err(|_| interrupted())?;
-        match value.as_ref() {
-            Some(Ok(server)) => Ok(Arc::clone(server)),
-            Some(Err(error)) => Err(error.clone()),
-            None => Err(interrupted().into()),
-        }
+    fn boot_dedicated(&self, key: &ServerKey) -> BootTask {
+        let mut dedicated = self.dedicated.lock().unwrap_or_else(PoisonError::into_inner);
+        let task = self.launcher.spawn(key.clone(), format!("own-{}", dedicated.len()));
+        dedicated.push(task.clone());
+        task
     }
 
-    /// Every server that came up, once all boots have ended one way or the other.
+    /// Waits until all boots have ended, and returns the servers that became ready.
     pub async fn all(&self) -> Vec<Arc<Server>> {
         let mut servers = Vec::new();
-        let own = self.own.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        for boot in self.boots.values().chain(&own) {
-            if let Ok(server) = self.booted(boot).await {
+        let dedicated = self.dedicated.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        for task in self.boots.values().chain(&dedicated) {
+            if let Ok(server) = task.wait().await {
                 servers.push(server);
             }
         }
@@ -221,47 +201,36 @@ impl Servers {
     }
 }
 
-impl Boot {
-    /// Goes on whatever becomes of whoever waits for it: what the engine has made is known.
-    fn begin(
-        key: &ServerKey,
-        name: String,
-        setup: &BootSetup,
-        notices: &ProgressSender,
-        logs: ServerLogs,
-    ) -> Self {
-        let (sender, outcome) = watch::channel(None);
-        let (key, setup, notices) = (key.clone(), setup.clone(), notices.clone());
-        tokio::spawn(async move {
-            let booted = boot_and_tell(key, &name, &setup, &notices, &logs).await;
-            let _ = sender.send(Some(booted.map(Arc::new)));
-        });
-        Self { outcome, gate: Arc::default() }
+impl BootTask {
+    async fn wait(&self) -> BootResult<Arc<Server>> {
+        let mut receiver = self.outcome.clone();
+        let outcome = receiver.wait_for(Option::is_some).await.map_err(|_| interrupted())?;
+        outcome.as_ref().ok_or_else(interrupted)?.clone()
     }
 }
 
 impl Server {
-    /// `kafka 4.3.1`, for messages.
+    /// For example `kafka 4.3.1`, for messages.
     pub fn name(&self) -> String {
-        format!("{} {}", self.key.kind, self.key.pin)
+        display_name(&self.key)
     }
 
-    /// The one node; of a cluster the one that leads every partition, unless it was down.
+    /// In a cluster, this node leads every partition, unless it has been down.
     pub fn first(&self) -> &Node {
         &self.nodes[0]
     }
 
-    /// Gives a unit a say in its connections to all nodes.
-    pub fn lane(&self, owner: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {
-        let lane = self.first().link.register_unit(owner);
-        self.nodes.iter().skip(1).for_each(|node| node.link.attach_unit(&lane));
+    /// Lets a unit observe and disrupt its connections to all nodes.
+    pub fn lane(&self, hooks: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {
+        let connections = self.first().link.register_unit(hooks);
+        self.nodes.iter().skip(1).for_each(|node| node.link.attach_unit(&connections));
         if let Some(session) = self.first().session() {
-            session.gateway.register_unit(&lane);
+            session.gateway.register_unit(&connections);
         }
-        lane
+        connections
     }
 
-    /// Ends it for good, with its logs still there: nobody needs it any more.
+    /// Kills the server and frees its data and network. Its containers stay, for their logs.
     pub async fn end(&self) {
         for node in &self.nodes {
             if let Err(error) = node.container().kill().await {
@@ -276,13 +245,10 @@ impl Server {
 
     /// Removes its containers with their data.
     pub async fn remove(&self) {
-        remove(&self.nodes).await;
+        remove_nodes(&self.nodes).await;
     }
 
-    /// The observer's port, if it is a broker.
-    ///
-    /// # Errors
-    /// When it is a database.
+    /// The runner's own client, if this is a broker.
     pub fn broker(&self) -> Result<&Arc<dyn Broker>, EnvError> {
         match &self.first().port {
             Port::Broker(broker) => Ok(broker),
@@ -290,95 +256,117 @@ impl Server {
         }
     }
 
-    /// The ledger, if it is a database.
-    ///
-    /// # Errors
-    /// When it is a broker.
+    /// The runner's own client, if this is a database.
     pub fn ledger(&self) -> Result<&EffectsDatabase, EnvError> {
         match &self.first().port {
-            Port::Ledger(ledger) => Ok(ledger),
+            Port::Ledger(database) => Ok(database),
             Port::Broker(_) => Err(EnvError::new(self.name(), "this server is not a database")),
         }
     }
 }
 
-async fn boot_and_tell(
-    key: ServerKey,
-    name: &str,
-    setup: &BootSetup,
-    notices: &ProgressSender,
-    logs: &ServerLogs,
-) -> Result<Server, BootFailure> {
-    if let Err(error) = &setup.engine {
-        // Nothing starts, and whoever looked for the engine has said why.
-        return Err(error.clone().into());
-    }
-    let server = format!("{} {}", key.kind, key.pin);
-    let _ = notices.send(ProgressEvent::ServerStarting { server: server.clone() });
-    let booted = boot(key, name, setup, logs).await;
-    if let Some(session) = booted.as_ref().ok().and_then(|booted| booted.first().session()) {
-        let text = format!("using an existing cluster with the name prefix {}", session.prefix);
-        let _ = notices.send(ProgressEvent::Note { text });
-    }
-    let _ = notices.send(match &booted {
-        Ok(booted) => ProgressEvent::ServerReady { server, took_ms: booted.boot_ms },
-        Err(failure) => ProgressEvent::ServerFailed { server, detail: failure.error.to_string() },
-    });
-    booted
+fn display_name(key: &ServerKey) -> String {
+    format!("{} {}", key.kind, key.pin)
 }
 
-async fn boot(
-    key: ServerKey,
-    name: &str,
-    setup: &BootSetup,
-    logs: &ServerLogs,
-) -> Result<Server, BootFailure> {
-    if let Some(file) = cluster_file_of(&key) {
-        return Ok(super::external::connect(&key, file, setup).await?);
+impl Launcher {
+    /// The boot continues if a waiting unit is cancelled, so that its containers can be removed.
+    /// `suffix` makes their names unique in the run.
+    fn spawn(&self, key: ServerKey, suffix: String) -> BootTask {
+        let (sender, outcome) = watch::channel(None);
+        let launcher = self.clone();
+        tokio::spawn(async move {
+            let booted = launcher.boot_and_report(key, &suffix).await;
+            let _ = sender.send(Some(booted.map(Arc::new)));
+        });
+        BootTask { outcome, exclusive_use: Arc::default() }
     }
-    let engine = setup.engine.as_ref().map_err(Clone::clone)?;
-    let images = tokio::select! {
-        images = images_of(&key, engine, setup) => images?,
-        () = setup.cancelled() => return Err(interrupted().into()),
-    };
-    let image = images[&key.pin].clone();
-    let name = format!("ackproof-{}-{}-{name}", setup.run, key.kind);
-    let started = Instant::now();
-    let mut seats = vec![None];
-    if key.nodes > 1 {
-        engine.create_network(&name, &setup.labels).await?;
-        seats = ClusterMember::all(&name, key.nodes).map(Some).collect();
+
+    async fn boot_and_report(&self, key: ServerKey, suffix: &str) -> BootResult<Server> {
+        if let Err(error) = &self.setup.engine {
+            // This was already reported when the runner tried to connect to the engine.
+            return Err(error.clone().into());
+        }
+        let server = display_name(&key);
+        let _ = self.progress.send(ProgressEvent::ServerStarting { server: server.clone() });
+        let outcome = self.boot(key, suffix).await;
+        if let Some(session) = outcome.as_ref().ok().and_then(|booted| booted.first().session()) {
+            let text = format!("using an existing cluster with the name prefix {}", session.prefix);
+            let _ = self.progress.send(ProgressEvent::Note { text });
+        }
+        let _ = self.progress.send(match &outcome {
+            Ok(booted) => ProgressEvent::ServerReady { server, took_ms: booted.boot_ms },
+            Err(failed) => ProgressEvent::ServerFailed { server, detail: failed.error.to_string() },
+        });
+        outcome
     }
-    let booting = seats.into_iter().map(|seat| Node::start(&key, &name, seat, &images, setup));
-    let (mut nodes, mut failure) = (Vec::new(), None);
-    for node in join_all(booting).await {
-        match node {
-            Ok(node) => nodes.push(node),
-            Err(error) => failure = Some(error),
+
+    async fn boot(&self, key: ServerKey, suffix: &str) -> BootResult<Server> {
+        let setup = &self.setup;
+        if let Some(file) = cluster_file_of(&key) {
+            return Ok(super::external::connect(&key, file, setup).await?);
+        }
+        let engine = setup.engine.as_ref().map_err(Clone::clone)?;
+        let images = tokio::select! {
+            images = resolve_images(&key, engine, setup) => images?,
+            () = setup.cancelled() => return Err(interrupted().into()),
+        };
+        let image = images[&key.pin].clone();
+        let name = format!("ackproof-{}-{}-{suffix}", setup.run, key.kind);
+        let started = Instant::now();
+        let mut members = vec![None];
+        if key.nodes > 1 {
+            engine.create_network(&name, &setup.labels).await?;
+            members = ClusterMember::all(&name, key.nodes).map(Some).collect();
+        }
+        let starts =
+            members.into_iter().map(|member| Node::start(&key, &name, member, &images, setup));
+        let mut nodes = Vec::new();
+        let mut start_error = None;
+        for result in join_all(starts).await {
+            match result {
+                Ok(node) => nodes.push(node),
+                Err(error) => start_error = Some(error),
+            }
+        }
+        let outcome = match start_error {
+            Some(error) => Err(error),
+            None => tokio::select! {
+                outcome = finish_boot(&nodes, started, setup.settings.boot_deadline) => outcome,
+                () = setup.cancelled() => Err(interrupted()),
+            },
+        };
+        match outcome {
+            Ok((attested, boot_ms)) => Ok(Server { key, nodes, image, attested, boot_ms }),
+            Err(error) => {
+                let cause = failure_cause(&nodes).await;
+                for node in &nodes {
+                    self.logs.save(&node.containers()).await;
+                }
+                remove_nodes(&nodes).await;
+                if key.nodes > 1 {
+                    // The network is removed with its containers, but perhaps none has started.
+                    engine.remove_unused_network(&name).await;
+                }
+                Err(ClassifiedError { cause, error })
+            }
         }
     }
-    let outcome = match failure {
-        Some(error) => Err(error),
-        None => tokio::select! {
-            outcome = ready(&nodes, started, setup.settings.boot_deadline) => outcome,
-            () = setup.cancelled() => Err(interrupted()),
-        },
-    };
-    match outcome {
-        Ok((attested, boot_ms)) => Ok(Server { key, nodes, image, attested, boot_ms }),
-        Err(error) => {
-            let cause = failure_cause(&nodes).await;
-            for node in &nodes {
-                logs.save(&node.containers()).await;
-            }
-            remove(&nodes).await;
-            if key.nodes > 1 {
-                // If no container started, none took the network with it.
-                engine.remove_unused_network(&name).await;
-            }
-            Err(BootFailure { cause, error })
-        }
+}
+
+/// Waits until all nodes are ready. Returns their version and the boot time in milliseconds.
+async fn finish_boot(
+    nodes: &[Node],
+    started: Instant,
+    timeout: Duration,
+) -> Result<(Attestation, u64), EnvError> {
+    try_join_all(nodes.iter().map(|node| node.probed(timeout))).await?;
+    if let Port::Ledger(database) = &nodes[0].port {
+        database.create_worker_role().await?;
     }
+    let boot_ms = millis(started.elapsed());
+    // All nodes have the same image.
+    Ok((nodes[0].attest().await?, boot_ms))
 }
 
 async fn failure_cause(nodes: &[Node]) -> Cause {
@@ -390,63 +378,46 @@ async fn failure_cause(nodes: &[Node]) -> Cause {
     Cause::Environment
 }
 
-async fn remove(nodes: &[Node]) {
+async fn remove_nodes(nodes: &[Node]) {
     join_all(nodes.iter().map(Node::remove)).await;
-}
-
-/// Waits until all nodes are ready, and asks the first for its version: they have one image.
-async fn ready(
-    nodes: &[Node],
-    started: Instant,
-    patience: Duration,
-) -> Result<(Attestation, u64), EnvError> {
-    try_join_all(nodes.iter().map(|node| node.probed(patience))).await?;
-    if let Port::Ledger(ledger) = &nodes[0].port {
-        ledger.create_worker_role().await?;
-    }
-    let boot_ms = millis(started.elapsed());
-    Ok((nodes[0].attest().await?, boot_ms))
 }
 
 pub(super) fn interrupted() -> EnvError {
     EnvError::new("boot", "interrupted")
 }
 
-/// Images of all versions that it will have: no fault waits for one.
-async fn images_of(
+/// Resolves the images of all of a server's versions in advance, so that no fault waits for one.
+async fn resolve_images(
     key: &ServerKey,
     engine: &DockerEngine,
     setup: &BootSetup,
 ) -> Result<Images, EnvError> {
     let mut images = BTreeMap::new();
-    for key in key.versions() {
-        // Ports are chosen later, when nothing long stands between their choice and their use.
-        let spec = server_spec(&key, NO_ADDRESSES)?;
+    for version in key.versions() {
+        // Ports are chosen later, because another process could take them during a long pull.
+        let spec = server_spec(&version, NO_ADDRESSES)?;
         let image = image::resolve(engine, &spec, setup.images, setup.recipes.as_deref()).await?;
-        images.insert(key.pin, image);
+        images.insert(version.pin, image);
     }
     Ok(Arc::new(images))
 }
 
-/// No port is used where only images matter.
+/// Placeholder addresses, for a container spec of which only the image is needed.
 pub const NO_ADDRESSES: ServerAddresses =
     ServerAddresses { link: 0, behind_link: 0, observer: 0, seat: None };
 
-/// The container of a server key; the one place that knows all kinds.
-///
-/// # Errors
-/// When a server setting cannot be passed on.
+/// The container spec for any kind of server. Fails if a setting cannot be passed to the server.
 pub fn server_spec(key: &ServerKey, addresses: ServerAddresses) -> Result<ServerSpec, EnvError> {
     let mut settings = key.settings.clone();
     settings.retain(|name, _| !is_image_setting(name));
     let spec = match broker_kind(key.kind) {
         Some(kind) => brokers::server_spec(kind, &key.pin, &settings, addresses)
-            .map_err(|e| EnvError::new("server settings", e))?,
+            .map_err(|error| EnvError::new("server settings", error))?,
         None => postgres::server_spec(&key.pin, &settings, addresses),
     };
-    let what = format!("image of {} {}", key.kind, key.pin);
-    match image_of(key).map_err(|e| EnvError::new(&what, e))? {
-        Some(image) => layout::adapt(spec, &image).map_err(|e| EnvError::new(&what, e)),
+    let context = format!("image of {} {}", key.kind, key.pin);
+    match image_of(key).map_err(|error| EnvError::new(&context, error))? {
+        Some(image) => layout::adapt(spec, &image).map_err(|error| EnvError::new(&context, error)),
         None => Ok(spec),
     }
 }
@@ -458,8 +429,9 @@ pub(crate) async fn obtain(
     engine: &DockerEngine,
     choice: ImageChoice,
 ) -> Result<(), EnvError> {
-    let (pin, settings) = (pin.to_owned(), BTreeMap::new());
-    let spec = server_spec(&ServerKey { kind, pin, settings, nodes: 1, then: None }, NO_ADDRESSES)?;
+    let settings = BTreeMap::new();
+    let key = ServerKey { kind, pin: pin.to_owned(), settings, nodes: 1, then: None };
+    let spec = server_spec(&key, NO_ADDRESSES)?;
     image::resolve(engine, &spec, choice, image::recipes_folder().as_deref()).await.map(drop)
 }
 

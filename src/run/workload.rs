@@ -1,6 +1,5 @@
-//! The workload: events with keys, payloads and properties, made from the plan alone.
-//! A unit comes in; the same events come out, byte for byte, whenever it is asked.
-//! It must never use a clock or chance that the seed does not decide.
+//! Generates a unit's events, with their keys, payloads and properties. It uses only the plan and
+//! its seed, so every call gives the same bytes.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -17,192 +16,200 @@ use crate::suite::workload::PublishAttribute;
 use crate::suite::workload_subset::{includes_first_publish, includes_repeat_publishes};
 use crate::workers::protocol::{ItemAttributes, WorkItem};
 
-/// Id under which the redriver of a unit records its progress, the same in every incarnation.
+/// The id under which a redriver stores its progress. It stays the same across restarts.
 pub const REDRIVE_ID: &str = "r1";
-/// The pattern of the redriver that gives letters other ids.
+/// The faulty redriver pattern that gives DLQ messages new ids.
 const FRESH_ID: &str = "fresh-id";
-const SMALL_EVENTS_MAX: u32 = 1_000;
+const MAX_SMALL_EVENTS: u32 = 1_000;
+
+/// One publish of an event, as the history records it and as the producer receives it.
+pub(super) struct Publish {
+    pub ordinal: u32,
+    pub planned: PlannedEvent,
+    pub item: WorkItem,
+}
 
 /// A large unit is polled less often, and does not record the same rows twice.
 pub(super) fn is_large(unit: &Unit) -> bool {
-    unit.workload.events > SMALL_EVENTS_MAX
+    unit.workload.events > MAX_SMALL_EVENTS
 }
 
-/// Whether an id is that of an event of a workload with so many.
+/// Whether an id belongs to a workload of this many events.
 pub fn is_planned(id: &str, events: u32) -> bool {
     ordinal_of(id).is_some_and(|ordinal| ordinal <= events)
 }
 
-/// Whether an id is one of the [`ids`] of an event.
+/// Whether an id is one of the [`possible_ids`] of an event.
 pub(super) fn is_known(unit: &Unit, id: &str) -> bool {
     let events = unit.workload.events;
-    let is_renamed = |n: u32| n <= events && ids(unit, n).iter().any(|own| own == id);
-    is_planned(id, events) || id.rsplitn(3, '-').last().and_then(ordinal_of).is_some_and(is_renamed)
+    let has_id =
+        |ordinal: u32| ordinal <= events && ids(unit, ordinal).iter().any(|known| known == id);
+    is_planned(id, events) || id.rsplitn(3, '-').last().and_then(ordinal_of).is_some_and(has_id)
 }
 
-/// Every id that the n-th event can come under: its own, and the one that the wrong redriver gives
-/// its letter (`docs/worker-protocol.md`, section 7).
+/// The original id of the n-th event and, if the unit has a `fresh-id` redriver, the new id that it
+/// assigns (`docs/worker-patterns.md`).
 pub fn ids(unit: &Unit, ordinal: u32) -> Vec<String> {
-    let own = event_id(ordinal);
+    let original = event_id(ordinal);
     let renames = unit.workers.values().any(|spec| spec.pattern.as_deref() == Some(FRESH_ID));
-    let fresh = renames.then(|| format!("{own}-{REDRIVE_ID}-1"));
-    std::iter::once(own).chain(fresh).collect()
+    let new_id = renames.then(|| format!("{original}-{REDRIVE_ID}-1"));
+    std::iter::once(original).chain(new_id).collect()
 }
 
-/// All events of a unit: as planned, and as the producer gets them.
 pub fn events(unit: &Unit) -> Vec<(PlannedEvent, WorkItem)> {
-    (1..=unit.workload.events).map(|ordinal| event(unit, ordinal)).collect()
+    (1..=unit.workload.events).map(|ordinal| generate(unit, ordinal)).collect()
 }
 
-/// What a producer publishes, in this order: its events, then those that are published again.
-pub fn items(unit: &Unit, share: Option<&WorkloadSubset>) -> Vec<WorkItem> {
-    publishes(unit, share).map(|(_, _, item)| item).collect()
+/// A producer's messages in order: first its events, and then the repeated publishes.
+pub fn items(unit: &Unit, subset: Option<&WorkloadSubset>) -> Vec<WorkItem> {
+    publishes(unit, subset).map(|publish| publish.item).collect()
 }
 
-/// Generates [`items`] on demand, each with its ordinal and its planned form.
+/// Generates the [`work_items`] on demand.
 pub(super) fn publishes<'a>(
     unit: &'a Unit,
-    share: Option<&'a WorkloadSubset>,
-) -> Box<dyn Iterator<Item = (u32, PlannedEvent, WorkItem)> + Send + 'a> {
-    let own = (1..=unit.workload.events)
-        .filter(move |n| includes_first_publish(share, *n, &unit.workload));
-    let own =
-        own.filter(move |n| unit.state_check().is_none_or(|state| state.withheld != Some(*n)));
-    let first = own.map(move |ordinal| (ordinal, event(unit, ordinal)));
-    let copies = unit.workload.again.iter().map(|copy| copy.event).zip(again(unit));
-    let all = first.chain(copies.take_while(move |_| includes_repeat_publishes(share)));
-    Box::new(all.map(|(ordinal, (planned, item))| (ordinal, planned, item)))
+    subset: Option<&'a WorkloadSubset>,
+) -> Box<dyn Iterator<Item = Publish> + Send + 'a> {
+    let withheld = unit.state_check().and_then(|check| check.withheld);
+    let originals = (1..=unit.workload.events)
+        .filter(move |ordinal| includes_first_publish(subset, *ordinal, &unit.workload))
+        .filter(move |ordinal| withheld != Some(*ordinal))
+        .map(move |ordinal| (ordinal, generate(unit, ordinal)));
+    let repeats = unit.workload.again.iter().map(|repeat| repeat.event).zip(again(unit));
+    let messages = originals.chain(repeats.take_while(move |_| includes_repeat_publishes(subset)));
+    Box::new(messages.map(|(ordinal, (planned, item))| Publish { ordinal, planned, item }))
 }
 
-/// What is published for a second time, as planned and as the producer gets it.
+/// The events that the workload publishes a second time.
 pub fn again(unit: &Unit) -> impl Iterator<Item = (PlannedEvent, WorkItem)> {
-    unit.workload.again.iter().map(|again| {
-        let (planned, item) = match again.payload {
-            RepeatPayload::Same => event(unit, again.event),
-            RepeatPayload::Other => conflict(unit, again.event),
+    unit.workload.again.iter().map(|repeat| {
+        let (planned, item) = match repeat.payload {
+            RepeatPayload::Same => generate(unit, repeat.event),
+            RepeatPayload::Other => generate_conflicting(unit, repeat.event),
         };
-        let key = again.key.map_or(planned.key.clone(), key);
+        let key = repeat.key.map_or(planned.key.clone(), nth_key);
         (PlannedEvent { key: key.clone(), ..planned }, WorkItem { key: Some(key), ..item })
     })
 }
 
-/// The n-th key, from 1.
-fn key(ordinal: u32) -> String {
-    format!("k-{ordinal}")
-}
-
-/// The event under the same id with another amount.
-fn conflict(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
-    let (mut planned, mut item) = event(unit, ordinal);
-    let payload = payload(unit, ordinal, &planned.key, amount(unit, ordinal) + 1);
-    planned.payload_sha256 = sha256_of(&payload);
-    item.payload = STANDARD.encode(payload);
-    (planned, item)
-}
-
-pub(super) fn event(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
+/// The n-th event, as the history records it and as the producer receives it.
+pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
+    let workload = &unit.workload;
     let id = event_id(ordinal);
-    let key = key((ordinal - 1) % unit.workload.keys.max(1) + 1);
-    let raw = unit.workload.bytes.iter().find(|raw| raw.event == ordinal);
+    let key = nth_key((ordinal - 1) % workload.keys.max(1) + 1);
+    let amount = amount(unit, ordinal);
+    let raw_payload = workload.bytes.iter().find(|raw| raw.event == ordinal);
     let is_null =
-        unit.workload.attributes_of(ordinal).any(|own| own == PublishAttribute::NullValue);
-    let payload = match raw {
+        workload.attributes_of(ordinal).any(|attribute| attribute == PublishAttribute::NullValue);
+    let payload = match raw_payload {
         _ if is_null => Vec::new(),
-        // Planning has refused what is no Base64.
+        // Planning has rejected invalid Base64.
         Some(raw) => STANDARD.decode(&raw.base64).unwrap_or_default(),
-        None => payload(unit, ordinal, &key, amount(unit, ordinal)),
+        None => payload(unit, ordinal, &key, amount),
     };
     let mut properties: Properties = [
         ("ce_type", "order.placed"),
         ("ce_dataschema", "order/1"),
         ("trace", &format!("{:016x}-{ordinal}", unit.seed)),
-        // The version of its key, for those who keep the newest one only.
+        // The version of the key, for consumers that keep only the newest one.
         ("ce_sequence", &ordinal.to_string()),
     ]
     .into_iter()
     .map(|(name, value)| (name.to_owned(), value.to_owned()))
     .collect();
-    let fill = |text| fill(unit, text, ordinal, &key, amount(unit, ordinal));
+    let fill = |template: &str| fill_template(unit, template, ordinal, &key, amount);
     let sample = sample(unit, ordinal);
     let headers = sample.into_iter().flat_map(|sample| &sample.headers);
     properties.extend(headers.map(|(name, value)| (name.clone(), fill(value))));
-    let key = sample.and_then(|own| own.key.as_deref()).map_or_else(|| key.clone(), fill);
+    let key = sample.and_then(|sample| sample.key.as_deref()).map_or_else(|| key.clone(), fill);
     let planned = PlannedEvent {
         event: id.clone(),
         key: key.clone(),
         payload_sha256: sha256_of(&payload),
         properties: properties.clone(),
-        poison: unit.workload.poison.contains(&ordinal),
-        marked: unit.workload.marked.contains(&ordinal),
-        amount: (raw.is_none() && !is_null).then(|| amount(unit, ordinal)),
+        poison: workload.poison.contains(&ordinal),
+        marked: workload.marked.contains(&ordinal),
+        amount: (raw_payload.is_none() && !is_null).then_some(amount),
     };
     let item = WorkItem {
         event: id,
         key: Some(key),
         payload: STANDARD.encode(&payload),
         properties,
-        attributes: ItemAttributes::from_attributes(unit.workload.attributes_of(ordinal)),
+        attributes: ItemAttributes::from_attributes(workload.attributes_of(ordinal)),
     };
     (planned, item)
 }
 
-/// As the workload says, by the event's place among those of its key; else from 1 to 100.
+/// The n-th event with the same id but another amount.
+fn generate_conflicting(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
+    let (mut planned, mut item) = generate(unit, ordinal);
+    let payload = payload(unit, ordinal, &planned.key, amount(unit, ordinal) + 1);
+    planned.payload_sha256 = sha256_of(&payload);
+    item.payload = STANDARD.encode(payload);
+    (planned, item)
+}
+
+fn nth_key(ordinal: u32) -> String {
+    format!("k-{ordinal}")
+}
+
+/// The events of each key cycle through the workload's `amounts`. The default is from 1 to 100.
 fn amount(unit: &Unit, ordinal: u32) -> i64 {
     let amounts = &unit.workload.amounts;
     if !amounts.is_empty() {
-        let nth = (ordinal - 1) / unit.workload.keys.max(1);
-        return amounts[nth as usize % amounts.len()];
+        let index_in_key = (ordinal - 1) / unit.workload.keys.max(1);
+        return amounts[index_in_key as usize % amounts.len()];
     }
     if unit.state_check().is_some() {
         // Distinct, so that a loss and a duplicate cannot cancel out, and the same in every unit.
         let n = i64::from(ordinal);
         return 100 + 13 * n + n * n % 13;
     }
-    let chosen = (unit.seed.wrapping_mul(u64::from(ordinal) + 1) >> 32) % 100 + 1;
-    i64::try_from(chosen).unwrap_or(1)
+    let random = (unit.seed.wrapping_mul(u64::from(ordinal) + 1) >> 32) % 100 + 1;
+    i64::try_from(random).unwrap_or(1)
 }
 
-/// JSON with the fields that the workers' handlers read, padded to the size that was asked for, or
-/// what a program reads.
+/// A service's poison, sample or message template, in that order of preference. The default is the
+/// JSON that protocol workers read, padded to the requested size.
 fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
-    let id = match unit.state_check() {
-        Some(_) => fill(unit, "{event}", ordinal, key, amount),
-        None => event_id(ordinal),
-    };
     let poison = unit.programs().find_map(|program| program.poison.as_ref());
     let poison = poison.filter(|_| unit.workload.poison.contains(&ordinal));
     let sample = sample(unit, ordinal).filter(|_| poison.is_none());
-    if let Some(base64) = sample.and_then(|own| own.base64.as_ref()) {
+    if let Some(base64) = sample.and_then(|sample| sample.base64.as_ref()) {
         return STANDARD.decode(base64).unwrap_or_default();
     }
     let message = unit.programs().find_map(|program| program.message.as_ref());
-    if let Some(template) = poison.or(sample.and_then(|own| own.value.as_ref())).or(message) {
-        return fill(unit, template, ordinal, key, amount).into_bytes();
+    if let Some(template) = poison.or(sample.and_then(|sample| sample.value.as_ref())).or(message) {
+        return fill_template(unit, template, ordinal, key, amount).into_bytes();
     }
-    let text = |pad: &str| {
-        format!(r#"{{"event_id":"{id}","entity":"{key}","amount":{amount},"pad":"{pad}"}}"#)
+    let id = match unit.state_check() {
+        Some(_) => fill_template(unit, "{event}", ordinal, key, amount),
+        None => event_id(ordinal),
     };
-    let bare = text("").len();
-    let size = unit.workload.attributes_of(ordinal).fold(
-        unit.workload.payload_bytes,
-        |size, own| match own {
-            PublishAttribute::PayloadBytes(bytes) => bytes,
-            _ => size,
-        },
-    );
-    let missing = (size as usize).saturating_sub(bare);
-    text(&"x".repeat(missing)).into_bytes()
+    let json = |padding: &str| {
+        format!(r#"{{"event_id":"{id}","entity":"{key}","amount":{amount},"pad":"{padding}"}}"#)
+    };
+    let mut size = unit.workload.payload_bytes;
+    for attribute in unit.workload.attributes_of(ordinal) {
+        if let PublishAttribute::PayloadBytes(bytes) = attribute {
+            size = bytes;
+        }
+    }
+    let padding_length = (size as usize).saturating_sub(json("").len());
+    json(&"x".repeat(padding_length)).into_bytes()
 }
 
+/// Events cycle through a service's sample messages.
 fn sample(unit: &Unit, ordinal: u32) -> Option<&SampleMessage> {
-    let samples = unit.programs().map(|own| &own.samples).find(|own| !own.is_empty())?;
+    let samples = &unit.programs().find(|program| !program.samples.is_empty())?.samples;
     samples.get((ordinal as usize - 1) % samples.len())
 }
 
-fn fill(unit: &Unit, template: &str, ordinal: u32, key: &str, amount: i64) -> String {
-    let [id, integer, uuid] = match unit.state_check().and_then(|state| state.ids) {
+fn fill_template(unit: &Unit, template: &str, ordinal: u32, key: &str, amount: i64) -> String {
+    let [id, integer, uuid] = match unit.state_check().and_then(|check| check.ids) {
         Some(scope) => scope.ids(ordinal),
-        None => [event_id, event_integer, event_uuid].map(|form| form(ordinal)),
+        None => [event_id(ordinal), event_integer(ordinal), event_uuid(ordinal)],
     };
     let values = [id.as_str(), &integer, &uuid, key, &amount.to_string()];
     fill_placeholders(template, &MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect::<Vec<_>>())

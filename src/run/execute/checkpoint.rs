@@ -1,8 +1,9 @@
-//! What the run record says about servers and units, during a run and at its end.
+//! Collects the run record's entries for servers and units, so that it can be saved during a run.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::run::servers::Server;
 use crate::verdict::{ServerRun, UnitRun};
@@ -12,13 +13,13 @@ use crate::verdict::{ServerRun, UnitRun};
 pub(crate) struct Checkpoint {
     pub(crate) servers: Vec<ServerRun>,
     pub(crate) units: BTreeMap<String, UnitRun>,
-    /// Whether a unit got its servers and workers, and ran to its end.
+    /// Whether any unit got its servers and workers, and ran to its end.
     pub(crate) has_result: bool,
 }
 
 impl Checkpoint {
     pub(super) fn add_servers(&mut self, servers: [&Server; 2]) {
-        for server in servers.map(describe) {
+        for server in servers.map(server_run) {
             if !self.servers.contains(&server) {
                 self.servers.push(server);
             }
@@ -26,7 +27,7 @@ impl Checkpoint {
     }
 }
 
-pub(super) fn describe(server: &Server) -> ServerRun {
+pub(super) fn server_run(server: &Server) -> ServerRun {
     ServerRun {
         kind: server.key.kind,
         pin: server.key.pin.clone(),
@@ -37,16 +38,15 @@ pub(super) fn describe(server: &Server) -> ServerRun {
     }
 }
 
-/// What a unit waited for, longest first, by its own history.
-pub(super) fn waits(history: &Path) -> Vec<(String, u64)> {
-    let Ok(history) = crate::evidence::History::read_global(history) else { return Vec::new() };
-    let mut waits: Vec<(String, u64)> = history
-        .events()
-        .filter_map(|event| match event {
-            Event::Waited { what, waited_us, .. } => Some((what.clone(), waited_us / 1000)),
-            _ => None,
-        })
-        .collect();
+/// The condition and the milliseconds of each wait in a history, longest first.
+pub(super) fn longest_waits(history_path: &Path) -> Vec<(String, u64)> {
+    let Ok(history) = History::read_global(history_path) else { return Vec::new() };
+    let mut waits = Vec::new();
+    for event in history.events() {
+        if let Event::Waited { what: condition, waited_us, .. } = event {
+            waits.push((condition.clone(), waited_us / 1000));
+        }
+    }
     waits.sort_by_key(|(_, ms)| std::cmp::Reverse(*ms));
     waits
 }

@@ -1,0 +1,322 @@
+//! The task of one unit: waits until the unit may start, leases its servers, builds its context,
+//! runs the scenario, cleans up and seals the history.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::sync::mpsc::{self, UnboundedSender};
+use tokio::task::JoinSet;
+
+use super::checkpoint::longest_waits;
+use super::{Onward, Setup, SharedState, create_folder};
+use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
+use crate::effects::postgres::source;
+use crate::env::{EnvError, health};
+use crate::evidence::Recorder;
+use crate::evidence::event::{Event, HISTORY_VERSION};
+use crate::evidence::hashing::sha256_of_file;
+use crate::evidence::store::history_path;
+use crate::names::Cause;
+use crate::plan::{LeaseKind, Unit};
+use crate::reports::progress::{ProgressEvent, UnitEnding};
+use crate::run::context::{UnitContext, WorkerBuild};
+use crate::run::progress::SIGKILL;
+use crate::run::proxies::UnitProxies;
+use crate::run::servers::{ClassifiedError, Server};
+use crate::run::subjects::service::provision;
+use crate::run::subjects::worker::messages;
+use crate::run::triggers::chaos;
+use crate::run::{feed, reads, runtime, workload};
+use crate::suite::handler::EventSelector;
+use crate::verdict::UnitRun;
+use crate::wait::{Deadline, millis};
+use crate::workers::live::WorkerMessage;
+
+/// Runs the unit that is at `index` among the `total` units planned so far.
+pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, total: usize) {
+    provision::scope_ids(&mut unit, &shared.setup.boot.run, index);
+    let _admission = shared.admission.admit(&unit, &shared.setup.out).await;
+    // This comes before the job slot, so that a unit that waits for a server blocks no other unit.
+    let _reservation = shared.servers.turn(&unit).await;
+    let Ok(_job_slot) = shared.job_slots.acquire().await else { return };
+    if shared.is_cancelled() || shared.start_no_more.load(Ordering::SeqCst) {
+        return;
+    }
+
+    let id = unit.id.clone();
+    let history = history_path(&id, unit.workload.events);
+    let path = shared.setup.out.join(&history);
+    let write_failed = |error: std::io::Error| {
+        UnitEnding::Trouble(format!("cannot write {}: {error}", path.display()))
+    };
+    let recorder = match Recorder::create(&path, shared.setup.epoch) {
+        Ok(recorder) => recorder,
+        Err(error) => {
+            let ending = write_failed(error);
+            let _ = shared.progress.send(ProgressEvent::UnitEnded { unit: id, ending, took_ms: 0 });
+            return;
+        }
+    };
+    let task = UnitTask { shared: &shared, index, total, recorder, started: OnceLock::new() };
+    task.record_header(&unit);
+    let admitted = Instant::now();
+    let steal_ticks_before = health::steal_ticks();
+    let outcome = task.run_until_cancelled(unit).await;
+    let started = task.started.get();
+    let duration_ms = millis(started.map_or(Duration::ZERO, Instant::elapsed));
+
+    if let Err(ClassifiedError { cause, error }) = &outcome {
+        let place = error.what.clone();
+        task.recorder.record(Event::Trouble { cause: *cause, place, detail: error.detail.clone() });
+    }
+    task.record_health(admitted, steal_ticks_before);
+    let sealed = task.recorder.seal();
+    let ending = match outcome {
+        Err(failure) if failure.cause == Cause::Cancelled => UnitEnding::Cancelled,
+        Err(failure) => UnitEnding::Trouble(failure.error.to_string()),
+        Ok(()) => sealed.map_or_else(write_failed, |()| UnitEnding::Recorded),
+    };
+    let unit_run = UnitRun {
+        history,
+        sha256: sha256_of_file(&path).unwrap_or_default(),
+        started_ms: millis(started.unwrap_or(&admitted).duration_since(shared.setup.epoch)),
+        duration_ms,
+        waits: longest_waits(&path),
+    };
+    shared.checkpoint().units.insert(id.clone(), unit_run);
+    shared.checkpoint().has_result |= matches!(ending, UnitEnding::Recorded);
+    if (shared.setup.after_unit)(&id) == Onward::StartNoMore {
+        shared.start_no_more.store(true, Ordering::SeqCst);
+    }
+    // A unit that lacks a server or a worker never started. That error was already reported once.
+    if started.is_some() {
+        let event = ProgressEvent::UnitEnded { unit: id, ending, took_ms: duration_ms };
+        let _ = shared.progress.send(event);
+    }
+}
+
+/// A unit that has a job slot and an open history.
+struct UnitTask<'a> {
+    shared: &'a SharedState,
+    index: usize,
+    total: usize,
+    recorder: Recorder,
+    /// When it had its servers and workers. The wait for them is not part of the unit's duration.
+    started: OnceLock<Instant>,
+}
+
+impl UnitTask<'_> {
+    fn record_header(&self, unit: &Unit) {
+        self.recorder.record(Event::Unit {
+            version: HISTORY_VERSION,
+            unit: unit.id.clone(),
+            run: self.shared.setup.boot.run.clone(),
+            seed: unit.seed,
+            began_ms: Some(jiff::Timestamp::now().as_millisecond()),
+        });
+        feed::record_workload(unit, &self.recorder);
+    }
+
+    async fn run_until_cancelled(&self, unit: Unit) -> Result<(), ClassifiedError> {
+        let mut cancel = self.shared.setup.cancel.clone();
+        let is_chaos = unit.chaos().is_some();
+        let cancelled = async move {
+            let _ = cancel.wait_for(|is_cancelled| *is_cancelled).await;
+            // A running chaos unit settles after the first signal, and ends at the second.
+            if is_chaos && self.started.get().is_some() {
+                let _ = cancel.changed().await;
+            }
+        };
+        let mut dedicated = Vec::new();
+        let outcome = tokio::select! {
+            () = cancelled => {
+                let error = EnvError::new("interrupted", "the run was stopped by a signal");
+                Err(ClassifiedError { cause: Cause::Cancelled, error })
+            }
+            outcome = self.run_on_servers(unit, &mut dedicated) => outcome,
+        };
+        // They are stopped after an error too, because later units need the memory and networks.
+        for server in dedicated {
+            server.end().await;
+        }
+        outcome
+    }
+
+    /// Adds the servers that are started for this unit alone to `dedicated`.
+    async fn run_on_servers(
+        &self,
+        unit: Unit,
+        dedicated: &mut Vec<Arc<Server>>,
+    ) -> Result<(), ClassifiedError> {
+        let shared = self.shared;
+        let [broker_lease, database_lease] = unit.leases();
+        let server = shared.servers.acquire(&broker_lease).await?;
+        if unit.lease == LeaseKind::Own {
+            dedicated.push(Arc::clone(&server));
+        }
+        let database = shared.servers.acquire(&database_lease).await?;
+        if unit.database_lease == LeaseKind::Own {
+            dedicated.push(Arc::clone(&database));
+        }
+        shared.checkpoint().add_servers([&*server, &*database]);
+        let builds = worker_builds(&shared.setup, &unit)
+            .map_err(|error| ClassifiedError { cause: Cause::Toolchain, error })?;
+
+        let _ = self.started.set(Instant::now());
+        let ordinal = self.index + 1;
+        let event = ProgressEvent::UnitStarted { unit: unit.id.clone(), ordinal, of: self.total };
+        let _ = shared.progress.send(event);
+        let (sender, receiver) = mpsc::unbounded_channel();
+        let context = Arc::new(self.create_context(unit, server, database, builds, sender).await?);
+        UnitProxies::open(&context);
+        chaos::prepare(&context, shared.setup.cancel.clone());
+        let _kill_workers = KillOnDrop(Arc::clone(&context));
+        // It holds the context, so its channel never closes. Dropping the `JoinSet` aborts it.
+        let mut dispatcher = JoinSet::new();
+        dispatcher.spawn(messages::dispatch(Arc::clone(&context), receiver));
+        let scenario = runtime::run_unit(&context, &shared.progress);
+        context.server.run_until_gateway_fails(scenario).await?;
+        drop(dispatcher);
+        note_peak_memory(shared, &context);
+        remove_topics_and_schema(&context).await;
+        Ok(())
+    }
+
+    /// Also creates the unit's schema and log folder, and starts its payment provider.
+    async fn create_context(
+        &self,
+        unit: Unit,
+        server: Arc<Server>,
+        database: Arc<Server>,
+        builds: BTreeMap<String, WorkerBuild>,
+        message_sender: UnboundedSender<WorkerMessage>,
+    ) -> Result<UnitContext, EnvError> {
+        let setup = &self.shared.setup;
+        let broker = Arc::clone(server.broker()?);
+        let short_id = format!("u{:03}", self.index);
+        let schema = format!("{short_id}_{}", setup.boot.run.replace('-', "_"));
+        let postgres = database.ledger()?;
+        let created =
+            source::create_for_unit(postgres, &unit, &schema, &format!("{short_id}.")).await;
+        if created.is_err() {
+            // A full disk would explain the error.
+            let _ = reads::full_disk(&self.recorder, database.first()).await;
+        }
+        let unit_database = created?;
+        let logs = setup.out.join("logs").join(&unit.id);
+        create_folder(&logs)?;
+        let tag = format!("ap-{}-{short_id}", setup.boot.run);
+        let prefix = server.external_prefix(&short_id).unwrap_or_else(|| tag.clone());
+        let names = broker.names(&prefix, &unit.topology, unit.retry_topic_destination());
+        Ok(UnitContext {
+            names: provision::names(&unit, names),
+            deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
+            provider: start_provider(&unit, &self.recorder).await?,
+            unit: chaos::paced(unit, &builds),
+            mark: tag,
+            short: short_id,
+            recorder: self.recorder.clone(),
+            server,
+            database,
+            broker,
+            ledger: unit_database,
+            hired: builds,
+            spawner: self.shared.spawner.clone(),
+            board: Default::default(),
+            logs,
+            notices: self.shared.progress.clone(),
+            said: message_sender,
+            live: Default::default(),
+            lanes: Default::default(),
+            strikes: Default::default(),
+        })
+    }
+
+    /// Records the runner's scheduling delays and the load of the machine.
+    fn record_health(&self, since: Instant, steal_ticks_before: u64) {
+        let micros = |duration: Duration| u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
+        let gaps = self.shared.health.gaps_since(since);
+        for gap in &gaps {
+            self.recorder.record(Event::Gap {
+                gap_us: micros(gap.length),
+                ended_us: micros(gap.ended.duration_since(self.shared.setup.epoch)),
+            });
+        }
+        self.recorder.record(Event::Health {
+            largest_gap_us: gaps.iter().map(|gap| micros(gap.length)).max().unwrap_or(0),
+            load_1m: health::load_1m(),
+            steal_ticks: health::steal_ticks().saturating_sub(steal_ticks_before),
+        });
+    }
+}
+
+/// The built workers that a unit needs, by manifest name.
+fn worker_builds(setup: &Setup, unit: &Unit) -> Result<BTreeMap<String, WorkerBuild>, EnvError> {
+    let mut builds = BTreeMap::new();
+    for name in unit.manifest_names() {
+        let unknown = || EnvError::new(name, "this worker is not in the plan");
+        let worker = setup.workers.get(name).ok_or_else(unknown)?.clone()?;
+        let capabilities = worker.capabilities.get(&unit.broker).cloned().unwrap_or_default();
+        builds.insert(name.clone(), WorkerBuild { program: worker.program, capabilities });
+    }
+    Ok(builds)
+}
+
+async fn start_provider(
+    unit: &Unit,
+    recorder: &Recorder,
+) -> Result<Option<PaymentProvider>, EnvError> {
+    let Some(spec) = &unit.topology.provider else { return Ok(None) };
+    let workload = &unit.workload;
+    let event_ids = |selector: &Option<EventSelector>| {
+        let ordinals =
+            selector.iter().flat_map(|events| events.ordinals(workload, workload.events));
+        ordinals.map(workload::event_id).collect()
+    };
+    let faults = FirstChargeFaults { silent: event_ids(&spec.silent), late: event_ids(&spec.late) };
+    PaymentProvider::start(recorder.clone(), faults).await.map(Some)
+}
+
+fn note_peak_memory(shared: &SharedState, context: &UnitContext) {
+    let mut peak_kib = shared.peak_kib.lock().unwrap_or_else(PoisonError::into_inner);
+    for worker in context.started_processes() {
+        let Some(kib) = worker.peak_rss_kib() else { continue };
+        let Some(spec) = context.worker_spec(&worker.process) else { continue };
+        let peak = peak_kib.entry(context.unit.manifest_name_for(spec).clone()).or_default();
+        *peak = kib.max(*peak);
+    }
+}
+
+/// Cleans up the servers that other units still use.
+async fn remove_topics_and_schema(context: &UnitContext) {
+    let unit = &context.unit;
+    if unit.lease != LeaseKind::Own
+        && let Err(error) = context.broker.remove(&context.names).await
+    {
+        tracing::warn!(%error, unit = unit.id, "topic cleanup failed; deferred to server removal");
+    }
+    if unit.database_lease != LeaseKind::Own
+        && let Err(error) = context.postgres().remove().await
+    {
+        tracing::warn!(%error, unit = unit.id, "schema cleanup failed; deferred to server removal");
+    }
+}
+
+/// Aborts a unit's background tasks and kills its workers, however the unit ends.
+struct KillOnDrop(Arc<UnitContext>);
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        let context = &self.0;
+        context.abort_tasks();
+        for worker in context.running_processes() {
+            context.progress().note_signalled(worker.process.clone(), SIGKILL);
+            let _ = worker.kill();
+        }
+        for worker in context.started_processes() {
+            worker.kill_process_tree();
+        }
+    }
+}
