@@ -62,10 +62,7 @@ pub(super) async fn record_lookups(context: &UnitContext) -> Result<(), EnvError
     Ok(())
 }
 
-pub(super) async fn final_reads(
-    context: &UnitContext,
-    audited: &mut Vec<i64>,
-) -> Result<String, EnvError> {
+pub(super) async fn record_handler_state(context: &UnitContext) -> Result<(), EnvError> {
     for (process, sent) in context.progress().statements() {
         context.recorder.record(Event::Statements { process, sent });
     }
@@ -83,6 +80,13 @@ pub(super) async fn final_reads(
         .await?
         .into_iter()
         .for_each(|row| context.recorder.record(row));
+    Ok(())
+}
+
+pub(super) async fn final_reads(
+    context: &UnitContext,
+    audited: &mut Vec<i64>,
+) -> Result<String, EnvError> {
     *audited = read_audit(context, ReadKind::Final).await?;
     for topic in context.topics() {
         read_topic(context, topic, ReadKind::Final).await?;

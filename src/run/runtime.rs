@@ -133,6 +133,10 @@ impl Runtime for LiveRuntime<'_> {
         shutdown::wait_for_connections_to_close(self.context).await
     }
 
+    async fn read_handler_state(&self) -> Result<(), EnvError> {
+        reads::record_handler_state(self.context).await
+    }
+
     async fn read_final_state(&self, audited: &mut Vec<i64>) -> Result<String, EnvError> {
         reads::final_reads(self.context, audited).await
     }

@@ -46,6 +46,8 @@ pub(super) trait Runtime: Send + Sync {
     /// Records the rest of the workload, and the frames around the faults.
     fn close_records(&self);
     async fn wait_for_connections_to_close(&self) -> Result<String, EnvError>;
+    /// Records the statement counts, and the tables in which handlers and outboxes keep state.
+    async fn read_handler_state(&self) -> Result<(), EnvError>;
     /// Adds the sequence numbers of the audit rows to `audited`.
     async fn read_final_state(&self, audited: &mut Vec<i64>) -> Result<String, EnvError>;
     /// Reads again what must not have changed since the final read.
@@ -175,6 +177,7 @@ impl LifeCycle<'_> {
     }
 
     async fn read_final_state(&self, audited: &mut Vec<i64>) -> Result<String, EnvError> {
+        self.runtime.read_handler_state().await?;
         if let Some(check) = self.state_check {
             for table in effects::snapshot(&self.effect_sources, check).await? {
                 self.runtime.record(Event::Table(table));

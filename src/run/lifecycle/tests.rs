@@ -133,6 +133,10 @@ impl Runtime for Fake {
         self.call("wait for connections")
     }
 
+    async fn read_handler_state(&self) -> Result<(), EnvError> {
+        self.call("read handler state")
+    }
+
     async fn read_final_state(&self, _audited: &mut Vec<i64>) -> Result<String, EnvError> {
         self.call("final read")
     }
@@ -235,6 +239,7 @@ const SETTLE: &[&str] = &[
     "wait for subject",
     "stop all",
     "wait for connections",
+    "read handler state",
     "snapshot",
     "record payments",
     "final read",
@@ -271,6 +276,7 @@ async fn a_failed_settle_step_is_recorded_and_later_steps_still_run() {
         ("wait for subject", "Expected failed"),
         ("stop all", "StopWorkers failed"),
         ("wait for connections", "NoBackend failed"),
+        ("read handler state", "FinalReads failed"),
         ("snapshot", "FinalReads failed"),
         ("final read", "FinalReads failed"),
         ("teardown read", "abort: teardown read"),
